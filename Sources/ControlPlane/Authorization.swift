@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
-internal import Engines
 
 /// Decides whether a caller may do what he asks for: what his policies say of the action and everything that it is about.
 struct Authorization: Sendable {

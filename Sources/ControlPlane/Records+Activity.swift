@@ -17,12 +17,15 @@ package struct ActivityStream: Codable, Equatable, Sendable {
     /// Why its records wait where they are made; nil: they do not.
     package var obstacle: String?
 
+    /// What Kinesis calls the stream of the cluster with this resource id.
+    package static func name(ofCluster resource: String) -> String { "aws-rds-das-\(resource)" }
+
     /// As clients read it.
     var status: String { isWanted ? isStarted ? "started" : "starting" : "stopping" }
 }
 
 extension ClusterRecord {
-    var streamName: String { "aws-rds-das-\(resourceID)" }
+    var streamName: String { ActivityStream.name(ofCluster: resourceID) }
 
     /// What an instance's engine is to be started with, so that it tells; nil: nothing.
     func activity(of instance: InstanceRecord) -> String? {

@@ -179,6 +179,9 @@ package struct ProxyOrder: Codable, Sendable {
 package struct Adoption: Codable, Sendable {
     package var key: RoleConfiguration.Key
     package var instance: RoleConfiguration.Instance?
+
+    /// What it is about: a later one of the same subject takes its place.
+    var subject: String { instance.map { "instance \($0.id)" } ?? "volume \(key.volume)" }
 }
 
 /// How a process is to be without an instance.

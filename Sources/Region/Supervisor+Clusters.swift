@@ -280,43 +280,52 @@ extension Supervisor {
             guard let configuration = try setup.roles().first(where: { $0.role == role }) else { return }
             return try startProcess(configuration)
         }
-        guard keeper.pid != nil else { return }
-        var request = AdminRequest(.adopt)
-        request.adoption = Adoption(key: key, instance: settings)
-        do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
-            logger.info("an instance's process does not take its settings", metadata: ["error": "\(error)"])
-        }
+        tell(Adoption(key: key, instance: settings), to: keeper)
     }
 
     /// Gives them a volume's key, and the instance if they are to run one.
     func tellStorageProcesses(_ adoption: Adoption) {
+        for keeper in keepers where keeper.hostsNodes { tell(adoption, to: keeper) }
+    }
+
+    /// One that does not run reads its settings when it starts.
+    private func tell(_ adoption: Adoption, to keeper: any RoleKeeper) {
+        guard let pid = keeper.pid else { return }
         var request = AdminRequest(.adopt)
         request.adoption = adoption
-        for keeper in keepers where keeper.hostsNodes && keeper.pid != nil {
-            // One that does not answer reads its settings when it starts.
-            do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
-                logger.info("a storage process does not take its settings", metadata: ["error": "\(error)"])
-                if !keeper.client.isListening { tell(adoption, onceListening: keeper) }
-            }
+        do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
+            logger.info(
+                "a process does not take its settings", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
+            if !keeper.client.isListening { tell(adoption, onceListening: keeper, as: pid) }
         }
     }
 
-    /// A process that has just been started may have read its settings before they changed, and does not take orders yet.
-    private func tell(_ adoption: Adoption, onceListening keeper: any RoleKeeper) {
-        let pid = keeper.pid
+    /// A process that has just been started may have read its settings before they changed, and does not take orders yet. One thread
+    /// waits for it, however many it misses: its machine may be away for days.
+    private func tell(_ adoption: Adoption, onceListening keeper: any RoleKeeper, as pid: Int32) {
+        let process = "\(keeper.role) \(pid)"
+        let isAwaited = memory.withLock { memory in
+            defer { memory.untold[process, default: [:]][adoption.subject] = adoption }
+            return memory.untold[process] != nil
+        }
+        guard !isAwaited else { return }
         Thread.detachNewThread { [self] in
             while !isEnding, keeper.pid == pid, !keeper.client.isListening { usleep(100_000) }
-            guard !isEnding, keeper.pid == pid else { return }
-            do {
-                try ordering.withLock { _ in
-                    guard let id = adoption.instance?.id else { return tellStorageProcesses(adoption) }
-                    // Its settings may be others by now.
-                    let record = try setup.metadata.instances().first { $0.id == id && $0.isRunning }
-                    if let record { try adopt(record) }
-                }
-            } catch {
-                logger.error("an instance does not get its settings", metadata: ["error": "\(error)"])
+            let missed = memory.withLock { $0.untold.removeValue(forKey: process) } ?? [:]
+            for adoption in missed.values where !isEnding && keeper.pid == pid { tellAgain(adoption, to: keeper) }
+        }
+    }
+
+    private func tellAgain(_ adoption: Adoption, to keeper: any RoleKeeper) {
+        do {
+            try ordering.withLock { _ in
+                guard let id = adoption.instance?.id else { return tell(adoption, to: keeper) }
+                // Its settings may be others by now.
+                let record = try setup.metadata.instances().first { $0.id == id && $0.isRunning }
+                if let record { try adopt(record) }
             }
+        } catch {
+            logger.error("an instance does not get its settings", metadata: ["error": "\(error)"])
         }
     }
 

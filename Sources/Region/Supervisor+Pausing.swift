@@ -57,9 +57,7 @@ extension Supervisor {
             memory.settled[cluster.id] = since
             return since.duration(to: .now)
         }
-        let known = try setup.metadata.endpoints().filter { $0.cluster == cluster.id }.map(\.id)
-        let machines = try setup.machineEndpoints()[cluster.id]?.map(\.id) ?? []
-        let addresses = Set(known + machines + records.map { EndpointRecord.id(instance: $0.id) })
+        let addresses = try endpointIDs(of: cluster).union(records.map { EndpointRecord.id(instance: $0.id) })
         let endpoints = endpointReports.filter { addresses.contains($0.id) }
         var policy = PausePolicy(
             seconds: cluster.pauseSeconds, isPaused: cluster.isPaused,
@@ -70,6 +68,12 @@ extension Supervisor {
         // Only a writer can give its volume's protection groups other nodes.
         policy.isNeeded = try setup.metadata.nodes().contains { $0.state == .joining }
         return policy
+    }
+
+    /// Its own endpoints, and those that lead to its writer on each machine.
+    private func endpointIDs(of cluster: ClusterRecord) throws -> Set<String> {
+        let own = try setup.metadata.endpoints().filter { $0.cluster == cluster.id }.map(\.id)
+        return try Set(own + (setup.machineEndpoints()[cluster.id]?.map(\.id) ?? []))
     }
 
     private func areServing(_ records: [InstanceRecord], of cluster: ClusterRecord) -> Bool {
@@ -109,8 +113,7 @@ extension Supervisor {
     /// - Returns: whether nobody is there since they do
     private func holdClients(of cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> Bool {
         memory.withLock { _ = $0.held.insert(cluster.id) }
-        let machines = try setup.machineEndpoints()[cluster.id]?.map(\.id) ?? []
-        let known = Set(try setup.metadata.endpoints().filter { $0.cluster == cluster.id }.map(\.id) + machines)
+        let known = try endpointIDs(of: cluster)
         let end = ContinuousClock.now + Self.endpointPatience
         while ContinuousClock.now < end, !isEnding {
             let endpoints = endpointReports.filter { known.contains($0.id) }

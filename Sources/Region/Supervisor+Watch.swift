@@ -42,6 +42,8 @@ extension Supervisor {
         var resuming: Set<String> = []
         /// Clusters that are going back to an earlier moment, each with what tells the wish from others.
         var goingBack: [String: String] = [:]
+        /// What processes are to be told once they take orders: by role and process id, then by its subject.
+        var untold: [String: [String: Adoption]] = [:]
     }
 
     /// Follows one process until the region ends or the process is not to run any more.

@@ -28,7 +28,7 @@ struct ActivityCommand: ParsableCommand {
                 "\(found.id) has no activity stream", remedy: "start one with `aws rds start-activity-stream`")
         }
         let store = StreamStore(directory: try region.readableDirectory().streams, logger: Logger(label: "activity"))
-        let stream = "aws-rds-das-\(resource)"
+        let stream = ActivityStream.name(ofCluster: resource)
         var next = try since.map { try store.number(at: $0.date, in: stream) } ?? 0
         while true {
             let page = try store.read(stream, from: next, count: 100)
