@@ -4,11 +4,11 @@
 OUT ?= ../out/shim
 CC := $(shell command -v clang || { test -x /opt/swift/usr/bin/clang && echo /opt/swift/usr/bin/clang; } || echo cc)
 FLAGS = -std=c11 -O2 -g -Wall -Wextra -Werror -U_FORTIFY_SOURCE -D_GNU_SOURCE -I. -I../Sources/CBorealis/include
-SOURCES = real.c start.c paths.c table.c ring.c locks.c holes.c descriptors.c diff.c read.c write.c sync.c namespace.c stream.c refused.c watch.c receive.c accept.c program.c
+SOURCES = real.c start.c paths.c table.c ring.c locks.c holes.c descriptors.c diff.c read.c write.c sync.c namespace.c stream.c refused.c watch.c receive.c follow.c accept.c program.c
 HEADERS = shim.h exports.h intercept.def $(wildcard ../Sources/CBorealis/include/*.h) Makefile
 LIBRARY = $(OUT)/libborealis_shim.so
 PLUGIN = $(OUT)/borealis_login.so
-TESTS = $(OUT)/unit $(OUT)/mirror $(OUT)/calls $(OUT)/bench
+TESTS = $(OUT)/unit $(OUT)/mirror $(OUT)/calls $(OUT)/requests $(OUT)/bench
 
 all: $(LIBRARY) $(PLUGIN)
 
@@ -35,8 +35,10 @@ $(OUT)/unit: tests/unit.c diff.c paths.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/unit.c diff.c paths.c
 $(OUT)/mirror: tests/mirror.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/mirror.c -lpthread
-$(OUT)/calls: tests/calls.c $(HEADERS)
+$(OUT)/calls: tests/calls.c tests/must.h $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/calls.c -lpthread
+$(OUT)/requests: tests/requests.c tests/must.h $(HEADERS)
+	$(CC) $(FLAGS) -o $@ tests/requests.c -lpthread
 $(OUT)/bench: tests/bench.c $(HEADERS)
 	$(CC) $(FLAGS) -o $@ tests/bench.c
 

@@ -76,14 +76,18 @@ static bool is_knock(int fd, uint16_t *port) {
 // What accept returns for `fd`: itself, or the client that it was a knock for.
 static int welcome(int fd, int flags, struct sockaddr *address, socklen_t *length, socklen_t room) {
     uint16_t port;
-    if (fd < 0 || !is_knock(fd, &port)) return fd;
-    int client = client_of(port);
-    if (client < 0 && errno == EMFILE) {
+    if (fd < 0 || !bx_active()) return fd;
+    const bool knocks = is_knock(fd, &port);
+    int client = knocks ? client_of(port) : -1;
+    if (knocks && client < 0 && errno == EMFILE) {
         bx_real.close(fd);
         errno = EMFILE;
         return -1;
     }
-    if (client < 0) return fd;
+    if (client < 0) {
+        bx_track_client(fd, -1);
+        return fd;
+    }
     bx_real.fcntl(client, F_SETFL, (void *)(long)(flags & SOCK_NONBLOCK ? O_NONBLOCK : 0));
     bx_real.fcntl(client, F_SETFD, (void *)(long)(flags & SOCK_CLOEXEC ? FD_CLOEXEC : 0));
     if (address) {

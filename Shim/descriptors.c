@@ -53,7 +53,9 @@ static void own(int fd, int made) {
 
 void bx_track_client(int client, int knock) {
     // Beyond the table the knock stays open: the endpoint counts the client until the engine ends.
-    if (knock >= BX_DESCRIPTORS || track(client, BX_KIND_CLIENT, 0, 0, 0, 0) != 0) return;
+    if (knock >= BX_DESCRIPTORS || client >= BX_DESCRIPTORS) return;
+    track(client, BX_KIND_CLIENT, 0, 0, 0, 0);
+    if (knock < 0) return;
     own(client, knock);
     bx_fds[client].private_fd = knock + 1;
 }
@@ -388,6 +390,7 @@ void closefrom(int first) {
 static int copied(int fd, int to) {
     struct bx_fd *file = bx_tracked(fd);
     if (!file || to < 0 || file->kind == BX_KIND_PRIVATE) return to;
+    bx_make_ordinary(fd); // the copy would not know
     if (track(to, file->kind, file->flags, file->inode, file->id, file->slot) == 0) return to;
     bx_real.close(to);
     errno = EMFILE;
@@ -439,6 +442,7 @@ static void refresh_append(uint64_t inode) {
 static int control(int fd, int command, void *argument) {
     struct bx_fd *file = bx_tracked(fd);
     if (BX_LIKELY(!file)) return bx_real.fcntl(fd, command, argument);
+    if (command == F_GETFL || command == F_SETFL) bx_make_ordinary(fd);
     switch (command) {
     case F_DUPFD:
     case F_DUPFD_CLOEXEC:
@@ -475,6 +479,7 @@ int fcntl64(int fd, int command, ...) {
 // A reflink would change a volume file without a write, or take holes for the content of one; programs fall back to copying.
 int ioctl(int fd, unsigned long request, ...) {
     BX_POINTER_ARGUMENT(request)
+    if (request == FIONBIO) bx_make_ordinary(fd);
     int source = -1;
     if (request == FICLONE) source = (int)(intptr_t)argument;
     else if (request == FICLONERANGE) source = (int)((const struct file_clone_range *)argument)->src_fd;

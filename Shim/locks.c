@@ -6,14 +6,12 @@
 
 #include <signal.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #define CONTENDED 0x80000000u
 
 void bx_lock(uint32_t index) {
     uint32_t *word = &bx.ring->locks[index];
-    uint32_t self = (uint32_t)syscall(SYS_gettid), seen = 0;
+    uint32_t self = bx_thread_id(), seen = 0;
     if (__atomic_compare_exchange_n(word, &seen, self, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) return;
     int saved = errno;
     for (int round = 0;; round++) {

@@ -1,7 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The next request of a lone client. Both engines look into the socket before they sleep, once for each statement.
+// A client's next request. Both engines look into the socket, find nothing, sleep in epoll_wait or poll, and look again: three system
+// calls for each statement.
+//
+// A lone client is watched for (watch.c). For a *prompt* one, whose requests follow the answers at once, the thread sleeps in the first
+// look: its socket blocks underneath, with a time limit. To the engine that is a look which took long. What else it would have waited
+// for, it notices at once if that comes as a signal, and otherwise that much later, once: whoever keeps it waiting is not prompt any more.
+//
+//     ordinary ── PROMPT_STREAK times: nothing there, and the request at the next look, in time ──▶ prompt
+//     prompt ── the time limit, a signal, or the engine asks about the socket's mode or relies on it ──▶ ordinary
+//
+// Who looks now and then and has other things to wait for, as a sender of replication does, finds nothing twice in a row. If he is taken
+// for prompt all the same, that ends at once, and takes twice as long a streak the next time.
 #include "exports.h"
+
+#include <sys/time.h>
+#include <time.h>
+
+#define PROMPT_STREAK 32
+#define PROMPT_MILLISECONDS 10
+#define DOUBT_MAX 10
 
 struct call {
     int fd, flags;
@@ -16,10 +34,90 @@ static bool has_come(void *context) {
     return call->result >= 0 || errno != EAGAIN;
 }
 
+static bool watch_for(struct call *call) {
+    call->flags |= MSG_DONTWAIT; // a socket with a time limit has waited for that long already
+    return bx_stay_awake(&bx.ring->requests, 0, has_come, call);
+}
+
+// ---- The socket's mode.
+
+static bool has_limit(int fd, int which) {
+    struct timeval limit;
+    return getsockopt(fd, SOL_SOCKET, which, &limit, &(socklen_t){sizeof limit}) != 0 || timerisset(&limit);
+}
+
+// A socket that never blocked has the limit for sending, too: a full one still answers that it is, and the engine goes on as ever.
+static bool set_limits(int fd, const struct bx_client *client, int milliseconds) {
+    const struct timeval limit = {0, milliseconds * 1000};
+    return setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) == 0 &&
+           (!client->never_blocked || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0);
+}
+
+static bool set_blocking(int fd, bool blocks) { return bx_real.ioctl(fd, FIONBIO, &(int){!blocks}) == 0; }
+
+static void make_prompt(int fd, struct bx_client *client) {
+    const int mode = bx_real.fcntl(fd, F_GETFL, NULL);
+    // Limits of the engine's own stay as they are.
+    if (mode < 0 || has_limit(fd, SO_RCVTIMEO) || has_limit(fd, SO_SNDTIMEO)) return;
+    client->never_blocked = mode & O_NONBLOCK;
+    client->is_prompt = true;
+    if (!set_limits(fd, client, PROMPT_MILLISECONDS) || !set_blocking(fd, true)) bx_make_ordinary(fd);
+}
+
+void bx_make_ordinary(int fd) {
+    struct bx_client *client = bx_client_at(fd);
+    if (!client || !client->is_prompt) return;
+    const int saved = errno;
+    if (client->never_blocked) set_blocking(fd, false);
+    set_limits(fd, client, 0);
+    client->is_prompt = false;
+    if (client->streak >= PROMPT_STREAK) client->doubt = 0;
+    else if (client->doubt < DOUBT_MAX) client->doubt++;
+    client->streak = 0;
+    errno = saved;
+}
+
+// ---- Requests.
+
+static uint32_t milliseconds(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+    return (uint32_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000);
+}
+
+// Learns from a look that the engine is told the result of.
+static void note(const struct call *call, struct bx_client *client) {
+    const bool was_awaited = client->is_awaited;
+    client->is_awaited = call->result < 0;
+    if (client->is_awaited) client->awaited_since = milliseconds();
+    if (!was_awaited) return;
+    const bool is_in_time = call->result > 0 && milliseconds() - client->awaited_since < PROMPT_MILLISECONDS;
+    client->streak = is_in_time ? client->streak + 1 : 0;
+    if (client->streak < PROMPT_STREAK << client->doubt) return;
+    client->streak = 0;
+    make_prompt(call->fd, client);
+}
+
+static ssize_t sleep_for(struct call *call, struct bx_client *client) {
+    if (client->streak < PROMPT_STREAK) client->streak++;
+    if (watch_for(call)) return call->result;
+    bx_follow_client(call->fd, &client->following);
+    const ssize_t result = bx_real.recv(call->fd, call->to, call->length, call->flags & ~MSG_DONTWAIT);
+    if (result >= 0) return result;
+    if (errno == EINTR) errno = EAGAIN; // a look that does not wait is never interrupted
+    bx_make_ordinary(call->fd);
+    return -1;
+}
+
 ssize_t recv(int fd, void *to, size_t length, int flags) {
     struct call call = {fd, flags, to, length, -1};
-    if (has_come(&call) || !bx_active()) return call.result;
-    call.flags |= MSG_DONTWAIT; // a socket with a time limit has waited for that long already
-    bx_stay_awake(&bx.ring->requests, 0, has_come, &call);
+    struct bx_client *client = bx_client_at(fd);
+    if (client && client->is_prompt) {
+        const bool is_look = flags == MSG_DONTWAIT || (flags == 0 && client->never_blocked);
+        if (is_look) return sleep_for(&call, client);
+        bx_make_ordinary(fd);
+    }
+    if (!has_come(&call) && bx_active()) watch_for(&call);
+    if (client) note(&call, client);
     return call.result;
 }

@@ -170,7 +170,11 @@ static void want(uint64_t target) {
     ring_for(target);
 }
 
-void bx_expect_wait(void) { want(bx_load(&bx.ring->tail)); }
+// Among several that wait in turns the processors are busy: the driver would take ours, and wait there for the write that it has interrupted.
+void bx_expect_wait(void) {
+    const uint32_t last = __atomic_load_n(&bx.ring->flushes.last, __ATOMIC_RELAXED);
+    if (last == 0 || last == bx_thread_id()) want(bx_load(&bx.ring->tail));
+}
 
 int bx_wait_durable(void) {
     bx_ring *ring = bx.ring;

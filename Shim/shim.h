@@ -78,6 +78,8 @@ static inline bool bx_active(void) {
     if (BX_UNLIKELY(__atomic_load_n(&bx.ready, __ATOMIC_ACQUIRE) != 2)) bx_start();
     return bx.active;
 }
+// gettid, without a system call but for the first time.
+uint32_t bx_thread_id(void);
 // One line on stderr, without stdio and without touching errno.
 void bx_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
@@ -111,6 +113,22 @@ enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4, BX_FD_HOLES = 8 };
 
 #define BX_DESCRIPTORS 65536
 
+// When a thread looks next where its client runs (follow.c), in requests.
+struct bx_following {
+    uint16_t interval, left;
+};
+
+// How a client's requests have come so far (receive.c).
+struct bx_client {
+    bool is_prompt;
+    bool never_blocked;     // while it is prompt: the engine has the socket with O_NONBLOCK
+    bool is_awaited;        // the last look found nothing
+    uint8_t doubt;          // times in a row that it was taken for prompt in vain
+    uint16_t streak;        // requests in a row that came in time, since it became what it is
+    uint32_t awaited_since; // milliseconds of a monotonic clock
+    struct bx_following following;
+};
+
 struct bx_fd {
     uint8_t kind;
     uint8_t flags;
@@ -118,9 +136,15 @@ struct bx_fd {
     int32_t private_fd; // of ours, closed together with it, plus one: a separate description for SEEK_HOLE and fills, or a client's
                         // knock; for BX_KIND_PRIVATE: its owner, plus one
     uint32_t slot;      // in the file table
-    uint64_t inode;
-    uint64_t id;
+    union {
+        struct {
+            uint64_t inode;
+            uint64_t id;
+        };
+        struct bx_client client; // of BX_KIND_CLIENT; all zeros at first
+    };
 };
+_Static_assert(sizeof(struct bx_client) <= 2 * sizeof(uint64_t), "a client is cleared with the inode and the id");
 extern struct bx_fd bx_fds[BX_DESCRIPTORS];
 
 static inline struct bx_fd *bx_tracked(int fd) {
@@ -129,13 +153,16 @@ static inline struct bx_fd *bx_tracked(int fd) {
 static inline struct bx_fd *bx_file_at(int fd) {
     return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_FILE ? &bx_fds[fd] : NULL;
 }
+static inline struct bx_client *bx_client_at(int fd) {
+    return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_CLIENT ? &bx_fds[fd].client : NULL;
+}
 void bx_classify_inherited(void);
 int bx_private_descriptor(int fd, struct bx_fd *file);
 // The file's size, or -1 with errno.
 off_t bx_size(int fd);
 int bx_open_any(int dir, const char *path, int flags, mode_t mode);
 int bx_close_descriptor(int fd);
-// Makes `knock` ours, and closes it with the client's connection.
+// Notes a client's connection. Its `knock`, if it has one and not -1, is ours from now on, and closed with it.
 void bx_track_client(int client, int knock);
 
 // ---- The shared file table (table.c).
@@ -158,7 +185,8 @@ void bx_finish(bx_entry *entry, uint32_t state);
 // An entry that names one or two paths, published. `*entry` is NULL when nothing is shipped. -1 with errno on failure.
 int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, const char *path, const char *other);
 int bx_wait_durable(void);
-// Says that somebody is about to wait for all that has been published: the driver wakes up while the last of it is still written.
+// Says that the caller is about to wait for all that has been published. If nobody else has waited since he did, the driver wakes up while
+// the last of it is still written.
 void bx_expect_wait(void);
 void bx_ring_doorbell_if_asleep(void);
 bool bx_driver_is_dead(void);
@@ -170,8 +198,15 @@ void bx_futex_rouse(uint32_t *word, int count);
 
 // Before a wait that sleeps: asks again and again whether it `came`, for a millisecond at the most, or does not watch for it at all.
 // `gap`: nanoseconds that others may have the processor between two looks before we are in their way. 0: only a thread that was
-// the last one to wait too stays awake.
-void bx_stay_awake(bx_watch *watch, int64_t gap, bool (*came)(void *), void *context);
+// the last one to wait too stays awake. True if it came.
+bool bx_stay_awake(bx_watch *watch, int64_t gap, bool (*came)(void *), void *context);
+
+// ---- Clients' requests (receive.c, follow.c).
+
+// Gives a client's socket back the mode that the engine gave it. Any other descriptor is left alone, and so is errno.
+void bx_make_ordinary(int fd);
+// Before a thread sleeps for its client's next request.
+void bx_follow_client(int fd, struct bx_following *following);
 
 // ---- The engine's program (program.c).
 

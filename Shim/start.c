@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 struct bx_state bx;
@@ -71,7 +72,17 @@ static void split_patterns(const char *text) {
     }
 }
 
-static void refresh_pid(void) { bx.pid = (uint32_t)getpid(); }
+static BX_THREAD uint32_t thread_id;
+
+uint32_t bx_thread_id(void) {
+    if (BX_UNLIKELY(thread_id == 0)) thread_id = (uint32_t)syscall(SYS_gettid);
+    return thread_id;
+}
+
+static void refresh_ids(void) {
+    bx.pid = (uint32_t)getpid();
+    thread_id = 0;
+}
 
 void bx_start(void) {
     int expected = 0;
@@ -91,8 +102,8 @@ void bx_start(void) {
         const char *local = getenv("BOREALIS_LOCAL");
         if (local) split_patterns(local);
         map_ring(ring);
-        refresh_pid();
-        pthread_atfork(NULL, NULL, refresh_pid);
+        refresh_ids();
+        pthread_atfork(NULL, NULL, refresh_ids);
         bx_note_directory_change();
         bx_classify_inherited();
         bx.active = true;

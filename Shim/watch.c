@@ -5,9 +5,7 @@
 #include "shim.h"
 
 #include <sched.h>
-#include <sys/syscall.h>
 #include <time.h>
-#include <unistd.h>
 
 #define LIMIT_NANOSECONDS 1000000
 // With a single client, what runs on the processor between two looks is at work for this very wait: the driver, or the client.
@@ -37,18 +35,19 @@ static bool look(int64_t gap, bool (*came)(void *), void *context) {
     }
 }
 
-void bx_stay_awake(bx_watch *watch, int64_t gap, bool (*came)(void *), void *context) {
-    const uint32_t self = (uint32_t)syscall(SYS_gettid);
+bool bx_stay_awake(bx_watch *watch, int64_t gap, bool (*came)(void *), void *context) {
+    const uint32_t self = bx_thread_id();
     const bool alone = __atomic_exchange_n(&watch->last, self, __ATOMIC_RELAXED) == self;
     if (alone) gap = GAP_ALONE_NANOSECONDS;
     uint32_t rest = __atomic_load_n(&watch->rest, __ATOMIC_RELAXED), next;
     do
         next = gap == 0 && rest < REST ? REST : rest > 0 ? rest - 1 : BX_WATCHED;
     while (!__atomic_compare_exchange_n(&watch->rest, &rest, next, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED));
-    if (gap == 0 || rest > 0) return;
+    if (gap == 0 || rest > 0) return false;
 
     uint32_t penalty = 0;
-    if (!look(gap, came, context)) {
+    const bool has_come = look(gap, came, context);
+    if (!has_come) {
         const uint32_t least = alone ? REST_ALONE : REST;
         penalty = watch->penalty * 2;
         if (penalty < least) penalty = least;
@@ -56,4 +55,5 @@ void bx_stay_awake(bx_watch *watch, int64_t gap, bool (*came)(void *), void *con
     }
     watch->penalty = penalty;
     __atomic_store_n(&watch->rest, penalty, __ATOMIC_RELAXED);
+    return has_come;
 }

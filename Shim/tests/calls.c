@@ -28,19 +28,7 @@
 
 #include "borealis_client.h"
 #include "borealis_ring.h"
-
-#define MUST(x)                                                                                \
-    do {                                                                                       \
-        if (!(x)) {                                                                            \
-            fprintf(stderr, "calls.c:%d: %s (%s)\n", __LINE__, #x, strerror(errno));           \
-            exit(1);                                                                           \
-        }                                                                                      \
-    } while (0)
-#define FAILS(x, error)                  \
-    do {                                 \
-        errno = 0;                       \
-        MUST((x) && errno == (error));   \
-    } while (0)
+#include "must.h"
 
 static char page[8192], other[1 << 20];
 
@@ -105,15 +93,31 @@ static const volatile bx_ring *map_ring(void) {
     return ring;
 }
 
-// The write after a sync says that somebody will wait for it, before anybody does; the next one, without a sync between, does not.
+// Until a sync has had to wait.
+static void *write_and_wait(void *fd) {
+    const volatile bx_ring *ring = map_ring();
+    const uint64_t before = ring->sync_waits;
+    do MUST(write(*(int *)fd, "one", 3) == 3 && fdatasync(*(int *)fd) == 0);
+    while (ring->sync_waits == before && !(ring->mode & BX_MODE_LOCAL));
+    MUST(munmap((void *)ring, sizeof *ring) == 0);
+    return NULL;
+}
+
+// The write after a sync says that somebody will wait for it, before anybody does; the next one, without a sync between, does not. Nor does
+// one after another thread's sync.
 static void check_log(void) {
     const volatile bx_ring *ring = map_ring();
     int fd = open("journal", O_RDWR | O_CREAT, 0600);
-    MUST(fd >= 0 && write(fd, "one", 3) == 3 && fdatasync(fd) == 0);
+    MUST(fd >= 0);
+    write_and_wait(&fd);
     const uint64_t before = ring->tail;
     const bool ships = !(ring->mode & BX_MODE_LOCAL);
     MUST(write(fd, "two", 3) == 3 && (!ships || (ring->tail > before && ring->wanted == ring->tail)));
     MUST(write(fd, "three", 5) == 5 && (!ships || ring->wanted < ring->tail));
+    pthread_t thread;
+    pthread_create(&thread, NULL, write_and_wait, &fd);
+    pthread_join(thread, NULL);
+    MUST(write(fd, "four", 4) == 4 && (!ships || ring->wanted < ring->tail));
     MUST(close(fd) == 0 && munmap((void *)ring, sizeof *ring) == 0);
 }
 

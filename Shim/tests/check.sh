@@ -117,6 +117,11 @@ test_watch() { # a flush takes longer than anybody watches for it: those who wai
     grep -qE ' penalty [1-9]' "$work/watch" && grep -q '^mirror: status 0, 0 problems' "$work/watch"
 }
 
+test_requests() { # clients that ask again at once
+    fresh nobody requests
+    mirror nobody requests --mirror "$work/requests.mirror" -- "$out/requests"
+}
+
 test_mapped() { # what the run before left, laid out without a block of it
     fresh nobody calls
     rm -rf "$work/calls.mirror"
@@ -203,7 +208,7 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked watch mapped"
+    tests="unit symbols imports calls linked watch requests mapped"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else

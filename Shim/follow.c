@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Serving a client of this machine on the processor that it runs on.
+//
+// Where all processors are busy, Linux wakes a thread on the one that it ran on last. If its client is on another, each request and each
+// answer goes from one's caches to the other's, and each wake-up takes the other's run queue. So now and then a thread moves over to where
+// its requests come from (SO_INCOMING_CPU in socket(7)). It is not bound there: where processors are idle it is soon taken away again,
+// and tries half as often each time.
+#include "shim.h"
+
+#include <netinet/in.h>
+#include <sched.h>
+
+// In requests.
+#define INTERVAL_MIN 64u
+#define INTERVAL_MAX 8192u
+
+// What comes over a network comes on the processor that the card interrupts, and has nothing more to do with that one.
+static bool is_local(int fd) {
+    struct sockaddr_in peer;
+    return getpeername(fd, (struct sockaddr *)&peer, &(socklen_t){sizeof peer}) == 0 && peer.sin_family == AF_INET &&
+           ntohl(peer.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+static void move_to(int processor) {
+    cpu_set_t allowed, one;
+    if (sched_getaffinity(0, sizeof allowed, &allowed) != 0 || !CPU_ISSET(processor, &allowed)) return;
+    CPU_ZERO(&one);
+    CPU_SET(processor, &one);
+    if (sched_setaffinity(0, sizeof one, &one) == 0) sched_setaffinity(0, sizeof allowed, &allowed);
+}
+
+void bx_follow_client(int fd, struct bx_following *following) {
+    if (BX_LIKELY(following->left-- > 0)) return;
+    int theirs = -1;
+    getsockopt(fd, SOL_SOCKET, SO_INCOMING_CPU, &theirs, &(socklen_t){sizeof theirs});
+    const bool is_beside = theirs == sched_getcpu();
+    if (is_beside || following->interval == 0) following->interval = INTERVAL_MIN;
+    else if (following->interval < INTERVAL_MAX) following->interval *= 2;
+    following->left = following->interval;
+    if (!is_beside && theirs >= 0 && is_local(fd)) move_to(theirs);
+}
