@@ -26,7 +26,7 @@ def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, aft
                 measured = run_slice(system, workload, kind, clients, seconds)
                 done.append({"round": number} | measured)
                 say(f"round {number + 1}/{rounds} {kind} {clients:>2} clients {system.name:<10} {measured['tps']:>8.0f} TPS, "
-                    f"p99 {measured['p99'] * 1000:.1f} ms")
+                    f"p99 {measured['p99'] * 1000:.1f} ms, {measured['processors']['stolen']:.0%} of the processors stolen")
                 if after_slice:
                     after_slice(system)
     return done

@@ -22,6 +22,7 @@ class Usage:
 class Sample:
     wall: float
     usage: dict = field(default_factory=dict)  # role -> {pid: Usage}
+    ticks: dict = field(default_factory=dict)  # of the machine's processors: all, idle, stolen
 
 
 def _read(path):
@@ -89,11 +90,23 @@ def usage(pid):
     return total
 
 
+def ticks():
+    """What all processors did since boot, by proc_stat(5). Stolen ones are those that a hypervisor gave to other machines."""
+    counts = [int(word) for word in _read("/proc/stat").split()[1:9]]
+    return {"all": sum(counts), "idle": counts[3] + counts[4], "stolen": counts[7]}
+
+
+def unused(first, second):
+    """The shares of the processors' time between two samples that were idle, and stolen."""
+    passed = {name: second.ticks[name] - first.ticks[name] for name in first.ticks}
+    return {name: passed[name] / max(1, passed["all"]) for name in ("idle", "stolen")}
+
+
 def sample(roles):
     """One sample of `roles`, a map from role to pids."""
     before = time.time()
     taken = {role: {pid: usage(pid) for pid in pids} for role, pids in roles.items()}
-    return Sample((before + time.time()) / 2, taken)
+    return Sample((before + time.time()) / 2, taken, ticks())
 
 
 def difference(first, second):

@@ -74,9 +74,10 @@ def _costs(title, slices, order):
                 f"{median(s['cpuAfterPerTransaction'] * 1e6 for s in chosen):.0f}", f"{switches:.1f}",
                 f"{counted('flushes'):.2f}", f"{counted('logBytes'):.0f}", f"{counted('shippedBytes'):.0f}",
                 f"{counted('diskBytes') / 1024:.1f}", f"{counted('diskFlushes'):.2f}",
+                *(f"{median(s['processors'][name] for s in chosen) * 100:.0f}" for name in ("idle", "stolen")),
             ])
     head = ["load, clients", "system", "engine us", "storage us", "instance us", "standbys us", "clients us", "after us",
-            "switches", "flushes", "log B", "shipped B", "disk KB", "disk flushes"]
+            "switches", "flushes", "log B", "shipped B", "disk KB", "disk flushes", "idle %", "stolen %"]
     return Table(title, head, body, left=2)
 
 
@@ -142,7 +143,8 @@ def tables(results):
 NOTES = """\
 Medians over {rounds} rounds; a ratio is taken within each round, then the median of the ratios. "after us" is CPU spent once the load
 had ended, until the system was quiet. Log bytes are for one copy; "flushes" are the engine's waits for its log;
-"disk" is what the device did meanwhile, for the whole machine, written back to the end.
+"disk" is what the device did meanwhile, for the whole machine, written back to the end. "idle" and "stolen" are
+shares of all processors; where a hypervisor steals more than a few per cent, a slice tells of the neighbours.
 """
 ENGINE_NOTES = {
     "postgres": """\

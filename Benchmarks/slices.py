@@ -56,6 +56,7 @@ def run_slice(system, workload, kind, clients, seconds):
         "tps": len(window) / length,
         "p50": percentile(window, 0.50), "p95": percentile(window, 0.95), "p99": percentile(window, 0.99),
         "cpuPerTransaction": {role: one.cpu / count for role, one in spent.items()},
+        "processors": processes.unused(first, second),
         "cpuAfterPerTransaction": after / total, "becameQuiet": quiet,
         "switchesPerTransaction": {role: one.switches / count for role, one in spent.items()},
         "counters": {name: now[name] - counters[name] for name in now},
