@@ -40,8 +40,8 @@ final class FaultyTransport: StorageTransport {
 
     var isAnyLate: Bool { inner.isAnyLate }
 
-    func catchUp(isAwaited: Bool) {
-        if !isCut { inner.catchUp(isAwaited: isAwaited) }
+    func catchUp(awaitedSince awaited: Int64?) {
+        if !isCut { inner.catchUp(awaitedSince: awaited) }
     }
 
     func send(_ orders: [SegmentOrder]) {

@@ -51,15 +51,21 @@ extension VolumeDriver {
                 tick()
             }
             if worked { continue }
-            if isDue, transport.isAnyLate { transport.catchUp(isAwaited: isCommitLate(now)) }
+            if transport.isAnyLate { catchUp(now: now, lastBatch: lastWork) }
             sleep(isIdle: now - lastWork > Self.idleNanoseconds)
             isDue = true
         }
     }
 
-    private func isCommitLate(_ now: Int64) -> Bool {
-        guard let oldest = core.withLock({ $0.inFlight.first?.sent }) else { return false }
-        return now - oldest >= Int64(Self.lateMilliseconds) * 1_000_000
+    /// Has the late storage process hear of its batches if commits wait, or if no more are coming. Not whenever the pump wakes: that may
+    /// be for a commit that is still being written, and which would wait behind the flush of those.
+    private func catchUp(now: Int64, lastBatch: Int64) {
+        let overdue = now - Int64(Self.lateMilliseconds) * 1_000_000
+        if let oldest = core.withLock({ $0.inFlight.first?.sent }), oldest <= overdue {
+            transport.catchUp(awaitedSince: oldest)
+        } else if lastBatch <= overdue {
+            transport.catchUp(awaitedSince: nil)
+        }
     }
 
     /// Whether somebody waits for what is in the ring, or there is a batch's worth of it.

@@ -40,8 +40,8 @@ protocol StorageTransport: Sendable {
     /// Whether a storage process has not heard of all batches yet: see `LateProcess`.
     var isAnyLate: Bool { get }
     /// Has it hear of them.
-    /// - Parameter isAwaited: whether commits have waited for the other ones for too long
-    func catchUp(isAwaited: Bool)
+    /// - Parameter awaited: if commits have waited for the other ones for too long, since when: monotonic, nanoseconds
+    func catchUp(awaitedSince awaited: Int64?)
     /// In their order, and with few writes and flushes: to take a large volume over takes thousands.
     func send(_ orders: [SegmentOrder])
     /// Asks; not on the commit path.
@@ -128,7 +128,7 @@ final class LocalTransport: StorageTransport {
 
     var isAnyLate: Bool { false }
 
-    func catchUp(isAwaited: Bool) {}
+    func catchUp(awaitedSince awaited: Int64?) {}
 
     /// About so much is journaled with one flush; others commit in between.
     private static let flushBytes = 1 << 20
@@ -184,12 +184,13 @@ final class RemoteTransport: StorageTransport {
 
     func append(_ parts: [StorageHost.AppendedPart], vdl: LSN) {
         let batch = Batch(parts: parts, vdl: vdl)
+        let now = bx_monotonic_ns()
         let spared = late.withLock { late in
-            canSpare(late.index, batch) && late.keepsWaiting(batch, now: bx_monotonic_ns()) ? late.index : nil
+            canSpare(late.index, batch) && late.keepsWaiting(batch, now: now) ? late.index : nil
         }
-        if spared == nil { catchUp(isAwaited: false) }
+        if spared == nil { catchUp(awaitedSince: nil) }
         for index in clients.indices where index != spared { send([batch], to: index) }
-        if late.withLock({ $0.isFarBehind }) { catchUp(isAwaited: false) }
+        if late.withLock({ $0.isFarBehind(now: now) }) { catchUp(awaitedSince: nil) }
     }
 
     /// Whether a batch can become durable without a process.
@@ -202,10 +203,10 @@ final class RemoteTransport: StorageTransport {
 
     var isAnyLate: Bool { late.withLock { $0.isBehind } }
 
-    func catchUp(isAwaited: Bool) {
+    func catchUp(awaitedSince awaited: Int64?) {
         let (index, batches) = late.withLock { late in
             let missed = (late.index, late.catchUp())
-            if isAwaited { late.passOn(now: bx_monotonic_ns()) }
+            if let awaited { late.commitsWait(since: awaited, now: bx_monotonic_ns()) }
             return missed
         }
         if !batches.isEmpty { send(batches, to: index) }

@@ -245,7 +245,7 @@ package final class VolumeDriver: Sendable {
             for group in groups { for node in nodes { resend(group, node) } }
         } else {
             // Commits need whoever has not heard of them.
-            transport.catchUp(isAwaited: false)
+            transport.catchUp(awaitedSince: nil)
         }
         changes.signal()
     }

@@ -4,24 +4,55 @@ import Testing
 import VolumeDriver
 
 struct LateProcessTests {
+    private static let millisecond: Int64 = 1_000_000
+
+    /// Holds a batch back, and has it waited for until `end`.
+    private func wait(_ late: inout LateProcess<Int>, from sent: Int64, to end: Int64) {
+        _ = late.keepsWaiting(0, now: sent * Self.millisecond)
+        _ = late.catchUp()
+        late.commitsWait(since: sent * Self.millisecond, now: end * Self.millisecond)
+    }
+
     @Test func `the late process hears of a few batches together, in order`() {
         var late = LateProcess<Int>(of: 3)
         #expect(late.index == 2 && !late.isBehind)
         var heldBack: [Int] = []
-        while late.keepsWaiting(heldBack.count, now: 0), heldBack.count < 100 { heldBack.append(heldBack.count) }
-        #expect(late.isFarBehind && heldBack.count > 1 && heldBack.count < 100)
+        while !late.isFarBehind(now: 0), heldBack.count < 100, late.keepsWaiting(heldBack.count, now: 0) {
+            heldBack.append(heldBack.count)
+        }
+        #expect(late.isFarBehind(now: 0) && heldBack.count > 1 && heldBack.count < 100)
         let missed = late.catchUp()
         #expect(missed == heldBack && !late.isBehind)
-        let waitsAgain = late.keepsWaiting(0, now: 0)
-        #expect(waitsAgain)
     }
 
-    @Test func `if commits wait, all hear at once for a while, and another one is late then`() {
+    @Test func `it is far behind by the age of the first batch that it has not heard of`() {
         var late = LateProcess<Int>(of: 3)
-        late.passOn(now: 0)
-        let (waitsSoon, waitsLater) = (late.keepsWaiting(1, now: 1), late.keepsWaiting(1, now: 1_000_000_000))
-        #expect(late.index == 0 && !waitsSoon && waitsLater)
-        late.passOn(now: 1_000_000_000)
+        #expect(!late.isFarBehind(now: 1000 * Self.millisecond))
+        _ = late.keepsWaiting(1, now: 1000 * Self.millisecond)
+        _ = late.keepsWaiting(2, now: 1009 * Self.millisecond)
+        #expect(!late.isFarBehind(now: 1009 * Self.millisecond) && late.isFarBehind(now: 1010 * Self.millisecond))
+    }
+
+    @Test func `if commits wait again and again, all hear at once for a while, and another one is late then`() {
+        var late = LateProcess<Int>(of: 3)
+        wait(&late, from: 0, to: 5)
+        wait(&late, from: 6, to: 11)
+        let waitsSoon = late.keepsWaiting(1, now: 12 * Self.millisecond)
+        #expect(late.index == 0 && !waitsSoon)
+        wait(&late, from: 1000, to: 1005)
         #expect(late.index == 1)
+    }
+
+    @Test func `a machine that stands still now and then changes nothing`() {
+        var late = LateProcess<Int>(of: 3)
+        for stall: Int64 in [0, 100] {
+            wait(&late, from: stall, to: stall + 5)
+            late.commitsWait(since: stall * Self.millisecond, now: (stall + 15) * Self.millisecond)
+            for batch in 20..<100 {
+                let waits = late.keepsWaiting(batch, now: (stall + Int64(batch)) * Self.millisecond)
+                #expect(waits && late.index == 2)
+                _ = late.catchUp()
+            }
+        }
     }
 }
