@@ -46,7 +46,8 @@ extension RDSService {
                     "The region's machine lacks what an activity stream takes: install \(missing).")
             }
             let stream = ActivityStream(
-                masterKey: key, created: now, isUrgent: input.boolean("ApplyImmediately") == true)
+                masterKey: key, keyAsNamed: input.string("KmsKeyId"), created: now,
+                isUrgent: input.boolean("ApplyImmediately") == true)
             record.activity = stream
             state.clusters[record.id] = record
             var answer = described(stream, of: record)
@@ -82,7 +83,7 @@ extension RDSService {
 
     private func described(_ stream: ActivityStream, of cluster: ClusterRecord) -> [String: AWSValue] {
         [
-            "KmsKeyId": .string(account.keyARN("key/\(stream.masterKey)")),
+            "KmsKeyId": .string(stream.keyName),
             "KinesisStreamName": .string(cluster.streamName), "Status": .string(stream.status),
         ]
     }
@@ -92,7 +93,7 @@ extension RDSService {
         guard let stream = cluster.activity else { return ["ActivityStreamStatus": "stopped"] }
         return [
             "ActivityStreamStatus": .string(stream.status), "ActivityStreamMode": "async",
-            "ActivityStreamKmsKeyId": .string(account.keyARN("key/\(stream.masterKey)")),
+            "ActivityStreamKmsKeyId": .string(stream.keyName),
             "ActivityStreamKinesisStreamName": .string(cluster.streamName),
         ]
     }

@@ -164,7 +164,7 @@ extension RDSService {
     // MARK: - Change
 
     /// Has the region that decides do it, which may be this one.
-    private func decide(_ wish: GlobalWish, about global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
+    func decide(_ wish: GlobalWish, about global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
         do {
             if let regions, global.decider != account.region { return try await regions.ask(wish, of: global) }
             return try await update { state in

@@ -5,12 +5,9 @@ internal import AWSProtocol
 /// Tags of everything that has an ARN.
 extension RDSService {
     static let tagHandlers: [String: Handler] = [
-        "AddTagsToResource": { try await $0.addTags($1) },
-        "RemoveTagsFromResource": { try await $0.removeTags($1) },
-        "ListTagsForResource": { service, input in
-            _ = try Filters<Tag>(input, [:])
-            return ["TagList": tagList(try service.tagged(input.required("ResourceName"), in: service.state).tags)]
-        },
+        "AddTagsToResource": { try await $0.retag($1, TagChange(added: $1.tags())) },
+        "RemoveTagsFromResource": { try await $0.retag($1, TagChange(removed: Set($1.strings("TagKeys") ?? []))) },
+        "ListTagsForResource": { try $0.listTags($1) },
     ]
 
     private struct Tagged {
@@ -77,27 +74,41 @@ extension RDSService {
         return found
     }
 
-    private func addTags(_ input: Input) async throws -> AWSValue {
+    private func globalCluster(tagged arn: String) throws(AWSError) -> GlobalClusterRecord? {
+        arn.hasPrefix(account.arn("global-cluster", "")) ? try globalCluster(arn, in: state) : nil
+    }
+
+    private func listTags(_ input: Input) throws -> AWSValue {
+        _ = try Filters<Tag>(input, [:])
         let arn = try input.required("ResourceName")
-        let added = try input.tags()
+        return ["TagList": Self.tagList(try globalCluster(tagged: arn)?.tags ?? tagged(arn, in: state).tags)]
+    }
+
+    private func retag(_ input: Input, _ change: TagChange) async throws -> AWSValue {
+        let arn = try input.required("ResourceName")
+        if let global = try globalCluster(tagged: arn) {
+            _ = try await decide(.retag(change), about: global)
+            return [:]
+        }
         return try await update { state in
             let resource = try tagged(arn, in: state)
-            let tags = Self.merge(added, into: resource.tags)
-            guard tags.count <= Quota.tagsPerResource else {
-                throw AWSError.invalidValue("A resource has at most \(Quota.tagsPerResource) tags.")
-            }
+            guard let tags = change.applied(to: resource.tags) else { throw AWSError.invalidValue(TagChange.tooMany) }
             resource.set(&state, tags)
             return [:]
         }
     }
+}
 
-    private func removeTags(_ input: Input) async throws -> AWSValue {
-        let arn = try input.required("ResourceName")
-        let keys = Set(input.strings("TagKeys") ?? [])
-        return try await update { state in
-            let resource = try tagged(arn, in: state)
-            resource.set(&state, resource.tags.filter { !keys.contains($0.key) })
-            return [:]
-        }
+/// What a client asks of a resource's tags.
+package struct TagChange: Codable, Sendable {
+    static let tooMany = "A resource has at most \(Quota.tagsPerResource) tags."
+
+    var added: [Tag] = []
+    var removed: Set<String> = []
+
+    /// Nil: they would be too many.
+    func applied(to old: [Tag]) -> [Tag]? {
+        let tags = RDSService.merge(added, into: old.filter { !removed.contains($0.key) })
+        return tags.count <= Quota.tagsPerResource ? tags : nil
     }
 }

@@ -7,6 +7,8 @@ internal import Engines
 package struct ActivityStream: Codable, Equatable, Sendable {
     /// The id of the key that its records are sealed under.
     package var masterKey: String
+    /// What the client has called that key. He is told the same, or Terraform would make the stream anew each time; nil: the id.
+    package var keyAsNamed: String?
     package var created: Timestamp
     /// False: it is to end.
     package var isWanted = true
@@ -19,6 +21,8 @@ package struct ActivityStream: Codable, Equatable, Sendable {
 
     /// What Kinesis calls the stream of the cluster with this resource id.
     package static func name(ofCluster resource: String) -> String { "aws-rds-das-\(resource)" }
+
+    var keyName: String { keyAsNamed ?? masterKey }
 
     /// As clients read it.
     var status: String { isWanted ? isStarted ? "started" : "starting" : "stopping" }

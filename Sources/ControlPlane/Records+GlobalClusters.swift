@@ -78,6 +78,7 @@ package enum GlobalWish: Codable, Sendable {
     case join(region: String, cluster: String)
     case leave(region: String)
     case change(name: String?, isDeletionProtected: Bool?)
+    case retag(TagChange)
     case delete
     case switchOver(to: String)
 }
@@ -106,6 +107,11 @@ extension GlobalClusterRecord {
         case .change(let name, let isProtected):
             self.name = name ?? self.name
             isDeletionProtected = isProtected ?? isDeletionProtected
+        case .retag(let change):
+            guard let changed = change.applied(to: tags) else {
+                throw GlobalRefusal(shape: "InvalidParameterValue", message: TagChange.tooMany)
+            }
+            tags = changed
         case .delete:
             guard members.isEmpty else {
                 throw .state("Global cluster \(name) is not empty: remove its members first.")

@@ -87,7 +87,7 @@ def streaming(api, name, key):
     until("the stream has started", has("started"), 60)
     refused(api.rds.start_activity_stream, "InvalidDBClusterStateFault", ResourceArn=arn, Mode="async", KmsKeyId=key)
     found = api.cluster(name)
-    assert (found["ActivityStreamMode"], found["ActivityStreamKmsKeyId"].split("/")[-1]) == ("async", key)
+    assert (found["ActivityStreamMode"], found["ActivityStreamKmsKeyId"]) == ("async", key)
     assert found["ActivityStreamKinesisStreamName"] == f"aws-rds-das-{found['DbClusterResourceId']}"
     reader = Reader(api, found)
     assert reader.stream in reader.kinesis.list_streams()["StreamNames"]

@@ -124,6 +124,17 @@ def test_a_secondary_cluster_has_what_the_primary_one_has(regions):
         assert refused.returncode != 0 and "is in a global cluster" in refused.stderr
 
 
+def test_tags_are_changed_in_any_region_for_all(regions):
+    arn = regions.rds[AWAY].describe_global_clusters()["GlobalClusters"][0]["GlobalClusterArn"]
+    kept, dropped = {"Key": "team", "Value": "web"}, {"Key": "trial", "Value": "yes"}
+    regions.rds[AWAY].add_tags_to_resource(ResourceName=arn, Tags=[kept, dropped])
+    regions.rds[AWAY].remove_tags_from_resource(ResourceName=arn, TagKeys=["trial"])
+    for rds in regions.rds.values():
+        assert rds.list_tags_for_resource(ResourceName=arn)["TagList"] == [kept]
+    with pytest.raises(regions.rds[AWAY].exceptions.ClientError, match="InvalidParameterValue.*at most 50 tags"):
+        regions.rds[AWAY].add_tags_to_resource(ResourceName=arn, Tags=[{"Key": f"k{n}", "Value": ""} for n in range(50)])
+
+
 def test_a_switchover_loses_nothing(regions, committer):
     with regions.connect(HOME) as connection:
         known = Committer.numbers(connection)
