@@ -13,7 +13,7 @@ SEEDS ?= 1..2000
 MINUTES ?= 10
 ENGINE ?= postgres
 
-.PHONY: run setup build shim test unit integration sim fuzz soak torture bench bench-failover bench-proxy bench-api lint format down clean
+.PHONY: run setup build shim test unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
 
 ## Install what is missing, build, start a region with a cluster of each engine, print a psql and a mysql line.
 run: setup build
@@ -65,6 +65,10 @@ soak: setup build
 ## Random kills under load: make torture MINUTES=30
 torture: build
 	Tests/Integration/torture --minutes $(MINUTES)
+
+## Terraform itself applies, changes and destroys Examples/terraform.
+terraform: setup build
+	scripts/test-terraform
 
 ## Stock and Borealis, measured on this machine: make bench ENGINE=mariadb ARGS="--rounds 1"; ARGS=--help tells more.
 bench: setup build
