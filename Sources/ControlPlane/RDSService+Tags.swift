@@ -106,9 +106,9 @@ package struct TagChange: Codable, Sendable {
     var added: [Tag] = []
     var removed: Set<String> = []
 
-    /// Nil: they would be too many.
+    /// Nil: they would be too many. Removing is never refused: a snapshot may have inherited more than the quota.
     func applied(to old: [Tag]) -> [Tag]? {
         let tags = RDSService.merge(added, into: old.filter { !removed.contains($0.key) })
-        return tags.count <= Quota.tagsPerResource ? tags : nil
+        return added.isEmpty || tags.count <= Quota.tagsPerResource ? tags : nil
     }
 }
