@@ -33,6 +33,23 @@ import Testing
         #expect(count == (try await quota("DBClusters")))
     }
 
+    @Test func `a snapshot that has inherited too many tags gets no more, and loses any`() async throws {
+        let tags = { (prefix: String) in AWSValue.list((0..<30).map { ["Key": .string("\(prefix)\($0)")] }) }
+        let cluster = ServiceFixture.cluster("c").with(["CopyTagsToSnapshot": true, "Tags": tags("own")])
+        _ = try await fixture.perform("CreateDBCluster", cluster)
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.reconcile(ScriptedPlane()) { $0.instances["i"]?.status == .available }
+        let made = try await fixture.perform(
+            "CreateDBClusterSnapshot",
+            ["DBClusterIdentifier": "c", "DBClusterSnapshotIdentifier": "s", "Tags": tags("new")])
+        let named: AWSValue = ["ResourceName": try #require(made["DBClusterSnapshot"]?["DBClusterSnapshotArn"])]
+        await #expect(throws: AWSError.self) {
+            try await fixture.perform("AddTagsToResource", named.with(["Tags": [["Key": "more"]]]))
+        }
+        _ = try await fixture.perform("RemoveTagsFromResource", named.with(["TagKeys": ["own0"]]))
+        #expect(try await fixture.perform("ListTagsForResource", named)["TagList"]?.list?.count == 59)
+    }
+
     @Test func `a cluster has a writer and fifteen readers, a region so many instances`() async throws {
         let all = try await quota("DBInstances")
         var made = 0

@@ -91,9 +91,7 @@ struct Input: Sendable {
             }
             tags.append(Tag(key: key, value: text))
         }
-        guard tags.count <= Quota.tagsPerResource else {
-            throw .invalidValue("A resource has at most \(Quota.tagsPerResource) tags.")
-        }
+        guard tags.count <= Quota.tagsPerResource else { throw .invalidValue(TagChange.tooMany) }
         return tags
     }
 

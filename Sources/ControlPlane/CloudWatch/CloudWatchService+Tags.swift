@@ -7,16 +7,10 @@ extension CloudWatchService {
     static let alarmTagHandlers: [String: Handler] = [
         "ListTagsForResource": { service, input in
             let alarm = try service.tagged(try input.required("ResourceARN"), in: service.keeper.state)
-            return ["Tags": RDSService.tagList(alarm.tags)]
+            return ["Tags": AWSValue(tags: alarm.tags)]
         },
-        "TagResource": { service, input in
-            let added = try input.tags()
-            return try await service.changeTags(input) { RDSService.merge(added, into: $0) }
-        },
-        "UntagResource": { service, input in
-            let keys = Set(input.strings("TagKeys") ?? [])
-            return try await service.changeTags(input) { tags in tags.filter { !keys.contains($0.key) } }
-        },
+        "TagResource": { try await $0.retag($1, TagChange(added: $1.tags())) },
+        "UntagResource": { try await $0.retag($1, TagChange(removed: Set($1.strings("TagKeys") ?? []))) },
     ]
 
     private func tagged(_ arn: String, in state: DesiredState) throws(AWSError) -> AlarmRecord {
@@ -26,16 +20,11 @@ extension CloudWatchService {
         return alarm
     }
 
-    private func changeTags(
-        _ input: Input, _ change: @escaping @Sendable ([Tag]) -> [Tag]
-    ) async throws -> AWSValue {
+    private func retag(_ input: Input, _ change: TagChange) async throws -> AWSValue {
         let arn = try input.required("ResourceARN")
         try await keeper.update { state in
             let alarm = try tagged(arn, in: state)
-            let tags = change(alarm.tags)
-            guard tags.count <= Quota.tagsPerResource else {
-                throw AWSError.invalidValue("A resource has at most \(Quota.tagsPerResource) tags.")
-            }
+            guard let tags = change.applied(to: alarm.tags) else { throw AWSError.invalidValue(TagChange.tooMany) }
             state.alarms[alarm.id]?.tags = tags
         }
         return [:]

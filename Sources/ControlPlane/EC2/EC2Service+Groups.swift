@@ -68,7 +68,7 @@ extension EC2Service {
             state.securityGroups[group.id] = group
             return [
                 "GroupId": .string(group.id), "SecurityGroupArn": .string(arn(of: group.id)),
-                "Tags": RDSService.tagList(group.tags),
+                "Tags": AWSValue(tags: group.tags),
             ]
         }
     }
@@ -107,7 +107,7 @@ extension EC2Service {
         [
             "GroupId": .string(group.id), "GroupName": .string(group.name), "Description": .string(group.description),
             "VpcId": .string(VirtualNetwork.id), "OwnerId": .string(account.id),
-            "SecurityGroupArn": .string(arn(of: group.id)), "Tags": RDSService.tagList(group.tags),
+            "SecurityGroupArn": .string(arn(of: group.id)), "Tags": AWSValue(tags: group.tags),
             "IpPermissions": permissions(group.rules.filter { !$0.traffic.isEgress }),
             "IpPermissionsEgress": permissions(group.rules.filter(\.traffic.isEgress)),
         ]

@@ -152,7 +152,7 @@ extension EC2Service {
         var fields = common(rule, of: group)
         fields["GroupOwnerId"] = .string(account.id)
         fields["SecurityGroupRuleArn"] = .string(arn(of: rule.id))
-        fields["Tags"] = RDSService.tagList(rule.tags)
+        fields["Tags"] = AWSValue(tags: rule.tags)
         if case .group(let id) = rule.traffic.peer {
             fields["ReferencedGroupInfo"] = ["GroupId": .string(id), "UserId": .string(account.id)]
         }

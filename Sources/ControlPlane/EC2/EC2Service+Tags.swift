@@ -7,7 +7,7 @@ extension EC2Service {
     static let tagHandlers: [String: Handler] = [
         "CreateTags": { service, input in
             let added = try input.tags()
-            return try await service.changeTags(input) { RDSService.merge(added, into: $0) }
+            return try await service.changeTags(input) { $0.merging(added) }
         },
         "DeleteTags": { service, input in
             guard let named = input.structures("Tags") else { return try await service.changeTags(input) { _ in [] } }
@@ -76,9 +76,7 @@ extension EC2Service {
     }
 
     private func checked(_ tags: [Tag]) throws(AWSError) -> [Tag] {
-        guard tags.count <= Quota.tagsPerResource else {
-            throw AWSError("TagLimitExceeded", "A resource has at most \(Quota.tagsPerResource) tags.")
-        }
+        guard tags.count <= Quota.tagsPerResource else { throw AWSError("TagLimitExceeded", TagChange.tooMany) }
         return tags
     }
 

@@ -135,7 +135,7 @@ extension RDSService {
             "GlobalClusterArn": .string(account.arn("global-cluster", global.name)),
             "Status": .string(global.isDeleted ? "deleting" : status), "Engine": .string(global.engine),
             "EngineVersion": .string(global.engineVersion), "StorageEncrypted": true,
-            "DeletionProtection": .boolean(global.isDeletionProtected), "TagList": Self.tagList(global.tags),
+            "DeletionProtection": .boolean(global.isDeletionProtected), "TagList": AWSValue(tags: global.tags),
             "GlobalClusterMembers": .list(
                 global.members.map { member in
                     let isWriter = member.region == global.primary

@@ -101,7 +101,7 @@ extension IAMService {
         }
         let found = try identity(kind, input, in: keeper.state)
         guard !found.tags.isEmpty else { return [kind.noun: describe(found)] }
-        let tags = RDSService.tagList(found.tags)
+        let tags = AWSValue(tags: found.tags)
         return [kind.noun: .structure((describe(found).structure ?? [:]).merging(["Tags": tags]) { $1 })]
     }
 

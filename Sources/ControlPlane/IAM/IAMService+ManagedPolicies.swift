@@ -10,7 +10,7 @@ extension IAMService {
             let (arn, state) = (try input.required("PolicyArn"), service.keeper.state)
             if let policy = AWSManagedPolicy.all[arn] { return ["Policy": service.describe(policy, in: state)] }
             let policy = try service.managed(input, in: state)
-            let tags = RDSService.tagList(policy.tags)
+            let tags = AWSValue(tags: policy.tags)
             let fields = service.describe(policy, in: state).structure ?? [:]
             return ["Policy": .structure(fields.merging(["Tags": tags]) { $1 })]
         },

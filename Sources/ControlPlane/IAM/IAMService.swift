@@ -145,9 +145,7 @@ package struct IAMService: AWSService {
 
     /// Tags with those of a call; each key has one value.
     func tags(_ old: [Tag], with input: Input) throws(AWSError) -> [Tag] {
-        let new = try input.tags()
-        let tags = old.filter { tag in !new.contains { $0.key == tag.key } } + new
-        guard tags.count <= Quota.tagsPerResource else {
+        guard let tags = TagChange(added: try input.tags()).applied(to: old) else {
             throw fault("LimitExceededException", "Cannot exceed quota for TagsPerResource: \(Quota.tagsPerResource)")
         }
         return tags

@@ -303,7 +303,7 @@ extension RDSService {
             "StorageType": .string(cluster.storageType), "DeletionProtection": .boolean(cluster.isDeletionProtected),
             "HttpEndpointEnabled": .boolean(cluster.hasHTTPEndpoint == true),
             "CopyTagsToSnapshot": .boolean(cluster.copiesTagsToSnapshots), "CrossAccountClone": false,
-            "DomainMemberships": [], "TagList": Self.tagList(cluster.tags), "NetworkType": "IPV4",
+            "DomainMemberships": [], "TagList": AWSValue(tags: cluster.tags), "NetworkType": "IPV4",
             "DatabaseInsightsMode": "standard", "PerformanceInsightsEnabled": false,
             "ClusterScalabilityType": "standard",
             "AutoMinorVersionUpgrade": .boolean(cluster.upgradesMinorVersions),

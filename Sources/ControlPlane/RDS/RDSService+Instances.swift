@@ -241,7 +241,7 @@ extension RDSService {
             "DBInstanceArn": .string(account.arn("db", instance.id)),
             "IAMDatabaseAuthenticationEnabled": .boolean(cluster.hasTokenLogins == true),
             "PerformanceInsightsEnabled": false, "DeletionProtection": .boolean(cluster.isDeletionProtected),
-            "AssociatedRoles": [], "TagList": Self.tagList(instance.tags), "NetworkType": "IPV4",
+            "AssociatedRoles": [], "TagList": AWSValue(tags: instance.tags), "NetworkType": "IPV4",
             "DatabaseInsightsMode": "standard",
             // The engine's own certificate is renewed by the supervisor; when it ends is not known here.
             "CertificateDetails": ["CAIdentifier": .string(instance.certificateAuthority)],

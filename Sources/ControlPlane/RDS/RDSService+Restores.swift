@@ -204,7 +204,7 @@ extension RDSService {
         fields["Status"] = .string(Self.status(backup))
         fields["Region"] = .string(account.region)
         fields["DBClusterArn"] = .string(account.arn("cluster", backup.cluster.id))
-        fields["TagList"] = Self.tagList(backup.cluster.tags)
+        fields["TagList"] = AWSValue(tags: backup.cluster.tags)
         if let window = backup.window {
             fields["RestoreWindow"] = [
                 "EarliestTime": .timestamp(Timestamp(window.earliest)),

@@ -44,7 +44,7 @@ extension RDSService {
     ) throws(AWSError) -> SnapshotRecord {
         let snapshot = SnapshotRecord(
             id: id, of: cluster, created: .now,
-            tags: cluster.copiesTagsToSnapshots ? Self.merge(tags, into: cluster.tags) : tags)
+            tags: cluster.copiesTagsToSnapshots ? cluster.tags.merging(tags) : tags)
         try add(snapshot, to: &state)
         return snapshot
     }
@@ -62,7 +62,7 @@ extension RDSService {
             try checkAvailable(source)
             var copy = SnapshotRecord(
                 id: id, of: source.cluster, created: source.created,
-                tags: input.boolean("CopyTags") == true ? Self.merge(tags, into: source.tags) : tags)
+                tags: input.boolean("CopyTags") == true ? source.tags.merging(tags) : tags)
             copy.cluster.masterKey = masterKey ?? source.cluster.masterKey
             copy.origin = source.content
             copy.source = source.id
@@ -153,7 +153,7 @@ extension RDSService {
             "SnapshotCreateTime": .timestamp(snapshot.created), "SnapshotType": .string(snapshot.type),
             "PercentProgress": snapshot.status == .creating ? 0 : 100,
             "DBClusterSnapshotArn": .string(account.arn("cluster-snapshot", snapshot.id)),
-            "TagList": Self.tagList(snapshot.tags),
+            "TagList": AWSValue(tags: snapshot.tags),
         ]
         if let source = snapshot.source {
             more["SourceDBClusterSnapshotArn"] = .string(account.arn("cluster-snapshot", source))

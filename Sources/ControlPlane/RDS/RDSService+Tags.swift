@@ -81,7 +81,7 @@ extension RDSService {
     private func listTags(_ input: Input) throws -> AWSValue {
         _ = try Filters<Tag>(input, [:])
         let arn = try input.required("ResourceName")
-        return ["TagList": Self.tagList(try globalCluster(tagged: arn)?.tags ?? tagged(arn, in: state).tags)]
+        return ["TagList": AWSValue(tags: try globalCluster(tagged: arn)?.tags ?? tagged(arn, in: state).tags)]
     }
 
     private func retag(_ input: Input, _ change: TagChange) async throws -> AWSValue {
@@ -96,19 +96,5 @@ extension RDSService {
             resource.set(&state, tags)
             return [:]
         }
-    }
-}
-
-/// What a client asks of a resource's tags.
-package struct TagChange: Codable, Sendable {
-    static let tooMany = "A resource has at most \(Quota.tagsPerResource) tags."
-
-    var added: [Tag] = []
-    var removed: Set<String> = []
-
-    /// Nil: they would be too many. Removing is never refused: a snapshot may have inherited more than the quota.
-    func applied(to old: [Tag]) -> [Tag]? {
-        let tags = RDSService.merge(added, into: old.filter { !removed.contains($0.key) })
-        return added.isEmpty || tags.count <= Quota.tagsPerResource ? tags : nil
     }
 }

@@ -150,12 +150,4 @@ package struct RDSService: AWSService {
         }
         return offer
     }
-
-    static func tagList(_ tags: [Tag]) -> AWSValue {
-        .list(tags.map { ["Key": .string($0.key), "Value": .string($0.value)] })
-    }
-
-    static func merge(_ tags: [Tag], into old: [Tag]) -> [Tag] {
-        old.filter { tag in !tags.contains { $0.key == tag.key } } + tags
-    }
 }

@@ -115,10 +115,10 @@ struct SecretsService: AWSService {
     private func tag(_ input: Input) async throws -> AWSValue {
         let added = try input.tags()
         _ = try await change(input) { secret in
-            secret.tags = RDSService.merge(added, into: secret.tags)
-            guard secret.tags.count <= Quota.tagsPerResource else {
-                throw fault("InvalidParameterException", "A secret has at most \(Quota.tagsPerResource) tags.")
+            guard let tags = TagChange(added: added).applied(to: secret.tags) else {
+                throw fault("InvalidParameterException", TagChange.tooMany)
             }
+            secret.tags = tags
         }
         return [:]
     }
@@ -335,7 +335,7 @@ struct SecretsService: AWSService {
             "ARN": .string(secret.arn(account)), "Name": .string(secret.id),
             "RotationEnabled": .boolean(secret.rotationDays != nil),
             "CreatedDate": .timestamp(secret.created), "LastChangedDate": .timestamp(secret.changed),
-            "Tags": RDSService.tagList(secret.tags), versions: .structure(stages),
+            "Tags": AWSValue(tags: secret.tags), versions: .structure(stages),
         ]
         if let text = secret.description { fields["Description"] = .string(text) }
         if let deletion = secret.deletion { fields["DeletedDate"] = .timestamp(deletion) }

@@ -17,11 +17,6 @@ extension StateRecord {
     package static func upgrade(_ fields: inout [String: Any]) {}
 }
 
-package struct Tag: Codable, Equatable, Sendable {
-    package var key: String
-    package var value: String
-}
-
 /// What clients read as a cluster's or an instance's status, and what the reconciler works off.
 package enum ResourceStatus: String, Codable, Sendable {
     case creating, available, modifying, rebooting, renaming, starting, stopping, stopped, deleting

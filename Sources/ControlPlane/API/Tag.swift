@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import AWSProtocol
+
+package struct Tag: Codable, Equatable, Sendable {
+    package var key: String
+    package var value: String
+}
+
+/// What a client asks of a resource's tags.
+package struct TagChange: Codable, Sendable {
+    static let tooMany = "A resource has at most \(Quota.tagsPerResource) tags."
+
+    var added: [Tag] = []
+    var removed: Set<String> = []
+
+    /// Nil: they would be too many. Removing is never refused: a snapshot may have inherited more than the quota.
+    func applied(to old: [Tag]) -> [Tag]? {
+        let tags = old.filter { !removed.contains($0.key) }.merging(added)
+        return added.isEmpty || tags.count <= Quota.tagsPerResource ? tags : nil
+    }
+}
+
+extension [Tag] {
+    /// A key that both have gets its new value.
+    func merging(_ new: [Tag]) -> [Tag] { filter { tag in !new.contains { $0.key == tag.key } } + new }
+}
+
+extension AWSValue {
+    init(tags: [Tag]) { self = .list(tags.map { ["Key": .string($0.key), "Value": .string($0.value)] }) }
+}
