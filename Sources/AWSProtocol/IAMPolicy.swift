@@ -1,11 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What somebody may do, in the language of AWS's Identity and Access Management: an identity-based policy, without `Principal`,
-/// or a role's trust policy, which has that and no `Resource`.
+/// What somebody may do, in the language of AWS's Identity and Access Management.
 ///
 /// What is not understood makes a document invalid, for it may be what forbids something. The grammar is that of
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html>.
 package struct IAMPolicy: Sendable {
+    /// Who or what has it, which says what its statements name.
+    package enum Kind: Sendable {
+        /// A user, a group or a role: `Resource`, and no `Principal`.
+        case identity
+        /// A role, of those who may assume it: `Principal`, and no `Resource`.
+        case trust
+        /// A key or a topic: both.
+        case resource
+    }
+
     /// An action on one resource.
     package struct Request: Sendable {
         /// `SERVICE:OPERATION`
@@ -14,7 +23,7 @@ package struct IAMPolicy: Sendable {
         package var resource: String
         /// The values of condition keys, by the keys in lower case.
         package var context: [String: [String]]
-        /// The names under which a trust policy may have whoever asks.
+        /// The names under which `Principal` may have whoever asks.
         package var principals: Set<String> = []
         /// Whether it has not been made yet, so that nobody can tell whether a condition will hold: then those with which
         /// something is allowed do not, and those with which it is forbidden do.
@@ -61,8 +70,7 @@ package struct IAMPolicy: Sendable {
     package let text: String
     private let statements: [IAMStatement]
 
-    /// - Parameter isTrust: whether it is to say who may assume a role
-    package init(_ text: String, isTrust: Bool = false) throws(Invalid) {
+    package init(_ text: String, kind: Kind = .identity) throws(Invalid) {
         guard text.utf8.count <= Self.bytesMax else { throw Invalid("", "has more than \(Self.bytesMax) bytes") }
         let fields = try Self.parse(text).members(["Version", "Id", "Statement"], at: "")
         let version = fields["Version"] ?? .string("2008-10-17")
@@ -75,11 +83,11 @@ package struct IAMPolicy: Sendable {
         if case .array(let items) = value {
             for (index, item) in items.enumerated() {
                 statements.append(
-                    try IAMStatement(item, hasVariables: hasVariables, isTrust: isTrust, at: "Statement[\(index)]"))
+                    try IAMStatement(item, hasVariables: hasVariables, kind: kind, at: "Statement[\(index)]"))
             }
             guard !items.isEmpty else { throw Invalid("Statement", "is empty") }
         } else {
-            statements.append(try IAMStatement(value, hasVariables: hasVariables, isTrust: isTrust, at: "Statement"))
+            statements.append(try IAMStatement(value, hasVariables: hasVariables, kind: kind, at: "Statement"))
         }
         self.text = text
         self.statements = statements

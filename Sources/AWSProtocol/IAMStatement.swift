@@ -18,17 +18,18 @@ struct IAMStatement: Sendable {
     private let actions: Choice
     /// Nil: a trust policy's, which is about its role.
     private let resources: Choice?
-    /// Whom a trust policy's is about; nil: whoever has the policy.
+    /// Whom it is about; nil: whoever has the policy.
     private let principals: Set<String>?
     private let conditions: [IAMCondition]
 
     /// - Parameters:
     ///   - hasVariables: whether `${…}` stands for a condition key's value
-    ///   - isTrust: whether it is of a trust policy
+    ///   - kind: its policy's
     ///   - path: where in the document it is
-    init(_ value: JSONValue, hasVariables: Bool, isTrust: Bool, at path: String) throws(IAMPolicy.Invalid) {
-        let fields = try value.members(
-            Self.elements + (isTrust ? ["Principal"] : ["Resource", "NotResource"]), at: path)
+    init(_ value: JSONValue, hasVariables: Bool, kind: IAMPolicy.Kind, at path: String) throws(IAMPolicy.Invalid) {
+        let who = kind == .identity ? [] : ["Principal"]
+        let what = kind == .trust ? [] : ["Resource", "NotResource"]
+        let fields = try value.members(Self.elements + who + what, at: path)
         switch fields["Effect"] {
         case .string("Allow")?: forbids = false
         case .string("Deny")?: forbids = true
@@ -38,12 +39,12 @@ struct IAMStatement: Sendable {
             "Action", fields, IAMPattern.Reading(ignoresCase: true), at: path, isValid: Self.isAction,
             form: "* or SERVICE:OPERATION")
         resources =
-            isTrust
+            kind == .trust
             ? nil
             : try Self.choice(
                 "Resource", fields, IAMPattern.Reading(hasVariables: hasVariables), at: path, isValid: Self.isResource,
                 form: "* or an ARN")
-        principals = isTrust ? try Self.principals(fields["Principal"], at: "\(path).Principal") : nil
+        principals = kind == .identity ? nil : try Self.principals(fields["Principal"], at: "\(path).Principal")
         var conditions: [IAMCondition] = []
         if let value = fields["Condition"] {
             for (name, keys) in try value.members(at: "\(path).Condition") {

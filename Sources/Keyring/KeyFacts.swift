@@ -12,7 +12,7 @@ package struct KeyTerms: Codable, Sendable {
     package var rotationDays: Int?
     package var nextRotation: Date?
     package var tags: [String: String]
-    /// A document of AWS's, which means nothing here; nil: the one that every key has.
+    /// Who may do what with it, in IAM's language, which the API goes by; nil: the one that every key has.
     package var policy: String?
     package var aliases: [KeyAlias] = []
 }

@@ -231,7 +231,7 @@ import Testing
         ])
     func `a trust policy is about those that it names`(principal: String, isAllowed: Bool) throws {
         let statement = #"{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": \#(principal)}"#
-        let policy = try IAMPolicy(#"{"Statement": \#(statement)}"#, isTrust: true)
+        let policy = try IAMPolicy(#"{"Statement": \#(statement)}"#, kind: .trust)
         var request = IAMPolicy.Request("sts:AssumeRole", on: "arn:aws:iam::123456789012:role/r")
         request.principals = ["*", "123456789012", "arn:aws:iam::123456789012:user/ada"]
         #expect(policy.decide(request) == (isAllowed ? .allowed : .notAllowed))
@@ -242,7 +242,7 @@ import Testing
     ])
     func `a trust policy says who, and not on what`(rest: String) {
         #expect(throws: IAMPolicy.Invalid.self) {
-            try IAMPolicy(#"{"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole"\#(rest)}}"#, isTrust: true)
+            try IAMPolicy(#"{"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole"\#(rest)}}"#, kind: .trust)
         }
     }
 

@@ -7,7 +7,7 @@ from botocore.exceptions import ClientError
 
 from conftest import method
 
-POLICY = '{"Version": "2012-10-17", "Statement": []}'
+POLICY = '{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"}}'
 FOREIGN = "arn:aws:kms:eu-west-1:123456789012:key/x"
 
 # What is done with one key, and what else each takes.
@@ -88,7 +88,7 @@ NEVER = {
     (operation, "InvalidKeyUsageException"): "each key is good for it" for operation in [
         "GenerateDataKey", "GenerateDataKeyWithoutPlaintext"]
 } | {
-    ("CreateKey", "InvalidArnException"): "nobody goes by a policy",
+    ("CreateKey", "InvalidArnException"): "whom a policy names need not exist",
     ("RotateKeyOnDemand", "ConflictException"): "a rotation is over at once",
     ("UntagResource", "TagException"): "what is no tag's name takes none away",
 }

@@ -38,6 +38,37 @@ import Testing
         return { callers.principal(of: signer) }
     }
 
+    /// Whom the resource's policy names and with which effect, the effect of ada's own policy, and what comes of it.
+    private static let meetings: [(ResourcePolicy.Owner, String, String, String?, Refusal?)] = [
+        (.key, "root", "Allow", "Allow", nil), (.key, "root", "Allow", nil, .notAllowedByIdentity),
+        (.key, "user/ada", "Allow", nil, nil), (.key, "user/ada", "Allow", "Deny", .forbiddenByIdentity),
+        (.key, "user/bob", "Allow", "Allow", .notAllowedByResource),
+        (.key, "root", "Deny", "Allow", .forbiddenByResource),
+        (.key, "root", "Perhaps", "Allow", .notAllowedByResource),
+        (.topic, "user/bob", "Allow", "Allow", nil), (.topic, "user/ada", "Allow", nil, nil),
+        (.topic, "root", "Allow", nil, .notAllowedByIdentity),
+        (.topic, "user/ada", "Deny", "Allow", .forbiddenByResource),
+        (.role, "root", "Allow", "Allow", nil), (.role, "user/ada", "Allow", nil, .notTrusted),
+        (.role, "user/bob", "Allow", "Allow", .notTrusted),
+    ]
+
+    @Test(arguments: meetings)
+    func `a resource's policy and a user's go together as at AWS`(
+        owner: ResourcePolicy.Owner, named: String, effect: String, own: String?, expected: Refusal?
+    ) async throws {
+        let ada = try await caller("ada")
+        if let own {
+            try await perform(
+                "PutUserPolicy", ["UserName": "ada", "PolicyName": "p", "PolicyDocument": Self.policy("*", own)])
+        }
+        let what = owner == .role ? "" : #","Resource":"*""#
+        let policy = ResourcePolicy(
+            of: owner,
+            #"{"Statement":{"Effect":"\#(effect)","Principal":{"AWS":"\#(Self.account):\#(named)"},"Action":"*"\#(what)}}"#)
+        let request = IAMPolicy.Request("any:Thing", on: "*")
+        #expect(policy.refusal(of: request, to: try #require(ada()), in: Account()) == expected)
+    }
+
     @Test func `all policies of a user and his groups hold together`() async throws {
         let ada = try await caller("ada")
         #expect(ada()?.decide("rds:DescribeDBClusters") == .notAllowed)

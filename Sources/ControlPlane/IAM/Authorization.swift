@@ -2,7 +2,8 @@
 
 internal import AWSProtocol
 
-/// Decides whether a caller may do what he asks for: what his policies say of the action and everything that it is about.
+/// Decides whether a caller may do what he asks for: what his policies say of the action and everything that it is about,
+/// and what the policies of those things say of him.
 struct Authorization: Sendable {
     /// Who has a key may always ask whose it is, and for a temporary one that may do the same.
     private static let free = ["sts:GetCallerIdentity", "sts:GetSessionToken"]
@@ -32,39 +33,33 @@ struct Authorization: Sendable {
         if principal.isTemporary, [.user, .account].contains(principal.kind), model.name == "iam" {
             throw AWSError.unknownAccessKey
         }
-        let isAssumption = call == STSService.assumption
-        guard !principal.isUnlimited || isAssumption, !Self.free.contains(call) else { return }
+        // The first key is held to roles' policies alone: so no key's or topic's locks everybody out.
+        guard !principal.isUnlimited || call == STSService.assumption, !Self.free.contains(call) else { return }
         var context = context(of: principal, input, from: source)
         context["aws:securetransport"] = ["\(isSecure)"]
         var resources = try await service.resources(of: operation, input, by: signer)
         if resources.isEmpty { resources = [CallResource(arn: "*")] }
         for resource in resources {
             let action = resource.action ?? call
-            var request = IAMPolicy.Request(
-                action, on: resource.arn, context: context.merging(resource.context) { $1 })
-            var decision = principal.decide(request)
-            if isAssumption, decision == .allowed {
-                request.principals = principal.names(in: account)
-                decision = resource.trust?.decide(request) ?? .notAllowed
-            }
-            let reason: String
-            switch decision {
-            case .allowed: continue
-            case .notAllowed where isAssumption:
-                reason = "because his policies or the role's trust policy do not allow it"
-            case .notAllowed: reason = "because no identity-based policy allows the \(action) action"
-            case .forbidden: reason = "with an explicit deny in an identity-based policy"
-            }
-            let code =
-                switch model.wireProtocol {
-                case .query: "AccessDenied"
-                case .ec2: "UnauthorizedOperation"
-                case .json, .restJSON, .cbor: "AccessDeniedException"
+            let request = IAMPolicy.Request(action, on: resource.arn, context: context.merging(resource.context) { $1 })
+            let refusal =
+                if let policy = resource.policy { policy.refusal(of: request, to: principal, in: account) } else {
+                    Refusal(principal.decide(request))
                 }
-            throw AWSError(
-                code,
-                "User: \(principal.arn) is not authorized to perform: \(action) on resource: \(resource.arn) \(reason)",
-                status: 403)
+            guard let refusal else { continue }
+            let message =
+                "User: \(principal.arn) is not authorized to perform: \(action) on resource: \(resource.arn) "
+                + refusal.reason(action)
+            if let fault = resource.fault { throw AWSError(model, fault, message) }
+            throw AWSError(Self.refusalCode(of: model), message, status: 403)
+        }
+    }
+
+    private static func refusalCode(of model: ServiceModel) -> String {
+        switch model.wireProtocol {
+        case .query: "AccessDenied"
+        case .ec2: "UnauthorizedOperation"
+        case .json, .restJSON, .cbor: "AccessDeniedException"
         }
     }
 
@@ -81,6 +76,10 @@ struct Authorization: Sendable {
             let flag = input.boolean(parameter).map { "\($0)" }
             if let value = input.string(parameter) ?? flag { context[key] = [value] }
         }
+        let encryption = input.texts("EncryptionContext")
+        // Names of condition keys have no case, so two of these may be one.
+        for (key, value) in encryption { context["kms:encryptioncontext:\(key.lowercased())", default: []].append(value) }
+        context["kms:encryptioncontextkeys"] = Array(encryption.keys)
         var tagKeys = input.strings("TagKeys") ?? []
         // EC2 has them with the type of what is to have them.
         let specified = (input.structures("TagSpecifications") ?? []).flatMap { $0.structures("Tags") ?? [] }

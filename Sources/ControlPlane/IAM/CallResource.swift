@@ -10,8 +10,12 @@ struct CallResource: Sendable {
     var tags: [String: String]
     /// What the caller has to be allowed to do with it, if that is not the call itself.
     var action: String?
-    /// Of a role that is to be assumed: the policy that says by whom.
-    var trust: IAMPolicy?
+    /// Its own, where it has a say in that.
+    var policy: ResourcePolicy?
+    /// What condition keys say of it besides its tags, by the keys in lower case.
+    var facts: [String: [String]] = [:]
+    /// The service's error for a caller who is not allowed, if that is not the usual one.
+    var fault: String?
 
     init(arn: String, tags: [String: String] = [:]) {
         self.arn = arn
@@ -22,12 +26,12 @@ struct CallResource: Sendable {
         self.init(arn: arn, tags: Dictionary(tags.map { ($0.key, $0.value) }) { $1 })
     }
 
-    /// What condition keys say of it: its tags, for which RDS and EC2 have a second name, as `rds:db-tag/KEY`.
+    /// What condition keys say of it. For its tags RDS and EC2 have a second name, as `rds:db-tag/KEY`.
     var context: [String: [String]] {
         let parts = arn.split(separator: ":", omittingEmptySubsequences: false)
         let isEC2 = parts.count > 2 && parts[2] == "ec2"
         let second = isEC2 ? "ec2:resourcetag/" : "rds:\(parts.dropFirst(5).first ?? "")-tag/"
-        var context: [String: [String]] = [:]
+        var context = facts
         for (key, value) in tags {
             for prefix in ["aws:resourcetag/", second] { context[prefix + key.lowercased()] = [value] }
         }
@@ -43,6 +47,12 @@ struct CallResource: Sendable {
             let arn = "arn:aws:secretsmanager:\(account.region):\(account.id):secret:\(name)-??????"
             self.init(arn: name.hasPrefix("arn:") ? name : arn)
         }
+    }
+
+    init(key: KeyFacts, of account: Account) {
+        self.init(arn: account.keyARN("key/\(key.id)"), tags: key.terms?.tags ?? [:])
+        policy = ResourcePolicy(of: .key, key.policy(in: account))
+        facts = ["kms:calleraccount": [account.id], "kms:resourcealiases": key.aliases.map(\.name)]
     }
 }
 
@@ -97,6 +107,8 @@ extension DataAPIService {
 extension KMSService {
     /// Keys, also those that an alias or a ciphertext leads to, and aliases that are managed.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        // As at AWS, a list is about nothing in particular, also one of a single key's aliases.
+        guard operation != "ListAliases" else { return [] }
         var names = ["KeyId", "TargetKeyId", "AliasName"].compactMap { input.string($0) }
         if names.isEmpty, let sealed = input.bytes("CiphertextBlob"), let text = KeyCiphertext(Data(sealed)) {
             names = [text.key]
@@ -108,9 +120,7 @@ extension KMSService {
                 continue
             }
             do {
-                for key in try await keys.answer(.describe(name)).keys {
-                    found.append(CallResource(arn: account.keyARN("key/\(key.id)"), tags: key.terms?.tags ?? [:]))
-                }
+                found += try await keys.answer(.describe(name)).keys.map { CallResource(key: $0, of: account) }
             } catch is KeyRefusal {
                 // There is none, which its own handler says better.
                 found.append(CallResource(arn: account.keyARN(name.hasPrefix("alias/") ? name : "key/\(name)")))

@@ -116,7 +116,7 @@ extension IAMService {
         },
         "UpdateAssumeRolePolicy": { service, input in
             let document = try input.required("PolicyDocument")
-            _ = try service.policy(document, isTrust: true)
+            _ = try service.policy(document, kind: .trust)
             try await service.change(.role, input) { role, _ in role.trust = document }
             return [:]
         },
@@ -125,7 +125,7 @@ extension IAMService {
     /// Takes from a call what it says of a role.
     func setTerms(of role: inout IdentityRecord, _ input: Input) throws(AWSError) {
         if let document = input.string("AssumeRolePolicyDocument") {
-            _ = try policy(document, isTrust: true)
+            _ = try policy(document, kind: .trust)
             role.trust = document
         }
         if let text = input.string("Description") {

@@ -103,8 +103,8 @@ package struct IAMService: AWSService {
     }
 
     /// A document that is to be stored.
-    func policy(_ text: String, isTrust: Bool = false) throws(AWSError) -> IAMPolicy {
-        do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, isTrust: isTrust) } catch {
+    func policy(_ text: String, kind: IAMPolicy.Kind = .identity) throws(AWSError) -> IAMPolicy {
+        do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: kind) } catch {
             throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
         }
     }

@@ -18,21 +18,25 @@ package struct Principal: Sendable {
     package let userID: String
     /// The user, or the role of the session.
     let identity: IdentityRecord?
+    /// Under which a resource's policy may have him: his own, his role's, and everybody's.
+    let names: Set<String>
     /// Whether his key goes by itself.
     let isTemporary: Bool
-    /// Each of these has to allow what he asks for; none: he may do everything. Behind the policies of the identity are those that a
-    /// session was limited to.
-    private let permissions: [[IAMPolicy]]
+    /// His own, or his role's; nil: he may do everything.
+    private let policies: [IAMPolicy]?
+    /// What a session was limited to: these have to allow what he asks for as well. Nil: it is not limited.
+    private let limits: [IAMPolicy]?
 
-    var isUnlimited: Bool { permissions.isEmpty }
+    var isUnlimited: Bool { policies == nil && limits == nil }
 
     init(_ identity: IdentityRecord?, _ token: SessionToken? = nil, in state: DesiredState, of account: Account) {
         self.identity = identity
         isTemporary = token != nil
-        let limits = token?.limits(in: state, account)
+        limits = token?.limits(in: state, account)
+        policies = identity.map { state.policies(of: $0, account) }
         guard let identity else {
             (kind, arn, userID) = (.account, account.iamARN("root"), account.id)
-            permissions = limits.map { [$0] } ?? []
+            names = [arn, "*"]
             return
         }
         if let session = token?.sessionName {
@@ -42,23 +46,20 @@ package struct Principal: Sendable {
         } else {
             (kind, arn, userID) = (.user, identity.arn(account), identity.uniqueID)
         }
-        permissions = [state.policies(of: identity, account)] + (limits.map { [$0] } ?? [])
+        names = [arn, identity.arn(account), "*"]
     }
 
     /// Whoever has the first key.
     package static func owner(of account: Account) -> Principal { Principal(nil, in: DesiredState(), of: account) }
 
     package func decide(_ request: IAMPolicy.Request) -> IAMPolicy.Decision {
-        let decisions = permissions.map { $0.decide(request) }
+        let decisions = [policies, limits].compactMap { $0?.decide(request) }
         if decisions.contains(.forbidden) { return .forbidden }
         return decisions.allSatisfy { $0 == .allowed } ? .allowed : .notAllowed
     }
 
-    /// The names under which a trust policy may have him: his own, those of his account, and everybody's.
-    func names(in account: Account) -> Set<String> {
-        let own = identity.map { [$0.arn(account)] } ?? []
-        return Set([arn, account.iamARN("root"), account.id, "*"] + own)
-    }
+    /// Whether his session lets him do something that is allowed to him by another policy than his own.
+    func isWithinLimits(_ request: IAMPolicy.Request) -> Bool { limits?.decide(request) ?? .allowed == .allowed }
 
     /// What condition keys say of him, whatever he does.
     func context(in account: Account) -> [String: [String]] {

@@ -23,7 +23,7 @@ struct STSService: AWSService {
         guard operation == "AssumeRole", let arn = input.string("RoleArn") else { return [] }
         let role = role(arn, in: callers.keeper.state)
         var resource = CallResource(arn: arn, tags: role?.tags ?? [])
-        resource.trust = role?.trust.flatMap { try? IAMPolicy($0, isTrust: true) }
+        resource.policy = ResourcePolicy(of: .role, role?.trust)
         return [resource]
     }
 

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
-internal import Foundation
 internal import Keyring
 
-/// What is kept with keys for those who ask for it again: tags, and policies, by which nobody goes here.
+/// What is kept with keys: tags, and the policies that `Authorization` goes by.
 extension KMSService {
     static let documentHandlers: [String: Handler] = [
         "TagResource": { try await $0.change($1, .tag($0.tags($1))) },
@@ -44,14 +43,12 @@ extension KMSService {
     /// Nil: none is given.
     func policy(_ input: Input) throws -> String? {
         guard let text = input.string("Policy") else { return nil }
-        let document = try? JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any]
-        guard document?["Statement"] != nil else {
-            throw fault("MalformedPolicyDocumentException", "The policy is no JSON object with a Statement.")
-        }
         guard text.utf8.count <= Self.policyBytesMax else {
             throw fault("LimitExceededException", "A policy has at most \(Self.policyBytesMax) bytes.")
         }
-        return text
+        do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: .resource).text } catch {
+            throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
+        }
     }
 
     private func checkPolicyName(_ input: Input) throws {
@@ -63,17 +60,13 @@ extension KMSService {
     private func getPolicy(_ input: Input) async throws -> AWSValue {
         try checkPolicyName(input)
         let found = try await key(.describe(name(input)))
-        // As AWS writes it where nobody gives one.
-        let usual = """
-            {"Version": "2012-10-17", "Id": "key-default-1", "Statement": [{"Sid": "Enable IAM User Permissions", "Effect": "Allow", \
-            "Principal": {"AWS": "arn:aws:iam::\(account.id):root"}, "Action": "kms:*", "Resource": "*"}]}
-            """
-        return ["Policy": .string(found.terms?.policy ?? usual), "PolicyName": .string(Self.policyName)]
+        return ["Policy": .string(found.policy(in: account)), "PolicyName": .string(Self.policyName)]
     }
 
     private func putPolicy(_ input: Input) async throws -> AWSValue {
         try checkPolicyName(input)
-        return try await change(input, .setPolicy(policy(input) ?? ""))
+        guard let text = try policy(input) else { throw invalid("There is no Policy.") }
+        return try await change(input, .setPolicy(text))
     }
 
     private func listPolicies(_ input: Input) async throws -> AWSValue {

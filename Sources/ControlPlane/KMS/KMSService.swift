@@ -5,7 +5,7 @@ internal import Foundation
 internal import Keyring
 
 /// AWS KMS over the region's key ring: symmetric keys with aliases, rotation and deletion, and encryption under them. There are no
-/// grants and no key stores, and policies are kept without a meaning.
+/// grants and no key stores.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/kms/latest/APIReference/API_Operations.html>.
 struct KMSService: AWSService {

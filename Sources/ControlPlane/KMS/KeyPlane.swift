@@ -20,3 +20,13 @@ extension Account {
         return text.hasPrefix(alias) ? "alias/" + text.dropFirst(alias.count) : nil
     }
 }
+
+extension KeyFacts {
+    /// Where nobody has given one, it leaves all to the callers' own policies, in AWS's words.
+    func policy(in account: Account) -> String {
+        terms?.policy ?? """
+            {"Version": "2012-10-17", "Id": "key-default-1", "Statement": [{"Sid": "Enable IAM User Permissions", "Effect": "Allow", \
+            "Principal": {"AWS": "\(account.iamARN("root"))"}, "Action": "kms:*", "Resource": "*"}]}
+            """
+    }
+}

@@ -28,6 +28,29 @@ extension RDSService {
         }
     }
 
+    /// The customers' keys that a call has the region use: the one that it names, and that of what it restores or copies. As at AWS,
+    /// the caller has to be allowed to let RDS do so: <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/Overview.Encryption.Keys.html>
+    func keyResources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        let names = [input.string("KmsKeyId").flatMap(account.keyName), original(of: operation, input)?.masterKey]
+        var found: [CallResource] = []
+        for case let name? in names where !name.isEmpty {
+            let key: KeyFacts?
+            // What is no key is refused by the call itself.
+            do { key = try await keys.answer(.describe(name)).keys.first } catch is KeyRefusal { continue }
+            guard let key, key.terms != nil else { continue }
+            var resource = CallResource(key: key, of: account)
+            resource.fault = "KMSKeyNotAccessibleFault"
+            resource.facts["kms:viaservice"] = ["rds.\(account.region).amazonaws.com"]
+            resource.facts["kms:grantisforawsresource"] = ["true"]
+            resource.facts["aws:viaawsservice"] = ["true"]
+            for action in ["kms:DescribeKey", "kms:CreateGrant"] {
+                resource.action = action
+                found.append(resource)
+            }
+        }
+        return found
+    }
+
     /// What is told of how a cluster's data are encrypted.
     func encryption(of cluster: ClusterRecord) -> [String: AWSValue] {
         var fields: [String: AWSValue] = ["StorageEncrypted": true, "StorageEncryptionType": "sse-rds"]

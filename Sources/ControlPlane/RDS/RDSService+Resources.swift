@@ -74,7 +74,7 @@ extension RDSService {
             found.append(parts.count == 7 ? resource(parts[5], parts[6], in: state) : CallResource(arn: arn))
         }
         if found.isEmpty, let type = Self.lists[operation] { found = [CallResource(arn: account.arn(type, "*"))] }
-        return found
+        return try await found + keyResources(of: operation, input)
     }
 
     /// Looks for it as the operations do, so that no way of naming something leads past what is said of it.

@@ -17,6 +17,17 @@ extension RDSService {
     private static let clone = "copy-on-write"
     private static let restoreTypes = ["full-copy", clone]
 
+    /// The cluster whose data a call restores or copies, as it was then; nil: the call does no such thing, or there is none.
+    func original(of operation: String, _ input: Input) -> ClusterRecord? {
+        let ofSnapshot = { (member: String) in try? snapshot(input.required(member), in: state).cluster }
+        switch operation {
+        case "RestoreDBClusterFromSnapshot": return ofSnapshot("SnapshotIdentifier")
+        case "CopyDBClusterSnapshot": return ofSnapshot("SourceDBClusterSnapshotIdentifier")
+        case "RestoreDBClusterToPointInTime": return try? sourceOfAnyStatus(input, in: state).cluster
+        default: return nil
+        }
+    }
+
     // MARK: - From a snapshot
 
     private func restoreFromSnapshot(_ input: Input) async throws -> AWSValue {
@@ -117,10 +128,14 @@ extension RDSService {
         fault("DBClusterAutomatedBackupNotFoundFault", "No automated backup of \(name.prefix(200)) was found.")
     }
 
-    private func source(_ input: Input, in state: DesiredState) throws -> Source {
+    private func sourceOfAnyStatus(_ input: Input, in state: DesiredState) throws -> Source {
         let id = input.string("SourceDbClusterResourceId") ?? ""
         let wanted = try id.isEmpty ? cluster(input.required("SourceDBClusterIdentifier"), in: state).resourceID : id
-        let found = try source(wanted, in: state)
+        return try source(wanted, in: state)
+    }
+
+    private func source(_ input: Input, in state: DesiredState) throws -> Source {
+        let found = try sourceOfAnyStatus(input, in: state)
         guard found.isRetained || found.cluster.isUnfilled != true && found.cluster.status != .deleting else {
             throw fault(
                 "InvalidDBClusterStateFault",
