@@ -1,6 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# An alarm for readers that fall behind, and a record of what clients do.
+# A topic that hears of failovers and of readers that fall behind, and a record of what clients do.
+
+variable "pager" {
+  description = "The URL of a receiver for the topic's messages, which confirms its subscription by itself."
+  type        = string
+  default     = null
+}
+
+resource "aws_sns_topic" "shop" {
+  name = "shop"
+}
+
+resource "aws_sns_topic_subscription" "pager" {
+  count                  = var.pager == null ? 0 : 1
+  topic_arn              = aws_sns_topic.shop.arn
+  protocol               = split(":", var.pager)[0]
+  endpoint               = var.pager
+  endpoint_auto_confirms = true
+}
+
+resource "aws_db_event_subscription" "failovers" {
+  name             = "shop-failovers"
+  sns_topic        = aws_sns_topic.shop.arn
+  source_type      = "db-cluster"
+  source_ids       = [aws_rds_cluster.shop.id]
+  event_categories = ["failover"]
+}
 
 resource "aws_cloudwatch_metric_alarm" "lag" {
   alarm_name          = "shop-lag"
@@ -12,6 +38,7 @@ resource "aws_cloudwatch_metric_alarm" "lag" {
   evaluation_periods  = 5
   comparison_operator = "GreaterThanThreshold"
   threshold           = 1000
+  alarm_actions       = [aws_sns_topic.shop.arn]
 }
 
 resource "aws_rds_cluster_activity_stream" "shop" {

@@ -117,6 +117,7 @@ package struct ServiceModel: Sendable {
     package static let ec2 = ServiceModel(table: ec2Table)
     package static let iam = ServiceModel(table: iamTable)
     package static let kinesis = ServiceModel(table: kinesisTable)
+    package static let sns = ServiceModel(table: snsTable)
 
     /// - Precondition: the table is well-formed; tables are part of the program.
     package init(table: String) {

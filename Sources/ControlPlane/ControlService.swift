@@ -7,8 +7,7 @@ package import Logging
 package struct ControlService: Sendable {
     private let keeper: StateKeeper
     private let reconciler: Reconciler
-    private let delivery: EventDelivery
-    private let alarmDelivery: AlarmDelivery
+    private let delivery: TopicDelivery
     private let watch: MetricWatch
     private let regions: RegionLink
     private let members: GlobalReconciler
@@ -45,12 +44,14 @@ package struct ControlService: Sendable {
         reconciler = Reconciler(
             keeper: keeper, plane: plane, offers: offers, secrets: secrets, account: account, callers: callers,
             crash: crash, logger: logger)
-        delivery = EventDelivery(keeper: keeper, topics: topics, account: account, logger: logger)
-        alarmDelivery = AlarmDelivery(keeper: keeper, topics: topics, account: account, logger: logger)
+        let url = network.map { "https://\($0.host):\(port)" }
+        delivery = TopicDelivery(
+            keeper: keeper, led: topics, account: account, box: secrets, endpoint: url ?? "http://\(host):\(port)",
+            logger: logger)
         watch = MetricWatch(keeper: keeper, plane: plane, offers: offers, store: metrics, logger: logger)
         regions = try RegionLink(
             keeper: keeper, plane: plane, account: account, path: peers,
-            endpoint: network.map { "https://\($0.host):\(port)" }, authorityFile: authorityFile, logger: logger)
+            endpoint: url, authorityFile: authorityFile, logger: logger)
         members = GlobalReconciler(
             keeper: keeper, plane: plane, link: regions, account: account, crash: crash, logger: logger)
         activity = ActivityDelivery(keeper: keeper, plane: plane, store: streams, account: account, logger: logger)
@@ -66,6 +67,7 @@ package struct ControlService: Sendable {
                 CloudWatchService(keeper: keeper, account: account, store: metrics),
                 EC2Service(keeper: keeper, account: account, addresses: network?.range),
                 KinesisService(keeper: keeper, account: account, store: streams),
+                SNSService(keeper: keeper, account: account, box: secrets, led: topics),
             ], callers: callers, audit: audit, logger: logger)
         self.plane = plane
         self.host = host
@@ -80,7 +82,6 @@ package struct ControlService: Sendable {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { await reconciler.run() }
             group.addTask { await delivery.run() }
-            group.addTask { await alarmDelivery.run() }
             group.addTask { await watch.run() }
             group.addTask { await members.run() }
             group.addTask { await activity.run() }

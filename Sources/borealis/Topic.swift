@@ -5,12 +5,13 @@ internal import ControlPlane
 internal import Foundation
 internal import Region
 
-/// Where messages of event subscriptions go: there is no SNS, so each topic is one HTTP receiver.
+/// Receivers of SNS topics that whoever runs the region chooses.
 struct Topic: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Lead SNS topics of event subscriptions to HTTP receivers.",
+        abstract: "Lead SNS topics of event subscriptions and alarms to HTTP receivers.",
         discussion:
-            "An event subscription whose topic leads nowhere delivers nothing. A change holds from the next message on.",
+            "Unlike one of `aws sns subscribe`, such a receiver confirms nothing, may have a certificate of any authority, and "
+            + "its topic need not be made. A change holds from the next message on.",
         subcommands: [List.self, Set.self, Remove.self], defaultSubcommand: List.self)
 
     struct List: ParsableCommand {
@@ -23,17 +24,11 @@ struct Topic: ParsableCommand {
         func run() throws {
             let topics = try Topics.load(region.readableDirectory().topics).topics.map { topic in
                 var shown = topic
-                shown.url = Self.withoutPassword(topic.url)
+                shown.url = Topics.withoutPassword(topic.url)
                 return shown
             }
             if json { return try topics.printJSON() }
             Terminal.table(["TOPIC", "ADDRESS"], topics.map { [$0.arn, $0.url] })
-        }
-
-        private static func withoutPassword(_ url: String) -> String {
-            var parts = URLComponents(string: url)
-            if parts?.password != nil { parts?.password = "****" }
-            return parts?.string ?? url
         }
     }
 
@@ -72,7 +67,7 @@ struct Topic: ParsableCommand {
     }
 
     struct Remove: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Lead a topic nowhere.")
+        static let configuration = CommandConfiguration(abstract: "Lead a topic to its subscribers alone.")
 
         @Argument(help: "The topic's ARN, as `list` prints it.") var arn: String
         @OptionGroup var region: RegionOptions

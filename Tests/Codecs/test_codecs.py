@@ -28,7 +28,7 @@ OPERATIONS = int(os.environ.get("CODEC_OPERATIONS", 60))
 SERVICES = [
     ("rds", "query"), ("sts", "query"), ("iam", "query"), ("ec2", "ec2"), ("kms", "json"), ("secretsmanager", "json"),
     ("logs", "json"), ("cloudwatch", "json"), ("cloudwatch", "query"), ("cloudwatch", "smithy-rpc-v2-cbor"),
-    ("gamelift", "smithy-rpc-v2-cbor"),
+    ("gamelift", "smithy-rpc-v2-cbor"), ("sns", "query"),
     ("rds-data", "rest-json"), ("lambda", "rest-json"), ("dsql", "rest-json"), ("batch", "rest-json")]
 
 

@@ -7,6 +7,7 @@ import http.server
 import json
 import ssl
 import threading
+import urllib.request
 
 import pytest
 
@@ -17,9 +18,9 @@ ACCOUNT = "arn:aws:sns:us-east-1:123456789012:"
 
 
 class Receiver:
-    """An HTTP server that keeps what it is sent and answers as it is told to."""
+    """An HTTP server that keeps what it is sent and answers as it is told to. One that `confirms` subscriptions keeps nothing of that."""
 
-    def __init__(self, context=None):
+    def __init__(self, context=None, confirms=False):
         receiver = self
         self.received, self.answers, self.scheme = [], [], "https" if context else "http"
 
@@ -27,7 +28,11 @@ class Receiver:
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["content-length"]))
                 status = receiver.answers.pop(0) if receiver.answers else 200
-                receiver.received.append((status, self.path, dict(self.headers.items()), json.loads(body)))
+                message = body.decode() if self.headers["x-amz-sns-rawdelivery"] else json.loads(body)
+                if confirms and self.headers["x-amz-sns-message-type"] == "SubscriptionConfirmation":
+                    urllib.request.urlopen(message["SubscribeURL"], timeout=30).close()
+                else:
+                    receiver.received.append((status, self.path, dict(self.headers.items()), message))
                 self.send_response(status)
                 self.send_header("content-length", "0")
                 self.end_headers()

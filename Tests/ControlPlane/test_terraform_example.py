@@ -3,6 +3,7 @@
 
 $BOREALIS_TERRAFORM is the program; $BOREALIS_TERRAFORM_PLUGINS has the provider, if that is not to come from Terraform's registry."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -13,6 +14,7 @@ import pytest
 
 from conftest import running
 from harness.region import ROOT, until
+from test_event_delivery import Receiver
 
 PROGRAM, PLUGINS = os.environ.get("BOREALIS_TERRAFORM"), os.environ.get("BOREALIS_TERRAFORM_PLUGINS")
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not PROGRAM, reason="`make terraform` runs this")]
@@ -54,9 +56,9 @@ class Example:
 
 
 def test_the_example_is_applied_changed_and_destroyed(tmp_path):
-    with running("--no-demo") as api:
+    with running("--no-demo") as api, contextlib.closing(Receiver(confirms=True)) as pager:
         example = Example(api, tmp_path / "example")
-        example.apply()
+        example.apply(pager=pager.address)
         example.ask("proxy", "CREATE TABLE item AS SELECT 7 AS id")
         assert example.ask("writer", "SELECT id FROM item") == 7
         assert example.ask("readers", "SELECT pg_is_in_recovery()")
@@ -68,6 +70,7 @@ def test_the_example_is_applied_changed_and_destroyed(tmp_path):
 
         api.rds.failover_db_cluster(DBClusterIdentifier="shop")
         api.wait("db_cluster_available", DBClusterIdentifier="shop")
+        until("the pager has heard of it", lambda: any("failover" in e["Event Message"] for e in pager.taken()), 30)
         example.run("plan", "-detailed-exitcode")
         assert example.ask("proxy", "SELECT id FROM item") == 7
 

@@ -64,7 +64,8 @@ import Testing
         let what = owner == .role ? "" : #","Resource":"*""#
         let policy = ResourcePolicy(
             of: owner,
-            #"{"Statement":{"Effect":"\#(effect)","Principal":{"AWS":"\#(Self.account):\#(named)"},"Action":"*"\#(what)}}"#)
+            #"{"Statement":{"Effect":"\#(effect)","Principal":{"AWS":"\#(Self.account):\#(named)"},"Action":"*"\#(what)}}"#
+        )
         let request = IAMPolicy.Request("any:Thing", on: "*")
         #expect(policy.refusal(of: request, to: try #require(ada()), in: Account()) == expected)
     }

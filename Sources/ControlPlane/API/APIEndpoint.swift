@@ -31,6 +31,7 @@ package struct APIEndpoint: Sendable {
 
     /// - Parameter source: the client's IP address
     package func answer(_ request: HTTPRequestMessage, from source: String) async -> HTTPResponseMessage {
+        if let answer = await confirmSubscription(request, from: source) { return answer }
         // Before the signature is right, only the answer's shape depends on what the client says.
         var model = claimedModel(request)
         var record = AuditRecord(request, from: source, to: model, in: account)
@@ -48,6 +49,23 @@ package struct APIEndpoint: Sendable {
         } catch {
             logger.debug("refused", metadata: ["code": "\(error.code)", "request": "\(record.requestID)"])
             return refuse(request, error, model, &record)
+        }
+    }
+
+    /// The one call that nobody has to sign: a receiver visits its `SubscribeURL`. Nil: it is another.
+    private func confirmSubscription(_ request: HTTPRequestMessage, from source: String) async -> HTTPResponseMessage? {
+        guard request.method == "GET", request.header("authorization") == nil, let sns = services["sns"] as? SNSService,
+            let (operation, input) = try? WireCodec.read(request, .sns), operation.name == SNSService.confirmation
+        else { return nil }
+        var record = AuditRecord(request, from: source, to: .sns, in: account)
+        do {
+            let value = try await sns.confirm(Input(input))
+            record.begin(operation.name, input, of: .sns)
+            record.complete(value, of: .sns)
+            audit.note(record)
+            return WireCodec.answer(value, to: operation, model: .sns, requestID: record.requestID)
+        } catch {
+            return refuse(request, error as? AWSError ?? .internalFailure, .sns, &record)
         }
     }
 

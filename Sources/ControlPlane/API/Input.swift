@@ -126,17 +126,22 @@ struct Page {
 
     private let size: Int
     private let after: String?
+    private let markerName: String
 
-    /// - Parameter member: the input's that has the page's size
+    /// - Parameters:
+    ///   - member: the input's that has the page's size
+    ///   - markerName: the input's and the answer's member that says where a page ended
     init(
-        _ input: Input, sizes: ClosedRange<Int> = Page.sizes, member: String = "MaxRecords"
+        _ input: Input, sizes: ClosedRange<Int> = Page.sizes, member: String = "MaxRecords",
+        marker markerName: String = "Marker"
     ) throws(AWSError) {
+        self.markerName = markerName
         if let wanted = input.integer(member), !sizes.contains(wanted) {
             throw .invalidValue(
                 "Invalid value \(wanted) for \(member). Must be between \(sizes.lowerBound) and \(sizes.upperBound)")
         }
         size = input.integer(member) ?? Self.usualSize
-        guard let marker = input.string("Marker"), !marker.isEmpty else {
+        guard let marker = input.string(markerName), !marker.isEmpty else {
             after = nil
             return
         }
@@ -157,7 +162,7 @@ struct Page {
         let page = rest.prefix(size)
         var answer: [String: AWSValue] = [name: .list(try page.map(value))]
         if page.count < rest.count, let last = page.last {
-            answer["Marker"] = .string(Data(key(last).utf8).base64EncodedString())
+            answer[markerName] = .string(Data(key(last).utf8).base64EncodedString())
         }
         return .structure(answer)
     }

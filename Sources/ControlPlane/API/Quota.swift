@@ -15,6 +15,8 @@ enum Quota {
     /// Those for what comes in, and as many for what goes out.
     static let rulesPerSecurityGroup = 60
     static let subscriptions = 20
+    static let topics = 100
+    static let subscribersPerTopic = 20
     static let alarms = 500
     static let keysPerUser = 2
     static let groupsPerUser = 10

@@ -78,15 +78,19 @@ package struct AuditEvent: Decodable, Sendable {
         "userName": "AWS::IAM::User",
         "roleName": "AWS::IAM::Role",
         "policyArn": "AWS::IAM::Policy",
+        "topicArn": topicType,
     ]
     private static let groupType = "AWS::EC2::SecurityGroup"
     private static let keyType = "AWS::KMS::Key"
+    private static let topicType = "AWS::SNS::Topic"
     private static let resourceARN = "resourceArn"
 
     /// What the call was about, as its parameters name it.
     package var resources: [(type: String, name: String)] {
         var found = (requestParameters ?? [:]).compactMap { parameter, value -> (type: String, name: String)? in
             guard let type = Self.resourceTypes[parameter], let name = value.text else { return nil }
+            // SNS has parameters that are called like those of others.
+            if eventSource == "sns.amazonaws.com" { return (Self.topicType, name) }
             // The end of a cluster's ARN is the name that it has in other calls.
             guard parameter == Self.resourceARN else { return (type, name) }
             return (type, String(name.split(separator: ":").last ?? ""))

@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Alarms: `MetricWatch` compares them, `AlarmDelivery` tells their topics.
+/// Alarms: `MetricWatch` compares them, `TopicDelivery` tells their topics.
 extension CloudWatchService {
     static let alarmHandlers: [String: Handler] = [
         "PutMetricAlarm": { try await $0.putAlarm($1) },
@@ -239,7 +239,7 @@ extension CloudWatchService {
         return [
             "AlarmName": .string(change.alarm.id), "AlarmType": "MetricAlarm", "Timestamp": .timestamp(change.date),
             "HistoryItemType": "StateUpdate", "HistorySummary": .string("Alarm updated from \(old) to \(new)"),
-            "HistoryData": .string(String(decoding: try Notification.encode(data), as: UTF8.self)),
+            "HistoryData": .string(try TopicMessage.json(data)),
         ]
     }
 }

@@ -69,7 +69,7 @@ package struct AlarmChangeRecord: StateRecord {
     package var alarm: AlarmRecord
     package var old: AlarmRecord.State
     package var date: Timestamp
-    /// Topics that have not taken its message.
+    /// Topics that have not got its message.
     package var undelivered: [String]
 }
 

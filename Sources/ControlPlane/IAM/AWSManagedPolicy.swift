@@ -26,6 +26,7 @@ struct AWSManagedPolicy: Sendable {
     ]
     private static let databaseLooks = ["rds:Describe*", "rds:ListTagsForResource"]
     private static let userLooks = ["iam:Get*", "iam:List*", "iam:Simulate*"]
+    private static let topicLooks = ["sns:Get*", "sns:List*"]
     private static let keyLooks = ["kms:DescribeKey", "kms:Get*", "kms:List*"]
 
     /// Name, description, and what is allowed on everything.
@@ -33,7 +34,7 @@ struct AWSManagedPolicy: Sendable {
         ("AdministratorAccess", "Provides full access to AWS services and resources.", ["*"]),
         (
             "ReadOnlyAccess", "Provides read-only access to AWS services and resources.",
-            databaseLooks + looks + userLooks + keyLooks + [
+            databaseLooks + looks + userLooks + keyLooks + topicLooks + [
                 "rds:Download*", "ec2:Describe*", "cloudtrail:LookupEvents", "secretsmanager:DescribeSecret",
                 "secretsmanager:List*",
             ]
@@ -51,6 +52,8 @@ struct AWSManagedPolicy: Sendable {
             ]
         ),
         ("SecretsManagerReadWrite", "Provides read/write access to AWS Secrets Manager.", ["secretsmanager:*"]),
+        ("AmazonSNSFullAccess", "Provides full access to Amazon SNS.", ["sns:*"]),
+        ("AmazonSNSReadOnlyAccess", "Provides read only access to Amazon SNS.", topicLooks),
         ("CloudWatchFullAccess", "Provides full access to CloudWatch.", ["cloudwatch:*"]),
         ("CloudWatchReadOnlyAccess", "Provides read only access to CloudWatch.", looks),
         ("IAMFullAccess", "Provides full access to IAM.", ["iam:*"]),

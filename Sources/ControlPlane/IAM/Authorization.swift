@@ -57,7 +57,7 @@ struct Authorization: Sendable {
 
     private static func refusalCode(of model: ServiceModel) -> String {
         switch model.wireProtocol {
-        case .query: "AccessDenied"
+        case .query: model.name == "sns" ? "AuthorizationError" : "AccessDenied"
         case .ec2: "UnauthorizedOperation"
         case .json, .restJSON, .cbor: "AccessDeniedException"
         }
@@ -78,7 +78,9 @@ struct Authorization: Sendable {
         }
         let encryption = input.texts("EncryptionContext")
         // Names of condition keys have no case, so two of these may be one.
-        for (key, value) in encryption { context["kms:encryptioncontext:\(key.lowercased())", default: []].append(value) }
+        for (key, value) in encryption {
+            context["kms:encryptioncontext:\(key.lowercased())", default: []].append(value)
+        }
         context["kms:encryptioncontextkeys"] = Array(encryption.keys)
         var tagKeys = input.strings("TagKeys") ?? []
         // EC2 has them with the type of what is to have them.

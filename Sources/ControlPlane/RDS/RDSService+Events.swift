@@ -192,8 +192,7 @@ extension RDSService {
         var fields: [String: AWSValue] = [
             "CustomerAwsId": .string(account.id), "CustSubscriptionId": .string(record.id),
             "SnsTopicArn": .string(record.topicARN),
-            // A topic that leads nowhere delivers nothing, which is what AWS calls this.
-            "Status": topics.current.topic(record.topicARN) == nil ? "topic-not-exist" : "active",
+            "Status": state.hasTopic(record.topicARN, led: topics.current) ? "active" : "topic-not-exist",
             "SubscriptionCreationTime": .string(record.created.iso8601), "SourceIdsList": AWSValue(record.sources),
             "EventCategoriesList": AWSValue(record.categories), "Enabled": .boolean(record.isEnabled),
             "EventSubscriptionArn": .string(account.arn("es", record.id)),

@@ -3,21 +3,14 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// An alarm's change as SNS hands it to an HTTP subscriber: CloudWatch's message, as text, in SNS's envelope.
+/// An alarm's change as CloudWatch gives it to SNS.
 struct AlarmNotification {
     let change: AlarmChangeRecord
     let account: Account
 
-    func message(for topic: String) throws -> TopicMessage {
-        let id = Notification.identifier("\(topic)/\(change.id)")
-        let alarm = change.alarm
-        let envelope: [String: Any] = [
-            "Type": "Notification", "MessageId": id, "TopicArn": topic,
-            "Subject": "\(alarm.state.rawValue): \"\(alarm.id)\" in \(region)",
-            "Message": String(decoding: try Notification.encode(content), as: UTF8.self),
-            "Timestamp": change.date.iso8601,
-        ]
-        return TopicMessage(id: id, subscription: "alarms", body: try Notification.encode(envelope))
+    func message() throws -> TopicMessage {
+        let subject = "\(change.alarm.state.rawValue): \"\(change.alarm.id)\" in \(region)"
+        return TopicMessage(date: change.date, subject: subject, text: try TopicMessage.json(content))
     }
 
     private var region: String { account.region == "us-east-1" ? "US East (N. Virginia)" : account.region }

@@ -2,7 +2,7 @@
 
 internal import Foundation
 
-/// Where the messages of SNS topics go, as there is no SNS: each topic's ARN leads to one HTTP address.
+/// Where whoever runs the region leads SNS topics, besides their subscribers: each to one HTTP address, which confirms nothing.
 package struct Topics: Codable, Sendable, Equatable {
     package struct Topic: Codable, Sendable, Equatable {
         package var arn: String
@@ -27,6 +27,13 @@ package struct Topics: Codable, Sendable, Equatable {
     /// `arn:aws:sns:REGION:ACCOUNT:NAME`
     package static func isTopic(_ text: String) -> Bool {
         text.wholeMatch(of: /arn:aws:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]{1,256}(\.fifo)?/) != nil
+    }
+
+    /// An address as it is shown.
+    package static func withoutPassword(_ url: String) -> String {
+        guard var parts = URLComponents(string: url), parts.password != nil else { return url }
+        parts.password = "****"
+        return parts.string ?? ""
     }
 
     package func topic(_ arn: String) -> Topic? { topics.first { $0.arn == arn } }

@@ -25,6 +25,8 @@ package struct DesiredState: Sendable {
     package var managedPolicies: [String: ManagedPolicyRecord] = [:]
     package var migrations: [String: MigrationRecord] = [:]
     package var globalClusters: [String: GlobalClusterRecord] = [:]
+    package var topics: [String: TopicRecord] = [:]
+    package var waitingMessages: [String: WaitingMessageRecord] = [:]
 
     package init() {}
 
@@ -53,6 +55,8 @@ package struct DesiredState: Sendable {
             case ManagedPolicyRecord.kind: try Self.add(document, to: &managedPolicies)
             case MigrationRecord.kind: try Self.add(document, to: &migrations)
             case GlobalClusterRecord.kind: try Self.add(document, to: &globalClusters)
+            case TopicRecord.kind: try Self.add(document, to: &topics)
+            case WaitingMessageRecord.kind: try Self.add(document, to: &waitingMessages)
             default:
                 throw ControlError(
                     "the metadata has records of the kind \(document.key.kind)",
@@ -105,6 +109,7 @@ package struct DesiredState: Sendable {
             Self.changes(old.identities, identities), Self.changes(old.managedPolicies, managedPolicies),
             Self.changes(old.migrations, migrations),
             Self.changes(old.globalClusters, globalClusters),
+            Self.changes(old.topics, topics), Self.changes(old.waitingMessages, waitingMessages),
         ]
         return Array(tables.joined())
     }

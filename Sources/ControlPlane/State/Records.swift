@@ -287,7 +287,7 @@ package struct EventSubscriptionRecord: StateRecord {
     package var isEnabled: Bool
     package var created: Timestamp
     package var tags: [Tag]
-    /// The newest event that was delivered, or that it does not want any more.
+    /// The newest event that its topic has got, or that it does not want any more.
     package var delivered: String?
 }
 

@@ -172,11 +172,8 @@ package final class ActivityCollector: Sendable {
     }
 
     private func skipBacklog(of file: FileHandle, _ state: inout State) {
-        var status = stat()
-        guard fstat(file.fileDescriptor, &status) == 0, Int64(status.st_size) - state.offset > backlogMax else {
-            return
-        }
-        let skipped = Int64(status.st_size) - state.offset - backlogMax / 2
+        guard let size = try? Int64(file.seekToEnd()), size - state.offset > backlogMax else { return }
+        let skipped = size - state.offset - backlogMax / 2
         logger.warning(
             "activity of clients is lost: there is more of it than can be read", metadata: ["bytes": "\(skipped)"])
         state.held = []

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package import AWSProtocol
+
+/// From events and alarms to their topics. A message begins to wait in the same transaction in which its source notes that, so
+/// there is exactly one. What is for a topic that there is not stays with its source, until it is too old.
+extension DesiredState {
+    /// Whether `feedTopics` may have something to do, now or without another change.
+    func mayFeedTopics(now: Timestamp) -> Bool {
+        !subscriptions.isEmpty || !waitingMessages.isEmpty || !untoldAlarmChanges(now: now).isEmpty
+    }
+
+    package mutating func feedTopics(led: Topics, of account: Account, now: Timestamp) throws {
+        let oldest = Timestamp(seconds: now.seconds - Self.messageSeconds)
+        for waiting in waitingMessages.values where waiting.message.date < oldest { waitingMessages[waiting.id] = nil }
+        for subscription in subscriptions.values
+        where subscription.isEnabled && hasTopic(subscription.topicARN, led: led) {
+            let after = max(
+                subscription.delivered ?? EventRecord.id(at: subscription.created), EventRecord.id(at: oldest))
+            for event in events.values.filter({ $0.id > after && subscription.wants($0) }).sorted(by: { $0.id < $1.id })
+            {
+                publish(try TopicMessage(event, of: account), in: subscription.topicARN, led: led)
+                subscriptions[subscription.id]?.delivered = event.id
+            }
+        }
+        for change in untoldAlarmChanges(now: now) {
+            for topic in change.undelivered where hasTopic(topic, led: led) {
+                publish(try AlarmNotification(change: change, account: account).message(), in: topic, led: led)
+                alarmChanges[change.id]?.undelivered.removeAll { $0 == topic }
+            }
+        }
+    }
+
+    private func untoldAlarmChanges(now: Timestamp) -> [AlarmChangeRecord] {
+        alarmChanges.values.filter { !$0.undelivered.isEmpty && $0.date.seconds >= now.seconds - Self.messageSeconds }
+            .sorted { $0.id < $1.id }
+    }
+}
+
+extension EventSubscriptionRecord {
+    /// Whether an event is one of those that were subscribed to.
+    func wants(_ event: EventRecord) -> Bool {
+        (sourceType == nil || event.sourceType == sourceType) && (sources.isEmpty || sources.contains(event.source))
+            && (categories.isEmpty || event.categories.contains(where: categories.contains))
+    }
+}

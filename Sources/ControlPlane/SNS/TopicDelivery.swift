@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import AWSProtocol
+internal import Foundation
+internal import Logging
+internal import NIOSSL
+
+/// Hands the messages of topics to their HTTP receivers.
+///
+/// A receiver gets its messages one after the other, oldest first. That it has taken one is noted after its answer, so each comes at
+/// least once, and again after a crash in between. One that is not taken is sent again, after 1 s, 2 s and so on up to 30 s, for as long
+/// as it is younger than an hour. An answer 4xx other than 408 and 429 says that it will never be taken.
+actor TopicDelivery {
+    /// Without anything that may have to be delivered there is nothing to look for.
+    private static let idleInterval: Duration = .seconds(60)
+    /// Receivers that are talked to at a time.
+    private static let deliveriesMax = 20
+
+    private let keeper: StateKeeper
+    private let led: TopicFile
+    private let account: Account
+    private let box: SecretBox
+    private let endpoint: String
+    private let logger: Logger
+    private var receivers = Receivers()
+
+    /// - Parameter endpoint: the API's URL, as receivers reach it
+    init(keeper: StateKeeper, led: TopicFile, account: Account, box: SecretBox, endpoint: String, logger: Logger) {
+        self.keeper = keeper
+        self.led = led
+        self.account = account
+        self.box = box
+        self.endpoint = endpoint
+        self.logger = logger
+    }
+
+    /// Until the task is cancelled.
+    func run() async {
+        await withDiscardingTaskGroup { group in
+            while !Task.isCancelled {
+                let seen = keeper.version
+                let isBusy = keeper.state.mayFeedTopics(now: .now)
+                if isBusy { await feed() }
+                for receiver in Set(keeper.state.waitingMessages.values.flatMap(\.undelivered))
+                where receivers.isFree(receiver) && receivers.busy.count < Self.deliveriesMax {
+                    receivers.begin(receiver)
+                    group.addTask { await self.serve(receiver) }
+                }
+                await keeper.awaitChange(since: seen, for: isBusy ? Receivers.pauseMin : Self.idleInterval)
+            }
+        }
+    }
+
+    private func feed() async {
+        let (led, account) = (led.current, account)
+        do { try await keeper.update { try $0.feedTopics(led: led, of: account, now: .now) } } catch {
+            logger.warning("topics are not told of events and alarms yet", metadata: ["error": "\(error)"])
+        }
+    }
+
+    /// Until it has all that waits for it, or does not take one.
+    private func serve(_ receiver: String) async {
+        do {
+            while let waiting = keeper.state.nextMessage(for: receiver) {
+                if let status = try await deliver(waiting, to: receiver) {
+                    logger.warning(
+                        "a message is refused for good",
+                        metadata: [
+                            "receiver": "\(receiver)", "status": "\(status)", "message": "\(waiting.message.id)",
+                        ])
+                }
+                try await keeper.update { $0.settle(waiting, for: receiver) }
+            }
+            receivers.end(receiver, isTaken: true)
+        } catch {
+            receivers.end(receiver, isTaken: false)
+            logger.warning(
+                "a message is not delivered; it is tried again",
+                metadata: ["receiver": "\(receiver)", "error": "\(error)"])
+        }
+    }
+
+    /// Throws when it is to be tried again. A receiver that is gone is sent nothing.
+    ///
+    /// - Returns: nil, or the status by which the receiver says that it will never take it
+    private func deliver(_ waiting: WaitingMessageRecord, to receiver: String) async throws -> Int? {
+        let subscriber = keeper.state.topics[waiting.topic]?.subscribers.first { $0.arn == receiver }
+        let route = led.current.topic(receiver)
+        guard let url = try subscriber.map({ try box.open($0.address, context: $0.arn) }) ?? route?.url else {
+            return nil
+        }
+        guard let address = HTTPAddress(url) else {
+            throw ControlError("the topic's address is not valid", remedy: "set it with `borealis topic set`")
+        }
+        var tls = TLSConfiguration.makeClientConfiguration()
+        if let file = route?.authority { tls.trustRoots = .file(file) }
+        let call = HTTPCall(
+            host: address.host, port: address.port, tls: address.isSecure ? try NIOSSLContext(configuration: tls) : nil,
+            answerBytesMax: 1 << 16)
+        let request = try waiting.message.request(in: waiting.topic, to: subscriber, endpoint: endpoint)
+        let headers = request.headers + (address.authorization.map { [("authorization", $0)] } ?? [])
+        switch try await call.post(address.target, headers: headers, body: request.body).status {
+        case 200...299: return nil
+        case let status where (400...499).contains(status) && ![408, 429].contains(status): return status
+        case let status: throw ControlError("the receiver answers \(status)", remedy: "see what it logs")
+        }
+    }
+}
