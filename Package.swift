@@ -144,8 +144,8 @@ let package = Package(
         .target(
             name: "ControlPlane",
             dependencies: [
-                "AWSProtocol", "Engines", "Keyring", "NetworkModel", "SQLClient", hummingbird, hummingbirdTLS,
-                serviceLifecycle, httpTypes, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
+                "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
+                hummingbird, hummingbirdTLS, serviceLifecycle, httpTypes, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
             ], swiftSettings: house),
         // Programs.
         .executableTarget(

@@ -2,7 +2,7 @@
 
 /// Who may log in at a cluster's engines with IAM tokens.
 package struct TokenLogins: Codable, Hashable, Sendable {
-    /// An access key that signs tokens.
+    /// An access key that signs tokens, or that temporary ones are derived from.
     package struct Key: Codable, Hashable, Sendable {
         package var id: String
         package var secret: String

@@ -108,8 +108,8 @@ package struct FileAuthenticator: Sendable {
 private struct ConfiguredKeys: AccessKeyProvider {
     let keys: [String: ProxyConfiguration.IAM.Key]
 
-    func secretKey(id: String, sessionToken: String?, user: String) async -> Secret? {
-        guard sessionToken == nil, let key = keys[id], key.users?.contains(user) ?? true else { return nil }
+    func secretKey(id: String, user: String) async -> Secret? {
+        guard let key = keys[id], key.users?.contains(user) ?? true else { return nil }
         return key.secret
     }
 }

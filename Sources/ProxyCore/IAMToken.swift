@@ -4,9 +4,8 @@ public import PostgresWire
 
 /// Who an access key belongs to is somebody else's business; the proxy only needs what signs.
 public protocol AccessKeyProvider: Sendable {
-    /// The secret of an access key that may log in as `user`; nil when there is none. `sessionToken` comes with
-    /// temporary keys, and has to be the one they were given out with.
-    func secretKey(id: String, sessionToken: String?, user: String) async -> Secret?
+    /// The secret of a lasting access key that may log in as `user`; nil when there is none.
+    func secretKey(id: String, user: String) async -> Secret?
 }
 
 /// The token that `aws rds generate-db-auth-token` makes: a presigned request for `rds-db:connect`, given as password.
@@ -33,8 +32,9 @@ public struct IAMToken: Sendable {
 
     public let host: String
     public let user: String
-    public let accessKeyID: String
-    public let sessionToken: String?
+    private let accessKeyID: String
+    /// Nil: a lasting key has signed it.
+    private let session: KeySession?
     public let signedAt: Int64
     public let region: String
     private let expires: Int64
@@ -42,6 +42,9 @@ public struct IAMToken: Sendable {
     private let timestamp: String
     private let canonicalQuery: String
     private let signature: String
+
+    /// The lasting key that has signed it, or that its temporary one is derived from.
+    public var lastingKeyID: String { session?.parent ?? accessKeyID }
 
     /// Reads a token; its signature is not checked yet.
     public init(parsing text: String) throws(Refusal) {
@@ -71,7 +74,9 @@ public struct IAMToken: Sendable {
         accessKeyID = scope[0]
         date = scope[1]
         region = scope[2]
-        sessionToken = value("X-Amz-Security-Token")
+        let sessionToken = value("X-Amz-Security-Token")
+        session = sessionToken.flatMap(KeySession.init(token:))
+        guard sessionToken == nil || session != nil else { throw .unknownKey }
         self.timestamp = timestamp
         self.signedAt = signedAt
         self.expires = expires
@@ -86,9 +91,7 @@ public struct IAMToken: Sendable {
         user: String, region: String?, hosts: Set<String>?, now: Int64, keys: any AccessKeyProvider
     ) async throws(Refusal) {
         try check(user: user, region: region, hosts: hosts, now: now)
-        guard let secret = await keys.secretKey(id: accessKeyID, sessionToken: sessionToken, user: user) else {
-            throw .unknownKey
-        }
+        guard let secret = await keys.secretKey(id: lastingKeyID, user: user) else { throw .unknownKey }
         try check(signedWith: secret)
     }
 
@@ -99,12 +102,13 @@ public struct IAMToken: Sendable {
             throw .misdirected
         }
         guard now >= signedAt - IAMToken.skew, expires > 0,
-            now < signedAt + min(expires, IAMToken.validity)
+            now < signedAt + min(expires, IAMToken.validity), now < session?.expires ?? .max
         else { throw .expired }
     }
 
-    /// Throws unless a key has signed it.
-    public func check(signedWith secret: Secret) throws(Refusal) {
+    /// Throws unless the key of `lastingKeyID` has signed it, or the temporary one of it that the token names.
+    public func check(signedWith lasting: Secret) throws(Refusal) {
+        let secret = session?.secret(of: accessKeyID, from: lasting) ?? lasting
         guard PasswordDigests.equal(Array(signature.utf8), Array(sign(secret).utf8)) else { throw .badSignature }
     }
 

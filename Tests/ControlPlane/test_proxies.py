@@ -10,6 +10,7 @@ import pytest
 
 from conftest import PASSWORD
 from harness.region import until
+from test_token_logins import may_connect, role
 
 ROLE = "arn:aws:iam::123456789012:role/proxy"
 SUBNETS = ["subnet-0a", "subnet-0b"]
@@ -300,6 +301,10 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
         api.region.command("access-key", "policy", "signer", "--set", allow("web"))
         until("the token is no good any more", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
         api.region.command("access-key", "delete", "signer")
+        with role(api, may_connect("batch")) as assume:
+            token = assume().generate_db_auth_token(DBHostname=host, Port=5432, DBUsername="batch")
+            until("a role's token logs in", lambda: gets_in(host, "batch", token, sslmode="require"), 30)
+        until("its role is gone", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
 
         alter("ALTER ROLE web PASSWORD 'web-2'")
         secrets.put_secret_value(SecretId=web, SecretString=json.dumps({"username": "web", "password": "web-2"}))

@@ -7,11 +7,14 @@ import subprocess
 
 import psycopg
 import pymysql
+import pytest
+from botocore.exceptions import ClientError
 
-from conftest import PASSWORD
+from conftest import ONCE, PASSWORD
 from harness.region import kill, until
 from test_control_down import down
 from test_endpoints import wait_endpoint
+from test_policies import statement
 
 
 @contextlib.contextmanager
@@ -58,6 +61,38 @@ def signer(api, tmp_path, cluster):
     api.region.command("access-key", "policy", name, "--remove")
 
 
+def session(api, answer):
+    """A client with the temporary key that STS has given."""
+    keys = answer["Credentials"]
+    return api.client(
+        "rds", ONCE, aws_access_key_id=keys["AccessKeyId"], aws_secret_access_key=keys["SecretAccessKey"],
+        aws_session_token=keys["SessionToken"])
+
+
+@contextlib.contextmanager
+def role(api, *statements):
+    """How to assume a role that has a policy; then it is gone."""
+    iam, name = api.client("iam"), api.name("role")
+    trust = {"Statement": {"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": "sts:AssumeRole"}}
+    arn = iam.create_role(RoleName=name, AssumeRolePolicyDocument=json.dumps(trust))["Role"]["Arn"]
+    iam.put_role_policy(RoleName=name, PolicyName="own", PolicyDocument=json.dumps({"Statement": statements}))
+    yield lambda **more: session(api, api.client("sts").assume_role(RoleArn=arn, RoleSessionName="job", **more))
+    iam.delete_role_policy(RoleName=name, PolicyName="own")
+    iam.delete_role(RoleName=name)
+
+
+def may_connect(user):
+    return statement("Allow", "rds-db:connect", f"arn:aws:rds-db:*:*:dbuser:*/{user}")
+
+
+def test_sessions_from_before_a_moment_can_be_revoked(api):
+    for moment, is_revoked in (("2001-01-01T00:00:00Z", False), ("2999-01-01T00:00:00Z", True)):
+        revocation = statement("Deny", "*", condition={"DateLessThan": {"aws:TokenIssueTime": moment}})
+        with role(api, statement("Allow", "rds:*"), revocation) as assume:
+            with pytest.raises(ClientError, match="explicit deny") if is_revoked else contextlib.nullcontext():
+                assume().describe_db_clusters()
+
+
 def test_users_of_postgresql(api, postgres, tmp_path):
     rds, cluster = api.rds, api.cluster(postgres)
     writer, instance = cluster["Endpoint"], api.instance(f"{postgres}-1")["Endpoint"]["Address"]
@@ -97,6 +132,15 @@ def test_users_of_postgresql(api, postgres, tmp_path):
             until("the policy lets it in", lambda: not postgres_refusal(writer, "jane", other), 30)
         until("its key is gone", lambda: postgres_refusal(writer, "jane", other), 30)
 
+        assert not postgres_refusal(writer, "jane", token(session(api, api.client("sts").get_session_token()), writer))
+        with role(api, may_connect("jane")) as assume:
+            other = token(assume(), writer)
+            until("a role's token logs in", lambda: not postgres_refusal(writer, "jane", other), 30)
+            assert postgres_refusal(writer, "app", token(assume(), writer, "app"))
+            limited = assume(Policy=json.dumps({"Statement": statement("Allow", "rds:Describe*")}))
+            assert postgres_refusal(writer, "jane", token(limited, writer))
+        until("its role is gone", lambda: postgres_refusal(writer, "jane", other), 30)
+
         with down(api):
             assert not postgres_refusal(writer, "jane", good)
             status = next(c for c in api.region.status()["clusters"] if c["id"] == postgres)
@@ -131,6 +175,8 @@ def test_users_of_mariadb(api, maria):
     with enabled(api, maria):
         until("the token logs in", lambda: user(good, **secure) == "jane@%", 30)
         assert user(good, ssl_disabled=True) == 1045
+        with role(api, may_connect("jane")) as assume:
+            until("a role's token logs in", lambda: user(token(assume(), host, port=3306), **secure) == "jane@%", 30)
         for password in ("", "RDS", good + "0", token(api.rds, "db.example.com", port=3306)):
             assert user(password, **secure) == 1045, password
         said = subprocess.run(

@@ -6,10 +6,8 @@ import Testing
 
 @Suite struct IAMTokenTests {
     struct Keys: AccessKeyProvider {
-        func secretKey(id: String, sessionToken: String?, user: String) async -> Secret? {
-            guard id == "AKIDEXAMPLE", user == "jane.doe+x", sessionToken ?? "Sess/ion+tok==" == "Sess/ion+tok==" else {
-                return nil
-            }
+        func secretKey(id: String, user: String) async -> Secret? {
+            guard id == "AKIDEXAMPLE", user == "jane.doe+x" else { return nil }
             return Secret("wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY")
         }
     }
@@ -21,7 +19,16 @@ import Testing
         &X-Amz-Expires=900&X-Amz-SignedHeaders=host\
         &X-Amz-Signature=2f7c5eb4f324ba4f4e2db20e528959bf3513b082eadf91bb5a5390451c3e3dae
         """
+    /// The same for a temporary key of that one, which is good for ten more minutes.
     static let temporary = """
+        db.example.com:3306/?Action=connect&DBUser=jane.doe%2Bx&X-Amz-Algorithm=AWS4-HMAC-SHA256\
+        &X-Amz-Credential=ASIAEXAMPLE%2F20260102%2Feu-west-1%2Frds-db%2Faws4_request&X-Amz-Date=20260102T030405Z\
+        &X-Amz-Expires=900&X-Amz-SignedHeaders=host\
+        &X-Amz-Security-Token=AKIDEXAMPLE.1767323645.Sess%2Fion%2Btok%3D%3D\
+        &X-Amz-Signature=8f54cf8dbce88d7b2abcf3a843ffa1194e907b388e97b78a8fe1d9989c6ef151
+        """
+    /// And for one of AWS's kind, whose session token says nothing to others.
+    static let foreign = """
         db.example.com:3306/?Action=connect&DBUser=jane.doe%2Bx&X-Amz-Algorithm=AWS4-HMAC-SHA256\
         &X-Amz-Credential=AKIDEXAMPLE%2F20260102%2Feu-west-1%2Frds-db%2Faws4_request&X-Amz-Date=20260102T030405Z\
         &X-Amz-Expires=900&X-Amz-SignedHeaders=host&X-Amz-Security-Token=Sess%2Fion%2Btok%3D%3D\
@@ -42,14 +49,22 @@ import Testing
         }
     }
 
-    @Test(arguments: [plain, temporary])
-    func `a token lets its user in for fifteen minutes`(token: String) async throws {
+    @Test func `a token lets its user in for fifteen minutes`() async throws {
+        let token = Self.plain
         #expect(try IAMToken(parsing: token).signedAt == Self.signedAt)
         #expect(await refusal(token) == nil)
         #expect(await refusal(token, region: nil, after: 899) == nil)
         #expect(await refusal(token, after: 900) == .expired)
         #expect(await refusal(token, after: -200) == nil)
         #expect(await refusal(token, after: -301) == .expired)
+    }
+
+    @Test func `a temporary key's is good no longer than the key, whatever its holder makes it say`() async {
+        #expect(await refusal(Self.temporary, after: 599) == nil)
+        #expect(await refusal(Self.temporary, after: 600) == .expired)
+        #expect(await refusal(Self.temporary.replacing("1767323645", with: "1767329999"), after: 600) == .badSignature)
+        #expect(await refusal(Self.temporary.replacing("AKIDEXAMPLE", with: "AKIDOTHER")) == .unknownKey)
+        #expect(await refusal(Self.foreign) == .unknownKey)
     }
 
     @Test func `nobody else, and nowhere else`() async {

@@ -44,20 +44,31 @@ package struct Callers: Sendable {
         return state.user(ofKey: signer.accessKey).map { Principal($0.user, in: state, of: account) }
     }
 
-    /// The keys of users that sign, each with its user, by their names.
-    func userKeys(in state: DesiredState) -> [(user: IdentityRecord, id: String, secret: String)] {
-        state.identities(.user).flatMap { user in
-            user.keys.filter(\.isActive).compactMap { key in
-                (try? box.open(key.secret, context: key.id)).map { (user, key.id, $0) }
+    /// What the temporary keys of a user or a role are derived from. Nobody is told its secret but engines and proxies.
+    ///
+    /// - Parameter identity: his unique ID; nil: they are the first key's, and derived from that
+    func parentKey(of identity: String?) -> (id: String, secret: String) {
+        guard let identity else { return (keys.current.accessKeyId, keys.current.secretAccessKey) }
+        return (identity, box.derive(for: "sessions of \(identity)"))
+    }
+
+    /// All lasting keys but the first, each with whose it is: those of users that sign, and the parents of temporary ones that have
+    /// any policy.
+    private func lastingKeys(in state: DesiredState) -> [(holder: IdentityRecord, id: String, secret: String)] {
+        (state.identities(.user) + state.identities(.role)).flatMap { holder in
+            var found = holder.keys.filter(\.isActive).compactMap { key in
+                (try? box.open(key.secret, context: key.id)).map { (id: key.id, secret: $0) }
             }
+            if !state.policies(of: holder, account).isEmpty { found.append(parentKey(of: holder.uniqueID)) }
+            return found.map { (holder, $0.id, $0.secret) }
         }
     }
 
     /// The keys whose tokens log in through a proxy, with the database users that each is good for; nil: all of them.
     func proxyKeys(_ names: [String], of proxy: String) -> [ProxySettings.IAM.Key] {
         let (first, state) = (keys.current, keeper.state)
-        let others = userKeys(in: state).map { user, id, secret in
-            let allowed = Principal(user, in: state, of: account).databaseUsers(names, of: proxy, in: account)
+        let others = lastingKeys(in: state).map { holder, id, secret in
+            let allowed = Principal(holder, in: state, of: account).databaseUsers(names, of: proxy, in: account)
             return ProxySettings.IAM.Key(id: id, secret: secret, users: allowed)
         }
         return [ProxySettings.IAM.Key(id: first.accessKeyId, secret: first.secretAccessKey)] + others
@@ -68,10 +79,10 @@ package struct Callers: Sendable {
     /// - Parameter cluster: its resource ID
     func logins(at cluster: String) -> TokenLogins {
         let (first, state) = (keys.current, keeper.state)
-        let others = userKeys(in: state).map { user, id, secret in
+        let others = lastingKeys(in: state).map { holder, id, secret in
             TokenLogins.Key(
-                id: id, secret: secret, policies: state.policies(of: user, account).map(\.text),
-                context: Principal(user, in: state, of: account).context(in: account))
+                id: id, secret: secret, policies: state.policies(of: holder, account).map(\.text),
+                context: Principal(holder, in: state, of: account).context(in: account))
         }
         return TokenLogins(
             region: account.region, resource: "arn:aws:rds-db:\(account.region):\(account.id):dbuser:\(cluster)",

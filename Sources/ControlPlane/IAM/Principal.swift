@@ -22,6 +22,8 @@ package struct Principal: Sendable {
     let names: Set<String>
     /// Whether his key goes by itself.
     let isTemporary: Bool
+    /// When a temporary key was given out.
+    private let issued: Timestamp?
     /// His own, or his role's; nil: he may do everything.
     private let policies: [IAMPolicy]?
     /// What a session was limited to: these have to allow what he asks for as well. Nil: it is not limited.
@@ -32,6 +34,7 @@ package struct Principal: Sendable {
     init(_ identity: IdentityRecord?, _ token: SessionToken? = nil, in state: DesiredState, of account: Account) {
         self.identity = identity
         isTemporary = token != nil
+        issued = token?.issued
         limits = token?.limits(in: state, account)
         policies = identity.map { state.policies(of: $0, account) }
         guard let identity else {
@@ -39,7 +42,9 @@ package struct Principal: Sendable {
             names = [arn, "*"]
             return
         }
-        if let session = token?.sessionName {
+        if identity.type == .role {
+            // Without a token it is any of its sessions.
+            let session = token?.sessionName ?? ""
             kind = .session(session)
             arn = "arn:aws:sts::\(account.id):assumed-role/\(identity.name)/\(session)"
             userID = "\(identity.uniqueID):\(session)"
@@ -74,6 +79,7 @@ package struct Principal: Sendable {
             context["aws:principaltype"] = ["User"]
             context["aws:username"] = identity.map { [$0.name] }
         }
+        context["aws:tokenissuetime"] = issued.map { [$0.iso8601] }
         for tag in identity?.tags ?? [] { context["aws:principaltag/\(tag.key.lowercased())"] = [tag.value] }
         return context
     }

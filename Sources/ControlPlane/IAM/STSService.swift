@@ -54,7 +54,7 @@ struct STSService: AWSService {
         let wanted = try seconds(input, in: Self.sessionSeconds) ?? Self.usualSessionSeconds
         let seconds = principal.kind == .account ? min(wanted, Self.shortSecondsMax) : wanted
         let token = SessionToken(identity: principal.identity?.uniqueID, seconds: seconds)
-        return ["Credentials": try token.credentials(callers.box)]
+        return ["Credentials": try token.credentials(callers)]
     }
 
     private func assume(_ input: Input, by principal: Principal) throws -> AWSValue {
@@ -93,7 +93,7 @@ struct STSService: AWSService {
         }
         let session = Principal(role, token, in: state, of: account)
         return [
-            "Credentials": try token.credentials(callers.box),
+            "Credentials": try token.credentials(callers),
             "AssumedRoleUser": ["AssumedRoleId": .string(session.userID), "Arn": .string(session.arn)],
         ]
     }

@@ -73,7 +73,7 @@ extension RDSService {
             let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
             found.append(parts.count == 7 ? resource(parts[5], parts[6], in: state) : CallResource(arn: arn))
         }
-        if found.isEmpty, let type = Self.lists[operation] { found = [CallResource(arn: account.arn(type, "*"))] }
+        if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
         return try await found + keyResources(of: operation, input)
     }
 

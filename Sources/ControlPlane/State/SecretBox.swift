@@ -20,6 +20,12 @@ package struct SecretBox: Sendable {
         return combined
     }
 
+    /// A secret that is the same whenever it is asked for, and says nothing of the key (HKDF, RFC 5869).
+    func derive(for context: String) -> String {
+        HKDF<SHA256>.deriveKey(inputKeyMaterial: key, info: Data(context.utf8), outputByteCount: 30)
+            .withUnsafeBytes { Data($0).base64EncodedString() }
+    }
+
     package func open(_ sealed: Data, context: String) throws -> String {
         let box = try AES.GCM.SealedBox(combined: sealed)
         let plain = try AES.GCM.open(box, using: key, authenticating: Data(context.utf8))

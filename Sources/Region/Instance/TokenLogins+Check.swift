@@ -13,10 +13,7 @@ extension TokenLogins {
         do throws(IAMToken.Refusal) {
             let token = try IAMToken(parsing: password.reveal())
             try token.check(user: user, region: region, hosts: Set(hosts), now: now)
-            // Temporary keys are not known here.
-            guard token.sessionToken == nil, let key = keys.first(where: { $0.id == token.accessKeyID }) else {
-                throw .unknownKey
-            }
+            guard let key = keys.first(where: { $0.id == token.lastingKeyID }) else { throw .unknownKey }
             try token.check(signedWith: Password(key.secret))
             return allows(key, user) ? nil : "no policy allows its key rds-db:connect for \(resource)/\(user)"
         } catch {
