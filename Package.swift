@@ -19,6 +19,9 @@ let hotPath: [SwiftSetting] =
         .unsafeFlags(["-enforce-exclusivity=unchecked", "-cross-module-optimization"], .when(configuration: .release))
     ]
 
+/// Of the large targets that manage and mostly wait: they are optimized for size, which takes the compiler less long.
+let management: [SwiftSetting] = house + [.unsafeFlags(["-Osize"], .when(configuration: .release))]
+
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
 let nioEmbedded = Target.Dependency.product(name: "NIOEmbedded", package: "swift-nio")
@@ -137,7 +140,7 @@ let package = Package(
                 "AWSProtocol", "Backup", "ObjectStore", "Endpoints", "Engines", "StorageNode", "VolumeDriver",
                 "NamespaceCore", "LogWire", "Keyring", "PostgresWire", "ProxyCore", "VolumeModel", "NetworkModel",
                 "CBorealis", nioCore, x509, asn1, crypto, grdb, logging,
-            ], swiftSettings: house),
+            ], swiftSettings: management),
         .target(
             name: "SQLClient", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "Engines", nioCore],
             swiftSettings: house),
@@ -145,8 +148,9 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                hummingbird, hummingbirdTLS, serviceLifecycle, httpTypes, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
-            ], swiftSettings: house),
+                hummingbird, hummingbirdTLS, serviceLifecycle, httpTypes, grdb, crypto, nioCore, nioPosix, nioHTTP1,
+                nioSSL, logging,
+            ], swiftSettings: management),
         // Programs.
         .executableTarget(
             name: "borealis",
@@ -154,7 +158,7 @@ let package = Package(
                 "Region", "Proxy", "ControlPlane", "Endpoints", "Engines", "StorageNode", "Keyring", "NetworkModel",
                 "VolumeModel", arguments, logging, metrics,
             ],
-            swiftSettings: house),
+            swiftSettings: management),
         .target(
             name: "SimulationKit", dependencies: ["QuorumCore", "SegmentCore", "VolumeModel"], swiftSettings: house),
         // The codecs as a filter: tests hold them against botocore's.
