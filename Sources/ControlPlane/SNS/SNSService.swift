@@ -99,7 +99,7 @@ struct SNSService: AWSService {
     }
 
     private func list(_ input: Input) throws -> AWSValue {
-        try Page(input, marker: "NextToken").answer(keeper.state.topics.keys.sorted(), as: "Topics", key: { $0 }) {
+        try Page(input, marker: "NextToken").answer(keeper.state.topics.keys.sorted(), as: "Topics", key: \.self) {
             ["TopicArn": .string($0)]
         }
     }
