@@ -89,7 +89,8 @@ package struct EngineProcesses: Sendable {
 
     private func hasRing(_ pid: pid_t) -> Bool {
         guard let ring, let maps = Self.read("/proc/\(pid)/maps") else { return false }
-        return maps.contains(ring)
+        // Foundation's search takes 2 ms for each session of any engine on the machine, while a crashed one waits to be started.
+        return strstr(maps, ring) != nil
     }
 
     /// Whether the process has a file mapped whose path ends so: to see that a preloaded library is there.

@@ -25,4 +25,20 @@ import Testing
         let found = EngineProcesses(directory: "\(directory)/link", ring: nil, account: nil).list()
         #expect(found == [engine.pid])
     }
+
+    /// Its program stands in for the ring: that is mapped as well.
+    @Test func `a process that has the ring mapped is found wherever it is`() throws {
+        let ring = FileManager.default.temporaryDirectory.path + "/ring-\(UUID())"
+        try FileManager.default.copyItem(atPath: "/bin/sleep", toPath: ring)
+        defer { try? FileManager.default.removeItem(atPath: ring) }
+        let process = try ChildProcess.spawn(Launch(path: ring, arguments: ["60"]))
+        defer {
+            process.signal(SIGKILL)
+            process.wait()
+        }
+        // Linux lets the parent go on before the program is mapped.
+        while !EngineProcesses.hasMapped(process.pid, suffix: ring), process.poll() == nil { sched_yield() }
+        #expect(EngineProcesses(directory: "/none", ring: ring, account: nil).list() == [process.pid])
+        #expect(EngineProcesses(directory: "/none", ring: ring + "-other", account: nil).list().isEmpty)
+    }
 }
