@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
-internal import Crypto
 internal import Foundation
+internal import PostgresWire
 
 /// Subscriptions. A new one's receiver is sent a token and nothing else until that comes back, so nobody has the region send what he
 /// likes to a server that does not want it.
@@ -57,12 +57,10 @@ extension SNSService {
 
     /// Who has no token learns nothing, not even whether there is such a topic.
     func confirm(_ input: Input) async throws -> AWSValue {
-        // Digests, so that how long it takes says nothing of a token.
-        let digest = { @Sendable (token: String) in SHA256.hash(data: Data(token.utf8)) }
-        let (arn, given) = (try input.required("TopicArn"), digest(try input.required("Token")))
+        let (arn, given) = (try input.required("TopicArn"), Array(try input.required("Token").utf8))
         return try await keeper.update { state in
             guard var topic = state.topics[arn],
-                let index = topic.subscribers.firstIndex(where: { digest($0.token) == given })
+                let index = topic.subscribers.firstIndex(where: { PasswordDigests.equal(Array($0.token.utf8), given) })
             else { throw invalid("Token") }
             topic.subscribers[index].isConfirmed = true
             state.topics[arn] = topic
