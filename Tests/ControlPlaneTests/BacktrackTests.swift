@@ -48,7 +48,7 @@ import Testing
         await #expect(throws: AWSError.self) { _ = try await body() }?.code
     }
 
-    @Test(.timeLimit(.minutes(5))) func `it goes back within its window, and says so`() async throws {
+    @Test(.mustEnd) func `it goes back within its window, and says so`() async throws {
         try await make()
         #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")
         await plane.keepHistory(of: "c", from: Self.past(1800))
@@ -70,8 +70,7 @@ import Testing
         #expect(found?.first?["BacktrackedFrom"] != nil)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `what the data plane refuses has failed, and the cluster goes on`() async throws
-    {
+    @Test(.mustEnd) func `what the data plane refuses has failed, and the cluster goes on`() async throws {
         try await make()
         await plane.keepHistory(of: "c", from: Self.past(3500))
         try await fixture.reconcile(plane) { $0.clusters["c"]?.backtrackFrom != nil }
@@ -81,7 +80,7 @@ import Testing
         #expect(fixture.keeper.state.backtracks.values.map(\.status) == [.failed])
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a window that is shorter than wanted is among the events until it is not`()
+    @Test(.mustEnd) func `a window that is shorter than wanted is among the events until it is not`()
         async throws
     {
         func events(_ number: String) -> Int {

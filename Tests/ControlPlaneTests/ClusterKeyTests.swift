@@ -6,7 +6,7 @@ import Keyring
 import Testing
 
 /// Master keys that clusters name. The cluster `c` has one, and an instance.
-@Suite(.timeLimit(.minutes(5))) struct ClusterKeyTests {
+@Suite(.mustEnd) struct ClusterKeyTests {
     private let fixture: ServiceFixture
     private let plane = ScriptedPlane()
     private let key: String

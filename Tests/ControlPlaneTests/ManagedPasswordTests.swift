@@ -6,7 +6,7 @@ import Foundation
 import Testing
 
 /// Master passwords that the region makes, and the secrets that tell them.
-@Suite(.timeLimit(.minutes(5))) struct ManagedPasswordTests {
+@Suite(.mustEnd) struct ManagedPasswordTests {
     private static let cluster: AWSValue = [
         "DBClusterIdentifier": "c", "Engine": "aurora-postgresql", "MasterUsername": "app",
         "ManageMasterUserPassword": true,

@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test(
-        .timeLimit(.minutes(5)),
+        .mustEnd,
         arguments: [
             ("aurora-postgresql", "ALTER ROLE \"app\" PASSWORD 'SCRAM-SHA-256$4096:"),
             (

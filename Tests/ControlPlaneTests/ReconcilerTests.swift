@@ -31,7 +31,7 @@ import Testing
         fixture.keeper.state.events.values.filter { $0.event == "RDS-EVENT-\(number)" }
     }
 
-    @Test(.timeLimit(.minutes(5))) func `the first instance that is asked for is the writer`()
+    @Test(.mustEnd) func `the first instance that is asked for is the writer`()
         async throws
     {
         try await make("c", ["zeta"])
@@ -45,7 +45,7 @@ import Testing
         #expect(members.map { $0["IsClusterWriter"]?.boolean } == [false, true])
     }
 
-    @Test(.timeLimit(.minutes(5))) func `whose tokens are good is told where that is wanted, and taken back`()
+    @Test(.mustEnd) func `whose tokens are good is told where that is wanted, and taken back`()
         async throws
     {
         try await make("plain", ["p"])
@@ -70,7 +70,7 @@ import Testing
         #expect(await plane.logins.isEmpty)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `without instances the password waits for a writer`()
+    @Test(.mustEnd) func `without instances the password waits for a writer`()
         async throws
     {
         try await make("c")
@@ -87,7 +87,7 @@ import Testing
         #expect(fixture.keeper.state.clusters["c"]?.password != nil)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `what was stopped for too long is started as a whole or not at all`()
+    @Test(.mustEnd) func `what was stopped for too long is started as a whole or not at all`()
         async throws
     {
         try await make("c", ["i", "j"])
@@ -106,7 +106,7 @@ import Testing
         #expect(events("0153").count == 1 && events("0151").count == 1)
     }
 
-    @Test(.timeLimit(.minutes(5)), arguments: ["stopping", "stopped", "starting"])
+    @Test(.mustEnd, arguments: ["stopping", "stopped", "starting"])
     func `a writer stays as long as nobody can take over`(status: String) async throws {
         try await make("c", ["i"])
         try await Task.sleep(for: .milliseconds(5))
@@ -123,7 +123,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a failover that does not begin has failed after a minute`() async throws {
+    @Test(.mustEnd) func `a failover that does not begin has failed after a minute`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
         await plane.refuseFailovers()
@@ -135,7 +135,7 @@ import Testing
         #expect(events("0069").count == 1 && fixture.keeper.state.clusters["c"]?.failoverWish == nil)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a step that fails is tried less and less often`() async throws {
+    @Test(.mustEnd) func `a step that fails is tried less and less often`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
         await plane.refuseFailovers()
@@ -146,7 +146,7 @@ import Testing
         #expect((1...8).contains(refusals))
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a writer that is promoted again is told of as such`() async throws {
+    @Test(.mustEnd) func `a writer that is promoted again is told of as such`() async throws {
         try await make("c", ["i"])
         try await settle("c")
         await plane.promoteAgain("i", in: "c")
@@ -156,8 +156,7 @@ import Testing
         #expect(events("0071").isEmpty)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a newer package of the same major version is seen on what runs`() async throws
-    {
+    @Test(.mustEnd) func `a newer package of the same major version is seen on what runs`() async throws {
         try await make("c", ["i"])
         try await fixture.keeper.update { $0.clusters["c"]?.engineVersion = "15.3" }
         // Until something runs it is what was asked for, which instances may be asked for as well.
@@ -175,7 +174,7 @@ import Testing
         #expect(fixture.keeper.state.clusters["c"]?.engineVersion == "14.9")
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a parameter that changes while an engine starts waits for the next start`()
+    @Test(.mustEnd) func `a parameter that changes while an engine starts waits for the next start`()
         async throws
     {
         let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
@@ -206,8 +205,7 @@ import Testing
         #expect(try await groupStatus() == "in-sync")
     }
 
-    @Test(.timeLimit(.minutes(5))) func `an instance that was given up and serves after all is available`() async throws
-    {
+    @Test(.mustEnd) func `an instance that was given up and serves after all is available`() async throws {
         try await make("c", ["i"])
         try await settle("c")
         await plane.obstruct("the engine ended with signal 9: it recovers")
@@ -218,7 +216,7 @@ import Testing
         try await settle("c")
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a cluster does not wait for an instance that was given up`() async throws {
+    @Test(.mustEnd) func `a cluster does not wait for an instance that was given up`() async throws {
         try await make("c", ["i"])
         try await settle("c")
         await plane.obstruct("the engine ended with signal 9: it does not like its parameters")
@@ -235,7 +233,7 @@ import Testing
     }
 
     /// Without TLS, PostgreSQL's log-in shows that the server is no impostor, and MariaDB's does not.
-    @Test(.timeLimit(.minutes(5)), arguments: [("postgresql", "prefer"), ("mysql", "verify-full")])
+    @Test(.mustEnd, arguments: [("postgresql", "prefer"), ("mysql", "verify-full")])
     func `a proxy insists on the certificates that its engines have`(engine: String, without: String) async throws {
         let kind: [String: AWSValue] = ["Engine": .string("aurora-\(engine)")]
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(kind))
@@ -256,7 +254,7 @@ import Testing
         while try await mode() != without {}
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a proxy is shown where other machines reach it, as long as it is there`()
+    @Test(.mustEnd) func `a proxy is shown where other machines reach it, as long as it is there`()
         async throws
     {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
@@ -269,7 +267,7 @@ import Testing
         #expect(await plane.networkOwners.isEmpty)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `an endpoint leads nowhere while its static members are gone`() async throws {
+    @Test(.mustEnd) func `an endpoint leads nowhere while its static members are gone`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
         func members() async throws -> [[String]?] {

@@ -266,7 +266,7 @@ import Testing
         #expect(state.proxies["p"]?.securityGroups == [Self.standard])
     }
 
-    @Test(.timeLimit(.minutes(5)))
+    @Test(.mustEnd)
     func `a cluster lets in nobody else from its first moment on, and follows its groups' rules`() async throws {
         let id = try await make("g", allowing: "10.0.0.0/8")
         let input = ServiceFixture.cluster("c").with(["VpcSecurityGroupIds": [.string(id)]])
@@ -285,7 +285,7 @@ import Testing
         #expect(await plane.allowedChanges == 2)
     }
 
-    @Test(.timeLimit(.minutes(5))) func `each endpoint of a proxy has the rules of its own groups`() async throws {
+    @Test(.mustEnd) func `each endpoint of a proxy has the rules of its own groups`() async throws {
         let one = try await make("one", allowing: "10.1.0.0/16")
         let two = try await make("two", allowing: "10.2.0.0/16")
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))

@@ -89,7 +89,7 @@ import Testing
 
     // MARK: - What becomes of it
 
-    @Test(.timeLimit(.minutes(5))) func `an instance of another class keeps its cluster awake`() async throws {
+    @Test(.mustEnd) func `an instance of another class keeps its cluster awake`() async throws {
         try await make("i")
         try await settle()
         try await fixture.reconcile(plane) { $0.clusters["c"]?.appliedPauseSeconds == 300 }
@@ -99,7 +99,7 @@ import Testing
         #expect(await plane.pauseSeconds == ["c": 0])
     }
 
-    @Test(.timeLimit(.minutes(5))) func `an instance that is paused is available, and has no capacity`() async throws {
+    @Test(.mustEnd) func `an instance that is paused is available, and has no capacity`() async throws {
         try await make("i")
         try await settle()
         func capacities() async throws -> [String: Double] {
@@ -117,7 +117,7 @@ import Testing
             messages().suffix(2) == ["Initiated pause for the DB instance.", "Successfully paused the DB instance."])
     }
 
-    @Test(.timeLimit(.minutes(5))) func `a cluster is resumed for what takes an engine`() async throws {
+    @Test(.mustEnd) func `a cluster is resumed for what takes an engine`() async throws {
         try await make("i")
         try await settle()
         await plane.pause()

@@ -6,7 +6,7 @@ import Foundation
 import Testing
 
 /// Snapshots, retained backups and restoring, as far as that takes no data. The cluster `c` has an instance.
-@Suite(.timeLimit(.minutes(5))) struct SnapshotTests {
+@Suite(.mustEnd) struct SnapshotTests {
     private let fixture: ServiceFixture
     private let plane = ScriptedPlane()
 

@@ -48,7 +48,7 @@ import Testing
         #expect(mode == 0o600)
     }
 
-    @Test(.timeLimit(.minutes(5)))
+    @Test(.mustEnd)
     func `who waits for a change is woken by it, by the end of patience and by a cancellation`()
         async throws
     {

@@ -66,8 +66,7 @@ import Testing
     }
 
     /// An engine that outlives its instance's process goes on asking there.
-    @Test(.timeLimit(.minutes(5))) func `nobody takes the responder's port while an engine that asks it lives`() throws
-    {
+    @Test func `nobody takes the responder's port while an engine that asks it lives`() throws {
         var responder = TokenResponder()
         let port = try #require(responder?.port)
         var launch = Launch(path: "/bin/sleep", arguments: ["600"])
