@@ -34,7 +34,7 @@ struct KinesisService: AWSService {
             return ["Shards": isAfter ? [] : .list([shard(of: try cluster(input))])]
         case "GetShardIterator": return try await iterator(input)
         case "GetRecords": return try await records(input)
-        default: throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
+        default: throw AWSError.unavailable(operation)
         }
     }
 
@@ -44,8 +44,6 @@ struct KinesisService: AWSService {
         let name = input.string("ShardIterator").flatMap { Iterator($0)?.stream } ?? streamName(input) ?? "*"
         return [CallResource(arn: arn(name), tags: keeper.state.cluster(ofStream: name)?.tags ?? [])]
     }
-
-    private func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
 
     // MARK: - Streams
 

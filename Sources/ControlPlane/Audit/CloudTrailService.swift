@@ -15,7 +15,7 @@ struct CloudTrailService: AWSService {
 
     func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
         guard operation == "LookupEvents" else {
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
+            throw AWSError.unavailable(operation)
         }
         let wanted = try query(input)
         let start = try place(input)
@@ -34,8 +34,6 @@ struct CloudTrailService: AWSService {
         if let next = page.next { answer["NextToken"] = .string("\(next)") }
         return .structure(answer)
     }
-
-    private func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
 
     private func query(_ input: Input) throws(AWSError) -> AuditQuery {
         let (start, end) = (input.timestamp("StartTime"), input.timestamp("EndTime"))

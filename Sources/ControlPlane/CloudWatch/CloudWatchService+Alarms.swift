@@ -147,7 +147,7 @@ extension CloudWatchService {
 
     private func describeAlarms(_ input: Input) throws -> AWSValue {
         try input.refuse(["ChildrenOfAlarmName", "ParentsOfAlarmName"])
-        var answer: [String: AWSValue] = ["MetricAlarms": []]
+        var answer: AWSValue = ["MetricAlarms": []]
         let types = input.strings("AlarmTypes") ?? []
         if types.isEmpty || types.contains("MetricAlarm") {
             let names = input.strings("AlarmNames") ?? []
@@ -159,16 +159,13 @@ extension CloudWatchService {
                 guard action.map({ action in topics.contains { $0.hasPrefix(action) } }) ?? true else { return false }
                 return state == nil || state == alarm.state.rawValue
             }
-            answer = try page(
-                found.sorted { $0.id < $1.id }.map { (key: $0.id, value: describe($0)) }, as: "MetricAlarms",
-                size: try pageSize(input), input)
+            answer = try page(input).answer(found.sorted { $0.id < $1.id }, as: "MetricAlarms", key: \.id, describe)
         }
-        answer["CompositeAlarms"] = []
-        return .structure(answer)
+        return .structure((answer.structure ?? [:]).merging(["CompositeAlarms": []]) { $1 })
     }
 
-    private func pageSize(_ input: Input) throws(AWSError) -> Int {
-        try input.integer("MaxRecords", in: 1...100) ?? Self.usualPageSize
+    private func page(_ input: Input) throws(AWSError) -> Page {
+        try Page(input, Self.pages(usualSize: Self.usualPageSize))
     }
 
     private func describeAlarmsForMetric(_ input: Input) throws -> AWSValue {
@@ -224,10 +221,7 @@ extension CloudWatchService {
         }
         let isDescending = input.string("ScanBy") != "TimestampAscending"
         let sorted = found.sorted { isDescending ? $0.id > $1.id : $0.id < $1.id }
-        let items = try sorted.map { (key: $0.id, value: try describe($0)) }
-        return .structure(
-            try page(
-                items, as: "AlarmHistoryItems", size: try pageSize(input), input, isDescending: isDescending))
+        return try page(input).answer(sorted, as: "AlarmHistoryItems", isDescending: isDescending, key: \.id, describe)
     }
 
     private func describe(_ change: AlarmChangeRecord) throws -> AWSValue {

@@ -35,8 +35,8 @@ extension CloudWatchService {
             let dimensions = metric.dimensions.map { "\($0.name)=\($0.value)" }.joined(separator: ",")
             return (key: "\(metric.name) \(dimensions)", value: Self.describe(metric))
         }
-        return .structure(
-            try page(items.sorted { $0.key < $1.key }, as: "Metrics", size: Self.metricsPerPage, input))
+        return try Page(input, Self.pages(usualSize: Self.metricsPerPage)).answer(
+            items.sorted { $0.key < $1.key }, as: "Metrics", key: \.key, \.value)
     }
 
     private static func describe(_ metric: MetricName) -> AWSValue {

@@ -43,8 +43,6 @@ struct DataAPIService: AWSService {
         }
     }
 
-    private func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
-
     private func told(_ failure: SQLFailure) -> AWSError {
         switch failure {
         case .refused(let text, isSyntax: _): fault("DatabaseErrorException", text)

@@ -1,25 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import AWSProtocol
-internal import Foundation
 package import NetworkModel
 
 /// Amazon EC2 as far as Aurora's users need it: security groups, and the one VPC that a region has.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Operations.html>. What rules mean for
 /// clients is in `DesiredState.allowedClients`, which the `Reconciler` tells endpoints and proxies.
-package struct EC2Service: AWSService {
-    typealias Handler = @Sendable (EC2Service, Input) async throws -> AWSValue
-
-    private static let pageSizes = 5...1000
+package struct EC2Service: HandlerService {
+    private static let pages = Page.Style(
+        size: "MaxResults", sizes: 5...1000, usualSize: .max, marker: "NextToken", markerError: "InvalidNextToken")
 
     let model = ServiceModel.ec2
     let keeper: StateKeeper
     let account: Account
     let network: VirtualNetwork
 
-    private static let handlers: [String: Handler] = [groupHandlers, ruleHandlers, tagHandlers, networkHandlers]
-        .reduce(into: [:]) { all, some in all.merge(some) { $1 } }
+    static let handlers = joined(groupHandlers, ruleHandlers, tagHandlers, networkHandlers)
 
     /// - Parameter addresses: those of the region's network; nil: it has none
     package init(keeper: StateKeeper, account: Account, addresses: AddressRange? = nil) {
@@ -41,10 +38,7 @@ package struct EC2Service: AWSService {
         guard input.boolean("DryRun") != true else {
             throw AWSError("DryRunOperation", "Request would have succeeded, but DryRun flag is set.", status: 412)
         }
-        guard let handler = Self.handlers[operation] else {
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
-        }
-        return try await handler(self, input)
+        return try await handle(operation, input)
     }
 
     /// The things that a call names, or all of them.
@@ -70,20 +64,7 @@ package struct EC2Service: AWSService {
     func page<Item>(
         _ items: [Item], as name: String, _ input: Input, id: (Item) -> String, _ describe: (Item) -> AWSValue
     ) throws(AWSError) -> AWSValue {
-        let size = try input.integer("MaxResults", in: Self.pageSizes) ?? items.count
-        var rest = items[...]
-        if let token = input.string("NextToken"), !token.isEmpty {
-            guard let data = Data(base64Encoded: token), let last = String(data: data, encoding: .utf8) else {
-                throw AWSError("InvalidNextToken", "NextToken is not from an answer of this region.")
-            }
-            rest = rest.drop { id($0) <= last }
-        }
-        let page = rest.prefix(size)
-        var answer: [String: AWSValue] = [name: .list(page.map(describe))]
-        if page.count < rest.count, let last = page.last {
-            answer["NextToken"] = .string(Data(id(last).utf8).base64EncodedString())
-        }
-        return .structure(answer)
+        try Page(input, Self.pages).answer(items, as: name, key: id, describe)
     }
 }
 

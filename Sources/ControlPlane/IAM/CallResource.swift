@@ -56,16 +56,6 @@ struct CallResource: Sendable {
     }
 }
 
-extension AWSService {
-    func resources(of operation: String, _ input: Input) async throws -> [CallResource] { [] }
-
-    func resources(
-        of operation: String, _ input: Input, by signer: SignatureV4.Signer
-    ) async throws -> [CallResource] {
-        try await resources(of: operation, input)
-    }
-}
-
 extension SecretsService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard let name = input.string("SecretId") ?? input.string("Name") else { return [] }

@@ -7,11 +7,10 @@ internal import Foundation
 ///
 /// The calls are those of <https://docs.aws.amazon.com/IAM/latest/APIReference/API_Operations.html>. What policies mean is in
 /// `Authorization`. Users, groups and roles are one kind of record, so that most handlers are made for each of the three.
-package struct IAMService: AWSService {
+package struct IAMService: HandlerService {
     typealias Kind = IdentityRecord.Kind
-    typealias Handler = @Sendable (IAMService, Input) async throws -> AWSValue
 
-    private static let pageSizes = 1...1000
+    private static let pages = Page.Style(size: "MaxItems", sizes: 1...1000, truncation: "IsTruncated")
 
     let model = ServiceModel.iam
     let callers: Callers
@@ -19,28 +18,19 @@ package struct IAMService: AWSService {
     var keeper: StateKeeper { callers.keeper }
     var account: Account { callers.account }
 
-    private static let handlers: [String: Handler] = [
+    static let handlers = joined(
         identityHandlers, userHandlers, groupHandlers, roleHandlers, policyHandlers, managedPolicyHandlers,
-        simulationHandlers, absentHandlers,
-    ]
-    .reduce(into: [:]) { all, some in all.merge(some) { $1 } }
+        simulationHandlers, absentHandlers)
 
     package init(callers: Callers) { self.callers = callers }
 
     func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
-        try await perform(operation, try named(input, operation, by: caller))
+        try await handle(operation, try named(input, operation, by: caller))
     }
 
-    /// The same without a caller: whether he may is decided before.
+    /// A call without a caller: whether he may is decided before.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
-        try await perform(operation, Input(input))
-    }
-
-    private func perform(_ operation: String, _ input: Input) async throws -> AWSValue {
-        guard let handler = Self.handlers[operation] else {
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
-        }
-        return try await handler(self, input)
+        try await handle(operation, Input(input))
     }
 
     // MARK: - What a call is about
@@ -96,8 +86,6 @@ package struct IAMService: AWSService {
 
     // MARK: - Shared by handlers
 
-    func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
-
     func missing(_ what: String, _ name: String) -> AWSError {
         fault("NoSuchEntityException", "The \(what) with name \(name.prefix(200)) cannot be found.")
     }
@@ -137,10 +125,7 @@ package struct IAMService: AWSService {
     func page<Item>(
         _ items: [Item], as name: String, _ input: Input, key: (Item) -> String, _ value: (Item) -> AWSValue
     ) throws(AWSError) -> AWSValue {
-        let sorted = items.sorted { key($0) < key($1) }
-        let answer = try Page(input, sizes: Self.pageSizes, member: "MaxItems").answer(
-            sorted, as: name, key: key, value)
-        return .structure((answer.structure ?? [:]).merging(["IsTruncated": .boolean(answer["Marker"] != nil)]) { $1 })
+        try Page(input, Self.pages).answer(items.sorted { key($0) < key($1) }, as: name, key: key, value)
     }
 
     /// Tags with those of a call; each key has one value.

@@ -42,7 +42,7 @@ struct STSService: AWSService {
         case "GetSessionToken": return try session(of: principal, input)
         case "AssumeRole": return try assume(input, by: principal)
         default:
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
+            throw AWSError.unavailable(operation)
         }
     }
 

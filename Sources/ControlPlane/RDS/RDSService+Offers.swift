@@ -52,7 +52,7 @@ extension RDSService {
         if let name = input.string("DBInstanceClass") { classes = classes.filter { $0 == name } }
         _ = try Filters<String>(input, [:])
         let zones = AWSValue.list(account.zones.map { ["Name": .string($0)] })
-        return try Page(input, sizes: 20...1000).answer(
+        return try Page(input, Page.Style(sizes: 20...1000)).answer(
             classes.sorted(), as: "OrderableDBInstanceOptions", key: \.self
         ) { name in
             [

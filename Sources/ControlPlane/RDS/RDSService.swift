@@ -3,21 +3,8 @@
 package import AWSProtocol
 internal import Foundation
 
-/// A service of the endpoint: a table of shapes and what to do for its operations.
-protocol AWSService: Sendable {
-    var model: ServiceModel { get }
-    /// Throws `AWSError` for what the client is told; anything else is an internal failure.
-    func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue
-    /// What a call is about, for whoever decides whether it is allowed; none: nothing in particular.
-    func resources(of operation: String, _ input: Input) async throws -> [CallResource]
-    /// The same where that depends on the caller.
-    func resources(of operation: String, _ input: Input, by signer: SignatureV4.Signer) async throws -> [CallResource]
-}
-
 /// Amazon RDS as far as Aurora's clients need it. Handlers change the desired state; the reconciler does the work.
-package struct RDSService: AWSService {
-    typealias Handler = @Sendable (RDSService, Input) async throws -> AWSValue
-
+package struct RDSService: HandlerService {
     let model = ServiceModel.rds
     let keeper: StateKeeper
     let offers: [EngineOffer]
@@ -31,13 +18,11 @@ package struct RDSService: AWSService {
     /// Nil: there is no other region.
     let regions: RegionLink?
 
-    private static let handlers: [String: Handler] = [
+    static let handlers = joined(
         clusterHandlers, snapshotHandlers, restoreHandlers, instanceHandlers, endpointHandlers, certificateHandlers,
         parameterHandlers, subnetHandlers, tagHandlers, eventHandlers, offerHandlers, absentHandlers,
         proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers, httpEndpointHandlers, backtrackHandlers,
-        globalClusterHandlers, activityHandlers,
-    ]
-    .reduce(into: [:]) { all, some in all.merge(some) { $1 } }
+        globalClusterHandlers, activityHandlers)
 
     package init(
         keeper: StateKeeper, offers: [EngineOffer], account: Account, secrets: SecretBox, logs: LogDirectory,
@@ -54,20 +39,9 @@ package struct RDSService: AWSService {
         self.regions = regions
     }
 
-    func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
-        try await perform(operation, input)
-    }
-
-    /// The same without a caller: whether he may is decided before.
+    /// A call without a caller: whether he may is decided before.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
-        try await perform(operation, Input(input))
-    }
-
-    private func perform(_ operation: String, _ input: Input) async throws -> AWSValue {
-        guard let handler = Self.handlers[operation] else {
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
-        }
-        return try await handler(self, input)
+        try await handle(operation, Input(input))
     }
 
     var state: DesiredState { keeper.state }
@@ -78,8 +52,6 @@ package struct RDSService: AWSService {
     ) async throws -> Result {
         try await keeper.update(body)
     }
-
-    func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
 
     // MARK: - Finding things
 

@@ -6,9 +6,8 @@ internal import Foundation
 /// Amazon SNS, as far as events and alarms need it: standard topics with HTTP subscribers. `TopicDelivery` tells those.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/sns/latest/api/API_Operations.html>.
-struct SNSService: AWSService {
-    typealias Handler = @Sendable (SNSService, Input) async throws -> AWSValue
-
+struct SNSService: HandlerService {
+    static let pages = Page.Style(marker: "NextToken")
     private static let messageBytesMax = 256 << 10
     /// While all messages that wait have more, nobody publishes another.
     private static let waitingBytesMax = 16 << 20
@@ -30,14 +29,7 @@ struct SNSService: AWSService {
         "UntagResource": { try await $0.retag($1, TagChange(removed: Set($1.strings("TagKeys") ?? []))) },
         "ListTagsForResource": { ["Tags": AWSValue(tags: try $0.tagged($1, in: $0.keeper.state).tags)] },
     ]
-    private static let handlers = topicHandlers.merging(subscriptionHandlers) { $1 }
-
-    func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
-        guard let handler = Self.handlers[operation] else {
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
-        }
-        return try await handler(self, input)
-    }
+    static let handlers = joined(topicHandlers, subscriptionHandlers)
 
     /// The topic, also of a call that names one of its subscriptions.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
@@ -99,7 +91,7 @@ struct SNSService: AWSService {
     }
 
     private func list(_ input: Input) throws -> AWSValue {
-        try Page(input, marker: "NextToken").answer(keeper.state.topics.keys.sorted(), as: "Topics", key: \.self) {
+        try Page(input, Self.pages).answer(keeper.state.topics.keys.sorted(), as: "Topics", key: \.self) {
             ["TopicArn": .string($0)]
         }
     }

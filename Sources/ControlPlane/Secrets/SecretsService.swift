@@ -9,13 +9,13 @@ internal import Foundation
 ///
 /// Values are sealed under the region's own key before they are stored. The calls are those of
 /// <https://docs.aws.amazon.com/secretsmanager/latest/apireference/API_Operations.html>.
-struct SecretsService: AWSService {
-    private typealias Handler = @Sendable (SecretsService, Input) async throws -> AWSValue
-
+struct SecretsService: HandlerService {
     private static let secretsMax = 1_000
     private static let bytesMax = 65_536
     private static let recoveryDays = 7...30
-    private static let pageMax = 100
+    private static let pages = Page.Style(
+        size: "MaxResults", sizes: 1...100, marker: "NextToken", sizeError: "ValidationException",
+        markerError: "InvalidNextTokenException")
     private static let rotationDays = 1...1_000
     private static let filterKeys = ["name", "description", "tag-key", "tag-value", "owning-service", "all"]
 
@@ -24,7 +24,7 @@ struct SecretsService: AWSService {
     let account: Account
     let box: SecretBox
 
-    private static let handlers: [String: Handler] = [
+    static let handlers: [String: Handler] = [
         "CreateSecret": { try await $0.create($1) },
         "PutSecretValue": { try await $0.put($1) },
         "UpdateSecret": { try await $0.update($1) },
@@ -39,15 +39,6 @@ struct SecretsService: AWSService {
         "UntagResource": { try await $0.untag($1) },
         "GetResourcePolicy": { try $0.policy($1) },
     ]
-
-    func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
-        guard let handler = Self.handlers[operation] else {
-            throw AWSError.notImplemented("The operation \(operation) is not available in this region yet.")
-        }
-        return try await handler(self, input)
-    }
-
-    private func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
 
     // MARK: - Making and changing
 
@@ -302,15 +293,9 @@ struct SecretsService: AWSService {
             }
             return filters.allSatisfy { filter in filter.values.contains { Self.matches(secret, filter.key, $0) } }
         }
-        // The last name of the page before. All that came after it may be gone by now.
-        let token = input.string("NextToken") ?? ""
-        let rest = found.drop { $0.id <= token }
-        let page = rest.prefix(max(1, min(input.integer("MaxResults") ?? Self.pageMax, Self.pageMax)))
-        var answer: [String: AWSValue] = [
-            "SecretList": .list(page.map { .structure(describe($0, versions: "SecretVersionsToStages")) })
-        ]
-        if page.count < rest.count, let last = page.last { answer["NextToken"] = .string(last.id) }
-        return .structure(answer)
+        return try Page(input, Self.pages).answer(found, as: "SecretList", key: \.id) {
+            .structure(describe($0, versions: "SecretVersionsToStages"))
+        }
     }
 
     /// Names and tags match from their beginning, descriptions anywhere.

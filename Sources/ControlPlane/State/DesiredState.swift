@@ -28,40 +28,38 @@ package struct DesiredState: Sendable {
     package var topics: [String: TopicRecord] = [:]
     package var waitingMessages: [String: WaitingMessageRecord] = [:]
 
+    /// One kind of record, and where a state has those.
+    private struct Table: Sendable {
+        let kind: String
+        let add: @Sendable (StoredDocument, inout DesiredState) throws -> Void
+        let changes: @Sendable (_ old: DesiredState, _ new: DesiredState) throws -> [StoreChange]
+
+        init<Record: StateRecord>(_ records: any WritableKeyPath<DesiredState, [String: Record]> & Sendable) {
+            kind = Record.kind
+            add = { try DesiredState.add($0, to: &$1[keyPath: records]) }
+            changes = { try DesiredState.changes($0[keyPath: records], $1[keyPath: records]) }
+        }
+    }
+
+    private static let tables = [
+        Table(\.clusters), Table(\.instances), Table(\.endpoints), Table(\.snapshots), Table(\.retainedBackups),
+        Table(\.backtracks), Table(\.proxies), Table(\.proxyEndpoints), Table(\.parameterGroups), Table(\.subnetGroups),
+        Table(\.securityGroups), Table(\.events), Table(\.subscriptions), Table(\.catalogs), Table(\.secrets),
+        Table(\.alarms), Table(\.alarmChanges), Table(\.identities), Table(\.managedPolicies), Table(\.migrations),
+        Table(\.globalClusters), Table(\.topics), Table(\.waitingMessages),
+    ]
+
     package init() {}
 
     /// Throws when a document is not what this program writes.
     package init(_ documents: [StoredDocument]) throws {
         for document in documents {
-            switch document.key.kind {
-            case ClusterRecord.kind: try Self.add(document, to: &clusters)
-            case InstanceRecord.kind: try Self.add(document, to: &instances)
-            case ClusterEndpointRecord.kind: try Self.add(document, to: &endpoints)
-            case SnapshotRecord.kind: try Self.add(document, to: &snapshots)
-            case RetainedBackupRecord.kind: try Self.add(document, to: &retainedBackups)
-            case BacktrackRecord.kind: try Self.add(document, to: &backtracks)
-            case ProxyRecord.kind: try Self.add(document, to: &proxies)
-            case ProxyEndpointRecord.kind: try Self.add(document, to: &proxyEndpoints)
-            case ParameterGroupRecord.kind: try Self.add(document, to: &parameterGroups)
-            case SubnetGroupRecord.kind: try Self.add(document, to: &subnetGroups)
-            case SecurityGroupRecord.kind: try Self.add(document, to: &securityGroups)
-            case EventRecord.kind: try Self.add(document, to: &events)
-            case EventSubscriptionRecord.kind: try Self.add(document, to: &subscriptions)
-            case ParameterCatalogRecord.kind: try Self.add(document, to: &catalogs)
-            case SecretRecord.kind: try Self.add(document, to: &secrets)
-            case AlarmRecord.kind: try Self.add(document, to: &alarms)
-            case AlarmChangeRecord.kind: try Self.add(document, to: &alarmChanges)
-            case IdentityRecord.kind: try Self.add(document, to: &identities)
-            case ManagedPolicyRecord.kind: try Self.add(document, to: &managedPolicies)
-            case MigrationRecord.kind: try Self.add(document, to: &migrations)
-            case GlobalClusterRecord.kind: try Self.add(document, to: &globalClusters)
-            case TopicRecord.kind: try Self.add(document, to: &topics)
-            case WaitingMessageRecord.kind: try Self.add(document, to: &waitingMessages)
-            default:
+            guard let table = Self.tables.first(where: { $0.kind == document.key.kind }) else {
                 throw ControlError(
                     "the metadata has records of the kind \(document.key.kind)",
                     remedy: "use the newer borealis that wrote them")
             }
+            try table.add(document, &self)
         }
         replaceUnknownSecurityGroups()
     }
@@ -95,23 +93,7 @@ package struct DesiredState: Sendable {
 
     /// What to store so that `old` becomes this.
     package func changes(since old: DesiredState) throws -> [StoreChange] {
-        let tables: [[StoreChange]] = try [
-            Self.changes(old.clusters, clusters), Self.changes(old.instances, instances),
-            Self.changes(old.endpoints, endpoints), Self.changes(old.snapshots, snapshots),
-            Self.changes(old.retainedBackups, retainedBackups), Self.changes(old.backtracks, backtracks),
-            Self.changes(old.proxies, proxies),
-            Self.changes(old.proxyEndpoints, proxyEndpoints),
-            Self.changes(old.parameterGroups, parameterGroups), Self.changes(old.subnetGroups, subnetGroups),
-            Self.changes(old.securityGroups, securityGroups),
-            Self.changes(old.events, events), Self.changes(old.subscriptions, subscriptions),
-            Self.changes(old.catalogs, catalogs), Self.changes(old.secrets, secrets),
-            Self.changes(old.alarms, alarms), Self.changes(old.alarmChanges, alarmChanges),
-            Self.changes(old.identities, identities), Self.changes(old.managedPolicies, managedPolicies),
-            Self.changes(old.migrations, migrations),
-            Self.changes(old.globalClusters, globalClusters),
-            Self.changes(old.topics, topics), Self.changes(old.waitingMessages, waitingMessages),
-        ]
-        return Array(tables.joined())
+        try Self.tables.flatMap { try $0.changes(old, self) }
     }
 
     private static func changes<Record: StateRecord>(
