@@ -38,6 +38,7 @@ let yams = Target.Dependency.product(name: "Yams", package: "Yams")
 let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let nioLocks = Target.Dependency.product(name: "NIOConcurrencyHelpers", package: "swift-nio")
 let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
+let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let hummingbirdTLS = Target.Dependency.product(name: "HummingbirdTLS", package: "hummingbird")
 let serviceLifecycle = Target.Dependency.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")
 let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
@@ -150,7 +151,8 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                hummingbird, hummingbirdTLS, serviceLifecycle, httpTypes, grdb, crypto, nioCore, nioPosix, nioHTTP1,
+                hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, grdb, crypto, nioCore,
+                nioPosix, nioHTTP1,
                 nioSSL, logging,
             ], swiftSettings: management),
         // Programs.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster as teams have it at AWS: its own key, a managed password, readers, a proxy, a topic, an alarm, an activity stream.
+# A cluster as teams have it at AWS: its own VPC and key, a managed password, readers, a proxy, a topic, an alarm, an activity stream.
 # Nothing here knows of Borealis. The provider finds the region through the environment:
 #
 #     eval "$(borealis env)"

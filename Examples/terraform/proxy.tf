@@ -23,7 +23,7 @@ resource "aws_db_proxy" "shop" {
   engine_family          = "POSTGRESQL"
   require_tls            = true
   role_arn               = aws_iam_role.proxy.arn
-  vpc_subnet_ids         = data.aws_subnets.all.ids
+  vpc_subnet_ids         = aws_subnet.shop[*].id
   vpc_security_group_ids = [aws_security_group.shop.id]
 
   auth {

@@ -39,9 +39,10 @@ package struct AddressRange: Sendable, Hashable {
 
     private static let mappedPrefix = [UInt8](repeating: 0, count: 10) + [0xff, 0xff]
 
-    package func overlaps(_ other: AddressRange) -> Bool {
-        bits <= other.bits ? contains(other.bytes) : other.contains(bytes)
-    }
+    /// Whether all addresses of another range are among them.
+    package func contains(_ other: AddressRange) -> Bool { bits <= other.bits && contains(other.bytes) }
+
+    package func overlaps(_ other: AddressRange) -> Bool { contains(other) || other.contains(self) }
 
     package var isIPv4: Bool { bytes.count == 4 }
 
@@ -100,6 +101,7 @@ extension AddressRange: Codable {
 
 extension AddressRange {
     package static let allIPv4 = AddressRange([0, 0, 0, 0], bits: 0)
+    package static let loopback = AddressRange([127, 0, 0, 0], bits: 8)
 
     /// Whether a client may connect where only some may.
     ///

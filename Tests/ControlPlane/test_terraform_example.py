@@ -11,6 +11,7 @@ import subprocess
 
 import psycopg
 import pytest
+from botocore.exceptions import ClientError
 
 from conftest import running
 from harness.region import ROOT, until
@@ -62,6 +63,10 @@ def test_the_example_is_applied_changed_and_destroyed(tmp_path):
         example.ask("proxy", "CREATE TABLE item AS SELECT 7 AS id")
         assert example.ask("writer", "SELECT id FROM item") == 7
         assert example.ask("readers", "SELECT pg_is_in_recovery()")
+        private = api.client("rds", endpoint_url=f"http://{example.outputs['api']}")
+        assert private.describe_db_proxies()["DBProxies"][0]["VpcId"] == api.instance("shop-1")["DBSubnetGroup"]["VpcId"]
+        with pytest.raises(ClientError, match="no VPC endpoint policy"):
+            private.failover_db_cluster(DBClusterIdentifier="shop")
 
         example.apply(team="data", instances=3, slow_milliseconds=250)
         cluster = api.cluster("shop")

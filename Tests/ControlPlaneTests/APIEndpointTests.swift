@@ -54,7 +54,7 @@ import Testing
             &request, bodyHash: SHA256.hash(data: body).hexadecimal, accessKey: keys.accessKeyId,
             secretKey: keys.secretAccessKey, region: keys.region, service: "monitoring",
             at: Timestamp(seconds: Int64(Date().timeIntervalSince1970)))
-        return await endpoint.answer(request, from: "127.0.0.1")
+        return await endpoint.answer(request, from: CallOrigin(address: "127.0.0.1"))
     }
 
     @Test func `JSON is answered with JSON`() async {

@@ -52,7 +52,7 @@ import Testing
 
     private static func stranger() -> AuditRecord {
         let request = HTTPRequestMessage(method: "POST", path: "/", query: "", headers: [], body: [])
-        return AuditRecord(request, from: "127.0.0.1", to: .rds, in: Account())
+        return AuditRecord(request, from: CallOrigin(address: "127.0.0.1"), to: .rds, in: Account())
     }
 
     private static func json(_ value: some Encodable) throws -> String {
@@ -129,7 +129,7 @@ import Testing
 
     @Test func `of a call of the Data API there is neither its statement nor what became of it`() throws {
         let request = HTTPRequestMessage(method: "POST", path: "/Execute", query: "", headers: [], body: [])
-        var record = AuditRecord(request, from: "127.0.0.1", to: .rdsData, in: Account())
+        var record = AuditRecord(request, from: CallOrigin(address: "127.0.0.1"), to: .rdsData, in: Account())
         let input: AWSValue = [
             "resourceArn": "arn:aws:rds:us-east-1:123456789012:cluster:shop", "secretArn": "shop/web",
             "sql": "SELECT 'private'", "database": "private",

@@ -41,6 +41,22 @@ except urllib.error.HTTPError as error:
     metrics = error.code
 print(json.dumps([metrics, {c["DBClusterIdentifier"]: [c["Endpoint"], c["ReaderEndpoint"]] for c in found}]))
 """
+ASK_A_VPC_ENDPOINT = """
+import boto3, botocore.config, botocore.exceptions, sys, time
+ec2 = boto3.client("ec2")
+vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
+made = ec2.create_vpc_endpoint(VpcId=vpc, ServiceName="com.amazonaws.us-east-1.sts", VpcEndpointType="Interface")["VpcEndpoint"]
+while ec2.describe_vpc_endpoints()["VpcEndpoints"][0]["State"] != "available":
+    time.sleep(0.1)  # Whoever runs this has a time limit.
+once = botocore.config.Config(retries={"total_max_attempts": 1})
+sts = boto3.client("sts", endpoint_url="https://" + made["DnsEntries"][0]["DnsName"], config=once)
+try:
+    print(sts.get_caller_identity()["Account"])
+except botocore.exceptions.BotoCoreError:
+    print("refused")
+ec2.authorize_security_group_ingress(GroupId=made["Groups"][0]["GroupId"], IpProtocol="tcp", FromPort=443, ToPort=443, CidrIp=sys.argv[1])
+print(sts.get_caller_identity()["Account"])
+"""
 
 
 class Machine:
@@ -173,6 +189,15 @@ def test_the_api_is_reached_with_what_the_program_prints(region, machine, tmp_pa
         aws_access_key_id=key["accessKeyId"], aws_secret_access_key=key["secretAccessKey"])
     with pytest.raises(botocore.exceptions.ClientError, match="AccessDenied"):
         client.describe_db_clusters()
+
+
+def test_a_vpc_endpoint_is_reached_through_tls_by_those_whom_its_group_names(region, machine, tmp_path):
+    script = f"""
+        eval "$({BOREALIS} env --network --data {region.directory})"
+        exec {sys.executable} -c "$PROGRAM" {machine.lan}.2/32
+        """
+    before, after = machine.do("sh", "-c", script, HOME=str(tmp_path), PROGRAM=ASK_A_VPC_ENDPOINT).split()
+    assert before == "refused" and after.isdigit()
 
 
 @contextlib.contextmanager

@@ -29,12 +29,11 @@ package struct APIEndpoint: Sendable {
         self.logger = logger
     }
 
-    /// - Parameter source: the client's IP address
-    package func answer(_ request: HTTPRequestMessage, from source: String) async -> HTTPResponseMessage {
-        if let answer = await confirmSubscription(request, from: source) { return answer }
+    package func answer(_ request: HTTPRequestMessage, from origin: CallOrigin) async -> HTTPResponseMessage {
+        if let answer = await confirmSubscription(request, from: origin) { return answer }
         // Before the signature is right, only the answer's shape depends on what the client says.
         var model = claimedModel(request)
-        var record = AuditRecord(request, from: source, to: model, in: account)
+        var record = AuditRecord(request, from: origin, to: model, in: account)
         do throws(AWSError) {
             let signer = try signatures.verify(request, now: .now)
             // A key that has just been taken away is nobody's.
@@ -43,7 +42,7 @@ package struct APIEndpoint: Sendable {
             }
             guard let service = services[signer.service] else { throw AWSError.internalFailure }
             model = service.model.answering(request)
-            let answer = try await perform(request, service, model, signer, &record)
+            let answer = try await perform(request, service, model, signer, origin, &record)
             audit.note(record)
             return answer
         } catch {
@@ -53,11 +52,14 @@ package struct APIEndpoint: Sendable {
     }
 
     /// The one call that nobody has to sign: a receiver visits its `SubscribeURL`. Nil: it is another.
-    private func confirmSubscription(_ request: HTTPRequestMessage, from source: String) async -> HTTPResponseMessage? {
-        guard request.method == "GET", request.header("authorization") == nil, let sns = services["sns"] as? SNSService,
+    private func confirmSubscription(_ request: HTTPRequestMessage, from origin: CallOrigin) async
+        -> HTTPResponseMessage?
+    {
+        guard request.method == "GET", origin.endpoint == nil, request.header("authorization") == nil,
+            let sns = services["sns"] as? SNSService,
             let (operation, input) = try? WireCodec.read(request, .sns), operation.name == SNSService.confirmation
         else { return nil }
-        var record = AuditRecord(request, from: source, to: .sns, in: account)
+        var record = AuditRecord(request, from: origin, to: .sns, in: account)
         do {
             let value = try await sns.confirm(Input(input))
             record.begin(operation.name, input, of: .sns)
@@ -70,9 +72,9 @@ package struct APIEndpoint: Sendable {
     }
 
     /// The answer to a request that is refused before it is read.
-    func refuse(_ request: HTTPRequestMessage, _ error: AWSError, from source: String) -> HTTPResponseMessage {
+    func refuse(_ request: HTTPRequestMessage, _ error: AWSError, from origin: CallOrigin) -> HTTPResponseMessage {
         let model = claimedModel(request)
-        var record = AuditRecord(request, from: source, to: model, in: account)
+        var record = AuditRecord(request, from: origin, to: model, in: account)
         return refuse(request, error, model, &record)
     }
 
@@ -87,7 +89,7 @@ package struct APIEndpoint: Sendable {
     /// - Parameter model: the service's, in the request's protocol
     private func perform(
         _ request: HTTPRequestMessage, _ service: any AWSService, _ model: ServiceModel, _ signer: SignatureV4.Signer,
-        _ record: inout AuditRecord
+        _ origin: CallOrigin, _ record: inout AuditRecord
     ) async throws(AWSError) -> HTTPResponseMessage {
         let (operation, input) = try WireCodec.read(request, model)
         record.begin(operation.name, input, of: model)
@@ -95,7 +97,7 @@ package struct APIEndpoint: Sendable {
         do {
             let asked = Input(input)
             try await authorization.check(
-                operation.name, asked, of: service, model, by: signer, from: record.sourceIPAddress,
+                operation.name, asked, of: service, model, by: signer, from: origin,
                 isSecure: request.isSecure)
             value = try await service.perform(operation.name, asked, caller: signer)
         } catch let error as AWSError {

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import Engines
 internal import Foundation
 internal import HTTPTypes
 internal import Hummingbird
+internal import HummingbirdCore
 internal import HummingbirdTLS
 internal import Logging
 internal import NIOCore
@@ -24,41 +26,85 @@ private struct CallContext: RequestContext {
 
 /// The HTTP side of the API: turns requests into messages and back, and decides nothing.
 struct HTTPEndpoint: Sendable {
+    /// What it serves besides the calls of AWS's clients, and to whom.
+    enum Door: Sendable {
+        /// This machine's, with metrics: monitoring signs nothing.
+        case local(any DataPlane)
+        /// Other machines', with what other regions say.
+        case network(RegionLink)
+        /// The VPC endpoint with an identifier: nothing else, and to those whom its security groups let in.
+        case vpcEndpoint(String, StateKeeper)
+    }
+
     let endpoint: APIEndpoint
-    let plane: any DataPlane
+    var door: Door
     let host: String
-    let port: Int
-    /// Nil: in the clear, for this machine alone.
-    var tls: TLSConfiguration?
-    /// Hears what other regions say.
-    var regions: RegionLink?
+    var port: Int
+    /// What has the certificate; nil: in the clear, for this machine alone.
+    var place: NetworkPlace?
     let logger: Logger
 
     /// Serves until the task is cancelled.
     func run(onListening: @escaping @Sendable () -> Void) async throws {
-        let (endpoint, plane, isSecure, regions) = (endpoint, plane, tls != nil, regions)
-        let responder = CallbackResponder<CallContext> { request, context in
-            // Monitoring signs nothing, so it has to be on this machine. No operation of AWS's has this path.
-            if !isSecure, request.method == .get, request.head.path == "/metrics" {
-                return await Self.metrics(of: plane, endpoint.audit)
-            }
-            // Nor has any this one.
-            if let regions, request.method == .post, request.head.path == RegionMessage.path {
-                return try await Self.tell(regions, request, from: context.source)
-            }
-            return try await Self.respond(to: request, from: context.source, isSecure: isSecure, endpoint)
-        }
-        let configuration = ApplicationConfiguration(address: .hostname(host, port: port), serverName: "borealis")
-        let onServerRunning: @Sendable (any Channel) async -> Void = { _ in onListening() }
-        guard let tls else {
-            return try await Application(
-                responder: responder, configuration: configuration, onServerRunning: onServerRunning, logger: logger
-            ).run()
-        }
+        let plain = HTTPServerBuilder.http1(configuration: .init(additionalChannelHandlers: doorkeepers()))
         try await Application(
-            responder: responder, server: .tls(tlsConfiguration: tls), configuration: configuration,
-            onServerRunning: onServerRunning, logger: logger
+            responder: CallbackResponder<CallContext> { try await respond(to: $0, from: $1.source) },
+            server: try place.map { try .tls(plain, tlsConfiguration: $0.tls()) } ?? plain,
+            configuration: ApplicationConfiguration(address: .hostname(host, port: port), serverName: "borealis"),
+            onServerRunning: { _ in onListening() }, logger: logger
         ).run()
+    }
+
+    /// The same whenever the address can be had, which an administrator may have to see to.
+    ///
+    /// - Parameter report: gets nil when it begins to listen, and the reason when it cannot
+    func keepRunning(report: @escaping @Sendable (String?) -> Void = { _ in }) async {
+        let address = "\(host):\(port)"
+        var last = ""
+        while !Task.isCancelled {
+            do {
+                guard LocalSocket.isFree(host: host, port: port) else {
+                    throw ControlError(
+                        "cannot listen on \(address)", remedy: "stop what does, or see `borealis status`")
+                }
+                try await run {
+                    logger.info("the API listens", metadata: ["place": "\(address)"])
+                    report(nil)
+                }
+            } catch {
+                guard !Task.isCancelled else { return }
+                if last != "\(error)" { logger.warning("the API is not reached", metadata: ["error": "\(error)"]) }
+                last = "\(error)"
+                report(last)
+            }
+            try? await Task.sleep(for: .seconds(1))
+        }
+    }
+
+    private func doorkeepers() -> [any RemovableChannelHandler] {
+        guard case .vpcEndpoint(let id, let keeper) = door else { return [] }
+        let doorkeeper = Doorkeeper { client in
+            let state = keeper.state
+            return state.vpcEndpoints[id]?.admits(client, in: state) ?? false
+        }
+        return [doorkeeper]
+    }
+
+    private func respond(to request: Request, from source: String) async throws -> Response {
+        var origin = CallOrigin(address: source)
+        // No operation of AWS's has one of these paths.
+        switch door {
+        case .local(let plane) where request.method == .get && request.head.path == "/metrics":
+            return await Self.metrics(of: plane, endpoint.audit)
+        case .network(let regions) where request.method == .post && request.head.path == RegionMessage.path:
+            return try await Self.tell(regions, request, from: source)
+        case .vpcEndpoint(let id, let keeper):
+            // A connection may outlast its endpoint for a moment.
+            guard let record = keeper.state.vpcEndpoints[id] else { return Response(status: .gone) }
+            origin.endpoint = record
+        case .local, .network: break
+        }
+        return await call(request, from: origin)
     }
 
     private static func metrics(of plane: any DataPlane, _ audit: AuditTrail) async -> Response {
@@ -84,9 +130,7 @@ struct HTTPEndpoint: Sendable {
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: answer)))
     }
 
-    private static func respond(
-        to request: Request, from source: String, isSecure: Bool, _ endpoint: APIEndpoint
-    ) async throws -> Response {
+    private func call(_ request: Request, from origin: CallOrigin) async -> Response {
         let target = request.head.path ?? "/"
         let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         var headers = request.headers.map { (name: $0.name.canonicalName, value: $0.value) }
@@ -94,13 +138,13 @@ struct HTTPEndpoint: Sendable {
         var message = HTTPRequestMessage(
             method: request.method.rawValue, path: String(parts[0]), query: parts.count > 1 ? String(parts[1]) : "",
             headers: headers, body: [])
-        message.isSecure = isSecure
+        message.isSecure = place != nil
         let answer: HTTPResponseMessage
         do {
             message.body = Array(try await request.body.collect(upTo: APIEndpoint.bodyBytesMax).readableBytesView)
-            answer = await endpoint.answer(message, from: source)
+            answer = await endpoint.answer(message, from: origin)
         } catch {
-            answer = endpoint.refuse(message, .requestTooLarge, from: source)
+            answer = endpoint.refuse(message, .requestTooLarge, from: origin)
         }
         var fields = HTTPFields()
         fields[.contentType] = answer.contentType

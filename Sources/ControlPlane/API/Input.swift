@@ -102,6 +102,12 @@ struct Input: Sendable {
         }
     }
 
+    /// The same of a member that has one value here.
+    func refuse(_ name: String, otherThan only: String) throws(AWSError) {
+        guard let text = string(name), text.lowercased() != only.lowercased() else { return }
+        throw .invalidCombination("\(name) \(text.prefix(100)) is not supported by this region: it has \(only).")
+    }
+
     static func checkPassword(_ password: String) throws(AWSError) {
         let range = 8...41
         guard range.contains(password.utf8.count) else {

@@ -11,6 +11,10 @@ enum Quota {
     static let parameterGroups = 50
     static let subnetGroups = 50
     static let subnetsPerGroup = 20
+    /// Besides the default one.
+    static let vpcs = 50
+    static let subnetsPerVPC = 200
+    static let vpcEndpoints = 50
     static let securityGroups = 500
     /// Those for what comes in, and as many for what goes out.
     static let rulesPerSecurityGroup = 60

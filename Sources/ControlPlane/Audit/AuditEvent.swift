@@ -75,6 +75,8 @@ package struct AuditEvent: Decodable, Sendable {
         resourceARN: "AWS::RDS::DBCluster",
         "aliasName": "AWS::KMS::Alias",
         "groupId": groupType,
+        "subnetId": "AWS::EC2::Subnet",
+        "vpcEndpointId": "AWS::EC2::VPCEndpoint",
         "userName": "AWS::IAM::User",
         "roleName": "AWS::IAM::Role",
         "policyArn": "AWS::IAM::Policy",

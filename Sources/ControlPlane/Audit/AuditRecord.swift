@@ -39,6 +39,7 @@ package struct AuditRecord: Encodable, Sendable {
     let recipientAccountId: String
     var userIdentity = Identity(type: "Unknown")
     let sourceIPAddress: String
+    let vpcEndpointId: String?
     let userAgent: String?
     /// As the client gets it.
     let requestID: String
@@ -53,12 +54,11 @@ package struct AuditRecord: Encodable, Sendable {
     var previousRecordHash: String?
 
     /// A request of which nothing is believed yet.
-    ///
-    /// - Parameter source: the client's IP address
-    package init(_ request: HTTPRequestMessage, from source: String, to model: ServiceModel, in account: Account) {
+    package init(_ request: HTTPRequestMessage, from origin: CallOrigin, to model: ServiceModel, in account: Account) {
         awsRegion = account.region
         recipientAccountId = account.id
-        sourceIPAddress = source
+        sourceIPAddress = origin.address
+        vpcEndpointId = origin.endpoint?.id
         userAgent = request.header("user-agent").map { String($0.prefix(Self.textLengthMax)) }
         requestID = UUID().uuidString.lowercased()
         classify(model)
@@ -137,7 +137,7 @@ package struct AuditRecord: Encodable, Sendable {
     func replacing(_ count: Int) -> AuditRecord {
         let nothing = HTTPRequestMessage(method: "", path: "", query: "", headers: [], body: [])
         var event = AuditRecord(
-            nothing, from: "cloudtrail.amazonaws.com", to: .cloudTrail,
+            nothing, from: CallOrigin(address: "cloudtrail.amazonaws.com"), to: .cloudTrail,
             in: Account(id: recipientAccountId, region: awsRegion))
         event.eventType = "AwsServiceEvent"
         event.eventName = "RecordsOmitted"

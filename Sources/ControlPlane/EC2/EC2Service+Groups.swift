@@ -16,7 +16,7 @@ extension EC2Service {
         guard let name = input.string("GroupName"), !name.isEmpty else {
             throw .missingParameter("GroupId or GroupName")
         }
-        guard let found = state.allSecurityGroups.first(where: { $0.name == name }) else { throw Self.noGroup(name) }
+        guard let found = state.defaultVPCGroup(named: name) else { throw Self.noGroup(name) }
         return found
     }
 
@@ -47,24 +47,24 @@ extension EC2Service {
             throw AWSError.invalidValue(
                 "A security group cannot be called '\(name)': the name is reserved, or is like an identifier.")
         }
-        guard (input.string("VpcId") ?? VirtualNetwork.id) == VirtualNetwork.id else {
-            throw AWSError(
-                "InvalidVpcID.NotFound", "This region has one VPC, \(VirtualNetwork.id): name that one or none.")
-        }
-        let group = SecurityGroupRecord(
-            id: "sg-\(RandomText.hexadecimal(17))", name: name, description: description,
-            rules: [.make(.all(isEgress: true))], tags: try tags(for: Self.groupType, input))
+        let tags = try tags(for: .group, input)
         return try await keeper.update { state in
-            guard !state.securityGroups.values.contains(where: { $0.name.lowercased() == name.lowercased() }) else {
-                throw AWSError(
-                    "InvalidGroup.Duplicate",
-                    "The security group '\(name)' already exists for VPC '\(VirtualNetwork.id)'")
+            let vpc = try vpc(input, in: state).id
+            guard
+                !state.securityGroups.values.contains(where: {
+                    $0.vpc == vpc && $0.name.lowercased() == name.lowercased()
+                })
+            else {
+                throw AWSError("InvalidGroup.Duplicate", "The security group '\(name)' already exists for VPC '\(vpc)'")
             }
             guard state.securityGroups.count < Quota.securityGroups else {
                 throw AWSError(
                     "SecurityGroupLimitExceeded",
                     "The maximum number of security groups, \(Quota.securityGroups), has been reached.")
             }
+            let group = SecurityGroupRecord(
+                id: EC2Resource.group.newID(), vpc: vpc, name: name, description: description,
+                rules: [.make(.all(isEgress: true))], tags: tags)
             state.securityGroups[group.id] = group
             return [
                 "GroupId": .string(group.id), "SecurityGroupArn": .string(arn(of: group.id)),
@@ -76,15 +76,12 @@ extension EC2Service {
     private func deleteGroup(_ input: Input) async throws -> AWSValue {
         try await keeper.update { state in
             let group = try group(input, in: state)
-            guard group.id != SecurityGroupRecord.defaultID else {
+            guard !group.isDefault else {
                 throw AWSError(
                     "CannotDelete",
                     "the specified group: \"\(group.id)\" name: \"\(group.name)\" cannot be deleted by a user")
             }
-            if let user = state.user(ofSecurityGroup: group.id) {
-                throw AWSError(
-                    "DependencyViolation", "resource \(group.id) has a dependent object: \(user). Take it out first.")
-            }
+            try checkUnused(group.id, by: state.user(ofSecurityGroup: group.id))
             state.securityGroups[group.id] = nil
             return ["Return": true, "GroupId": .string(group.id)]
         }
@@ -98,7 +95,7 @@ extension EC2Service {
             input,
             [
                 "group-id": { [$0.id] }, "group-name": { [$0.name] }, "description": { [$0.description] },
-                "vpc-id": { _ in [VirtualNetwork.id] }, "owner-id": { _ in [account.id] },
+                "vpc-id": { [$0.vpc] }, "owner-id": { _ in [account.id] },
             ], tags: \.tags)
         return try page(groups.filter(filters.admits), as: "SecurityGroups", input, id: \.id, describe)
     }
@@ -106,7 +103,7 @@ extension EC2Service {
     private func describe(_ group: SecurityGroupRecord) -> AWSValue {
         [
             "GroupId": .string(group.id), "GroupName": .string(group.name), "Description": .string(group.description),
-            "VpcId": .string(VirtualNetwork.id), "OwnerId": .string(account.id),
+            "VpcId": .string(group.vpc), "OwnerId": .string(account.id),
             "SecurityGroupArn": .string(arn(of: group.id)), "Tags": AWSValue(tags: group.tags),
             "IpPermissions": permissions(group.rules.filter { !$0.traffic.isEgress }),
             "IpPermissionsEgress": permissions(group.rules.filter(\.traffic.isEgress)),

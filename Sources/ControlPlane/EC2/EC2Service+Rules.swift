@@ -18,7 +18,7 @@ extension EC2Service {
     private static let notFound = "InvalidSecurityGroupRuleId.NotFound"
 
     private func authorize(_ input: Input, isEgress: Bool) async throws -> AWSValue {
-        let tags = try tags(for: Self.ruleType, input)
+        let tags = try tags(for: .rule, input)
         return try await keeper.update { state in
             var group = try group(input, in: state)
             var added = try rules(input, isEgress: isEgress, in: state)

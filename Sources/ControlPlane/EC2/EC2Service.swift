@@ -3,7 +3,7 @@
 package import AWSProtocol
 package import NetworkModel
 
-/// Amazon EC2 as far as Aurora's users need it: security groups, and the one VPC that a region has.
+/// Amazon EC2 as far as Aurora's users need it: VPCs with their subnets, security groups and VPC endpoints.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Operations.html>. What rules mean for
 /// clients is in `DesiredState.allowedClients`, which the `Reconciler` tells endpoints and proxies.
@@ -14,15 +14,21 @@ package struct EC2Service: HandlerService {
     let model = ServiceModel.ec2
     let keeper: StateKeeper
     let account: Account
-    let network: VirtualNetwork
+    let defaultVPC: VPCRecord
+    let doors: VPCEndpointDoors
 
-    static let handlers = joined(groupHandlers, ruleHandlers, tagHandlers, networkHandlers)
+    static let handlers = joined(
+        groupHandlers, ruleHandlers, tagHandlers, vpcHandlers, subnetHandlers, endpointHandlers)
 
     /// - Parameter addresses: those of the region's network; nil: it has none
-    package init(keeper: StateKeeper, account: Account, addresses: AddressRange? = nil) {
+    package init(
+        keeper: StateKeeper, account: Account, addresses: AddressRange? = nil,
+        doors: VPCEndpointDoors = VPCEndpointDoors()
+    ) {
         self.keeper = keeper
         self.account = account
-        network = VirtualNetwork(account: account, addresses: addresses)
+        self.doors = doors
+        defaultVPC = .standard(account, addresses: addresses)
     }
 
     func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
@@ -39,6 +45,14 @@ package struct EC2Service: HandlerService {
             throw AWSError("DryRunOperation", "Request would have succeeded, but DryRun flag is set.", status: 412)
         }
         return try await handle(operation, input)
+    }
+
+    func arn(of id: String) -> String { account.ec2ARN("\(EC2Resource(id: id).rawValue)/\(id)") }
+
+    /// - Parameter user: what needs the thing that is to be deleted; nil: nothing
+    func checkUnused(_ id: String, by user: String?) throws(AWSError) {
+        guard let user else { return }
+        throw AWSError("DependencyViolation", "resource \(id) has a dependent object: \(user). Take it out first.")
     }
 
     /// The things that a call names, or all of them.

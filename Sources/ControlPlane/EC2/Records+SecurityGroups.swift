@@ -2,7 +2,7 @@
 
 package import NetworkModel
 
-/// A security group of EC2, as somebody asked for it: which clients clusters and proxies accept that are in it.
+/// A security group of EC2, as somebody asked for it: which clients those accept that are in it.
 package struct SecurityGroupRecord: StateRecord {
     package static let kind = "securityGroup"
 
@@ -34,10 +34,14 @@ package struct SecurityGroupRecord: StateRecord {
 
     /// `sg-` and 17 hexadecimal digits.
     package var id: String
+    package var vpc: String
     package var name: String
     package var description: String
     package var rules: [Rule]
     package var tags: [Tag]
+
+    /// There used to be the default VPC alone.
+    package static func upgrade(_ fields: inout [String: Any]) { fields["vpc"] = fields["vpc"] ?? VPCRecord.defaultID }
 }
 
 extension SecurityGroupRecord.Traffic {
@@ -64,19 +68,33 @@ extension SecurityGroupRecord.Traffic {
 
 extension SecurityGroupRecord.Rule {
     static func make(_ traffic: SecurityGroupRecord.Traffic, description: String? = nil, tags: [Tag] = []) -> Self {
-        Self(id: "sgr-\(RandomText.hexadecimal(17))", traffic: traffic, description: description, tags: tags)
+        Self(id: EC2Resource.rule.newID(), traffic: traffic, description: description, tags: tags)
     }
 }
 
 extension SecurityGroupRecord {
     static let defaultName = "default"
-    /// The same in every region.
-    static let defaultID = "sg-00000000000000000"
+    /// That of the default VPC.
+    static let defaultID = defaultID(of: VPCRecord.defaultID)
 
-    /// What everything is in that is made without a group, as it is until somebody changes it. It lets everybody in,
-    /// where AWS's lets in its own members alone.
+    /// Of the group that a VPC is made with.
+    static func defaultID(of vpc: String) -> String { "sg-\(vpc.suffix(17))" }
+
+    var isDefault: Bool { id == Self.defaultID(of: vpc) }
+
+    /// The default group of a new VPC. As AWS's, it lets in its own members, and so no client.
+    static func standard(of vpc: String) -> SecurityGroupRecord {
+        let id = defaultID(of: vpc)
+        var members = Traffic.all(isEgress: false)
+        members.peer = .group(id)
+        return SecurityGroupRecord(
+            id: id, vpc: vpc, name: defaultName, description: standard.description,
+            rules: [.make(members), .make(.all(isEgress: true))], tags: [])
+    }
+
+    /// The default group of the default VPC, as it is until somebody changes it: unlike AWS's, it lets everybody in.
     static let standard = SecurityGroupRecord(
-        id: defaultID, name: defaultName, description: "default VPC security group",
+        id: defaultID, vpc: VPCRecord.defaultID, name: defaultName, description: "default VPC security group",
         rules: [
             Rule(id: "sgr-00000000000000000", traffic: .all(isEgress: false)),
             Rule(id: "sgr-00000000000000001", traffic: .all(isEgress: true)),
@@ -87,6 +105,11 @@ extension DesiredState {
     /// The default group is there without being stored.
     func securityGroup(_ id: String) -> SecurityGroupRecord? {
         securityGroups[id] ?? (id == SecurityGroupRecord.defaultID ? .standard : nil)
+    }
+
+    /// A name alone is that of a group in the default VPC.
+    func defaultVPCGroup(named name: String) -> SecurityGroupRecord? {
+        allSecurityGroups.first { $0.name == name && $0.vpc == VPCRecord.defaultID }
     }
 
     /// By identifier.
@@ -107,6 +130,7 @@ extension DesiredState {
         var members: [(String, [String])] = clusters.values.map { ("the cluster \($0.id)", $0.securityGroups) }
         members += proxies.values.map { ("the proxy \($0.id)", $0.securityGroups) }
         members += proxyEndpoints.values.map { ("the proxy endpoint \($0.id)", $0.securityGroups) }
+        members += vpcEndpoints.values.map { ("the VPC endpoint \($0.id)", $0.securityGroups) }
         if let member = members.first(where: { $0.1.contains(id) }) { return member.0 }
         let others = securityGroups.values.filter { $0.id != id }
         return others.first { $0.rules.contains { $0.traffic.peer == .group(id) } }.map { "a rule of \($0.id)" }

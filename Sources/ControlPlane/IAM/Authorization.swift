@@ -3,7 +3,7 @@
 internal import AWSProtocol
 
 /// Decides whether a caller may do what he asks for: what his policies say of the action and everything that it is about,
-/// and what the policies of those things say of him.
+/// what the policies of those things say of him, and that of the VPC endpoint which he has come through.
 struct Authorization: Sendable {
     /// Who has a key may always ask whose it is, and for a temporary one that may do the same.
     private static let free = ["sts:GetCallerIdentity", "sts:GetSessionToken"]
@@ -19,11 +19,10 @@ struct Authorization: Sendable {
 
     /// - Parameters:
     ///   - model: the service's, in the request's protocol
-    ///   - source: the client's IP address
     ///   - isSecure: whether the call came through TLS
     func check(
         _ operation: String, _ input: Input, of service: any AWSService, _ model: ServiceModel,
-        by signer: SignatureV4.Signer, from source: String, isSecure: Bool
+        by signer: SignatureV4.Signer, from origin: CallOrigin, isSecure: Bool
     ) async throws {
         // The key may have been taken away since the signature was verified.
         guard let principal = callers.principal(of: signer) else { throw AWSError.unknownAccessKey }
@@ -33,19 +32,31 @@ struct Authorization: Sendable {
         if principal.isTemporary, [.user, .account].contains(principal.kind), model.name == "iam" {
             throw AWSError.unknownAccessKey
         }
-        // The first key is held to roles' policies alone: so no key's or topic's locks everybody out.
-        guard !principal.isUnlimited || call == STSService.assumption, !Self.free.contains(call) else { return }
-        var context = context(of: principal, input, from: source)
+        if let endpoint = origin.endpoint, endpoint.service != model.signingName {
+            let message =
+                "The VPC endpoint \(endpoint.id) leads to \(endpoint.service) alone, not to \(model.signingName)."
+            throw AWSError(Self.refusalCode(of: model), message, status: 403)
+        }
+        // Of resources' policies the first key is held to roles' alone: so no key's or topic's locks everybody out.
+        let isLimited = !principal.isUnlimited || call == STSService.assumption
+        let way = origin.endpoint.map { ResourcePolicy(of: .endpoint, $0.policy) }
+        guard isLimited || way != nil, !Self.free.contains(call) else { return }
+        var context = context(of: principal, input, from: origin)
         context["aws:securetransport"] = ["\(isSecure)"]
         var resources = try await service.resources(of: operation, input, by: signer)
         if resources.isEmpty { resources = [CallResource(arn: "*")] }
         for resource in resources {
             let action = resource.action ?? call
             let request = IAMPolicy.Request(action, on: resource.arn, context: context.merging(resource.context) { $1 })
-            let refusal =
-                if let policy = resource.policy { policy.refusal(of: request, to: principal, in: account) } else {
-                    Refusal(principal.decide(request))
-                }
+            // What a service does with another one for the caller does not come his way.
+            var refusal =
+                action.hasPrefix("\(model.name):") ? way?.refusal(of: request, to: principal, in: account) : nil
+            if refusal == nil, isLimited {
+                refusal =
+                    if let policy = resource.policy { policy.refusal(of: request, to: principal, in: account) } else {
+                        Refusal(principal.decide(request))
+                    }
+            }
             guard let refusal else { continue }
             let message =
                 "User: \(principal.arn) is not authorized to perform: \(action) on resource: \(resource.arn) "
@@ -64,10 +75,9 @@ struct Authorization: Sendable {
     }
 
     /// What condition keys say of a call, but for how it came.
-    private func context(of principal: Principal, _ input: Input, from source: String) -> [String: [String]] {
+    private func context(of principal: Principal, _ input: Input, from origin: CallOrigin) -> [String: [String]] {
         let now = Timestamp.now
-        var context = principal.context(in: account)
-        context["aws:sourceip"] = [source]
+        var context = principal.context(in: account).merging(origin.context) { $1 }
         context["aws:currenttime"] = [now.iso8601]
         context["aws:epochtime"] = ["\(now.seconds)"]
         context["aws:requestedregion"] = [account.region]

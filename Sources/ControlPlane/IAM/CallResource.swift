@@ -64,21 +64,30 @@ extension SecretsService {
 }
 
 extension EC2Service {
-    /// The groups and the rules that a call makes or changes. What it only lists is nothing in particular, as at AWS.
+    private static let creations: [String: EC2Resource] = [
+        "CreateSecurityGroup": .group, "CreateVpc": .vpc, "CreateSubnet": .subnet, "CreateVpcEndpoint": .endpoint,
+    ]
+    private static let listsOfIDs = [
+        "Resources", "SecurityGroupRuleIds", "VpcEndpointIds", "SubnetIds", "AddSubnetIds", "RemoveSubnetIds",
+        "SecurityGroupIds", "AddSecurityGroupIds", "RemoveSecurityGroupIds",
+    ]
+
+    /// What a call makes, changes, or puts something in. What it only lists is nothing in particular, as at AWS.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard !operation.hasPrefix("Describe") else { return [] }
-        guard operation != "CreateSecurityGroup" else {
-            let network = input.string("VpcId").map { [CallResource(arn: account.ec2ARN("vpc/\($0)"))] }
-            return [CallResource(arn: account.ec2ARN("\(Self.groupType)/*"))] + (network ?? [])
-        }
-        let groups = keeper.state.allSecurityGroups
-        var ids = ["Resources", "SecurityGroupRuleIds"].flatMap { input.strings($0) ?? [] }
+        let state = keeper.state
+        let made = Self.creations[operation]
+        var ids = Self.listsOfIDs.flatMap { input.strings($0) ?? [] }
+        ids += ["VpcId", "SubnetId", "VpcEndpointId", "GroupId"].compactMap(input.string)
         for member in ["SecurityGroupRules", "SecurityGroupRuleDescriptions"] {
             ids += (input.structures(member) ?? []).compactMap { $0.string("SecurityGroupRuleId") }
         }
-        let named = groups.first { $0.name == input.string("GroupName") }
-        if let group = input.string("GroupId") ?? named?.id { ids.append(group) }
-        return ids.map { id in CallResource(arn: arn(of: id), tags: tags(of: id, in: groups)) }
+        if made == nil, let named = input.string("GroupName").flatMap(state.defaultVPCGroup(named:)) {
+            ids.append(named.id)
+        }
+        let tags = state.ec2Tags
+        let new = made.map { [CallResource(arn: account.ec2ARN("\($0.rawValue)/*"))] } ?? []
+        return new + ids.map { CallResource(arn: arn(of: $0), tags: tags[$0] ?? []) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 package import AWSProtocol
 
-/// The policy that a role, a key or a topic has, and how it goes together with those of a caller.
+/// The policy that a role, a key, a topic or a VPC endpoint has, and how it goes together with those of a caller.
 ///
 /// Whichever of the two forbids something has the last word. They differ in what it takes to allow it:
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic_policy-eval-denyallow.html>
@@ -14,6 +14,8 @@ package struct ResourcePolicy: Sendable {
         case key
         /// His own are enough, and so is the topic's if it allows it to the caller himself.
         case topic
+        /// The endpoint's has to, to the caller or to his account. It gives him nothing that he may not do without it.
+        case endpoint
     }
 
     private let owner: Owner
@@ -30,10 +32,11 @@ package struct ResourcePolicy: Sendable {
         let own = principal.decide(request)
         let toAccount = decide(request, principal.names.union([account.id, account.iamARN("root")]))
         if own == .forbidden { return .forbiddenByIdentity }
-        if toAccount == .forbidden { return .forbiddenByResource }
+        if toAccount == .forbidden { return owner == .endpoint ? .forbiddenByEndpoint : .forbiddenByResource }
         let isNamed = decide(request, principal.names) == .allowed && principal.isWithinLimits(request)
         switch owner {
         case .role: return own == .allowed && toAccount == .allowed ? nil : .notTrusted
+        case .endpoint: return toAccount == .allowed ? nil : .notAllowedByEndpoint
         case .key where toAccount != .allowed: return .notAllowedByResource
         case .key, .topic: return isNamed ? nil : Refusal(own)
         }
@@ -49,6 +52,7 @@ package struct ResourcePolicy: Sendable {
 /// Why a call is not allowed.
 package enum Refusal: Sendable {
     case notAllowedByIdentity, forbiddenByIdentity, notAllowedByResource, forbiddenByResource, notTrusted
+    case notAllowedByEndpoint, forbiddenByEndpoint
 
     /// What a caller's own policies have decided; nil: he may.
     init?(_ decision: IAMPolicy.Decision) {
@@ -66,6 +70,8 @@ package enum Refusal: Sendable {
         case .forbiddenByIdentity: "with an explicit deny in an identity-based policy"
         case .notAllowedByResource: "because no resource-based policy allows the \(action) action"
         case .forbiddenByResource: "with an explicit deny in a resource-based policy"
+        case .notAllowedByEndpoint: "because no VPC endpoint policy allows the \(action) action"
+        case .forbiddenByEndpoint: "with an explicit deny in a VPC endpoint policy"
         case .notTrusted: "because his policies or the role's trust policy do not allow it"
         }
     }

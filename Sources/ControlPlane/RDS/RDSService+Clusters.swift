@@ -70,7 +70,12 @@ extension RDSService {
         var cluster = ClusterRecord(id: id, planeID: id, offer: offer, port: offer.kind.defaultAPIPort)
         cluster.isUnfilled = true
         cluster.tags = try input.tags()
-        if let group = input.string("DBSubnetGroupName") { cluster.subnetGroup = try subnetGroup(group, in: state).id }
+        if let name = input.string("DBSubnetGroupName") {
+            let group = try subnetGroup(name, in: state)
+            cluster.subnetGroup = group.id
+            cluster.vpc = state.vpcID(ofSubnets: group.subnets.map(\.id))
+            cluster.securityGroups = [SecurityGroupRecord.defaultID(of: cluster.vpcID)]
+        }
         try change(&cluster, input)
         return cluster
     }
@@ -88,7 +93,7 @@ extension RDSService {
                 throw fault("DBClusterQuotaExceededFault", "The quota of \(Quota.clusters) DB clusters is reached.")
             }
             // One of them may have been deleted since it was looked for.
-            try checkSecurityGroups(record.securityGroups, in: state)
+            try checkSecurityGroups(record.securityGroups, of: record.vpcID, in: state)
             record.planeID = state.planeID(for: record.id, taken: state.clusters.values.map(\.planeID))
             if case .clone(let source)? = record.origin { record.cloneGroup = state.cloneGroup(of: source) }
             if managesPassword { try state.renewPassword(of: &record, secrets, account) }
@@ -195,7 +200,7 @@ extension RDSService {
             cluster.parameterGroup = found.name
         }
         if input.has("VpcSecurityGroupIds") {
-            cluster.securityGroups = try securityGroups(input, "VpcSecurityGroupIds", in: state)
+            cluster.securityGroups = try securityGroups(input, "VpcSecurityGroupIds", of: cluster.vpcID, in: state)
         }
         if let flag = input.boolean("DeletionProtection") { cluster.isDeletionProtected = flag }
         if let flag = input.boolean("CopyTagsToSnapshot") { cluster.copiesTagsToSnapshots = flag }

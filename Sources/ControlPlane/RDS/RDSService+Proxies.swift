@@ -43,7 +43,8 @@ extension RDSService {
             let record = ProxyRecord(
                 id: id, resourceID: ResourceID.make("prx").lowercased(), family: family, created: now, updated: now,
                 role: role, subnets: subnets,
-                securityGroups: try securityGroups(input, "VpcSecurityGroupIds", in: state), logins: logins,
+                securityGroups: try securityGroups(
+                    input, "VpcSecurityGroupIds", of: vpc(ofSubnets: subnets, in: state), in: state), logins: logins,
                 defaultsToIAM: defaultsToIAM, requiresTLS: input.boolean("RequireTLS") ?? false,
                 idleClientSeconds: idle, pool: .init(updated: now), tags: tags)
             state.proxies[id] = record
@@ -67,7 +68,8 @@ extension RDSService {
             record.idleClientSeconds = idle ?? record.idleClientSeconds
             record.role = input.string("RoleArn") ?? record.role
             if input.has("SecurityGroups") {
-                record.securityGroups = try securityGroups(input, "SecurityGroups", in: state)
+                record.securityGroups = try securityGroups(
+                    input, "SecurityGroups", of: state.vpcID(ofSubnets: record.subnets), in: state)
             }
             if let newName, newName != record.id {
                 guard state.proxies[newName] == nil else {
@@ -110,10 +112,7 @@ extension RDSService {
     /// What AWS has and this region does not.
     private func refuseUnknown(_ input: Input) throws(AWSError) {
         try input.refuse(["DebugLogging"])
-        for name in ["EndpointNetworkType", "TargetConnectionNetworkType"] {
-            guard let type = input.string(name), type != "IPV4" else { continue }
-            throw .invalidCombination("\(name) \(type.prefix(20)) is not supported by this region: it has IPV4.")
-        }
+        for name in ["EndpointNetworkType", "TargetConnectionNetworkType"] { try input.refuse(name, otherThan: "IPV4") }
     }
 
     func proxySubnets(_ input: Input) throws -> [String] {
@@ -220,7 +219,8 @@ extension RDSService {
         var fields: [String: AWSValue] = [
             "DBProxyName": .string(record.id), "DBProxyArn": .string(account.arn("db-proxy", record.resourceID)),
             "Status": .string(record.status.rawValue), "EngineFamily": .string(record.family.rawValue),
-            "VpcId": .string(VirtualNetwork.id), "VpcSecurityGroupIds": AWSValue(record.securityGroups),
+            "VpcId": .string(state.vpcID(ofSubnets: record.subnets)),
+            "VpcSecurityGroupIds": AWSValue(record.securityGroups),
             "VpcSubnetIds": AWSValue(record.subnets), "Auth": .list(record.logins.map(describe)),
             "DefaultAuthScheme": .string(record.defaultsToIAM ? "IAM_AUTH" : "NONE"),
             "RoleArn": .string(record.role), "RequireTLS": .boolean(record.requiresTLS),

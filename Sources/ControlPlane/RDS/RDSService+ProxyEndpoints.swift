@@ -37,7 +37,8 @@ extension RDSService {
             let record = ProxyEndpointRecord(
                 id: id, resourceID: ResourceID.make("prx-endpoint").lowercased(), proxy: proxy.id,
                 isReadOnly: role == "READ_ONLY", created: .now, subnets: subnets,
-                securityGroups: try securityGroups(input, "VpcSecurityGroupIds", in: state), tags: tags)
+                securityGroups: try securityGroups(
+                    input, "VpcSecurityGroupIds", of: vpc(ofSubnets: subnets, in: state), in: state), tags: tags)
             state.proxyEndpoints[id] = record
             state.note(.proxyEndpointCreated, proxy: proxy, account: account, now: .now)
             return ["DBProxyEndpoint": describe(record)]
@@ -51,7 +52,8 @@ extension RDSService {
             var record = try proxyEndpoint(name, in: state)
             try check(record, for: "modified")
             if input.has("VpcSecurityGroupIds") {
-                record.securityGroups = try securityGroups(input, "VpcSecurityGroupIds", in: state)
+                record.securityGroups = try securityGroups(
+                    input, "VpcSecurityGroupIds", of: state.vpcID(ofSubnets: record.subnets), in: state)
             }
             if let newName, newName != record.id {
                 guard state.proxyEndpoints[newName] == nil else {
@@ -117,7 +119,8 @@ extension RDSService {
         var fields: [String: AWSValue] = [
             "DBProxyEndpointName": "default", "DBProxyName": .string(proxy.id), "IsDefault": true,
             "DBProxyEndpointArn": .string(account.arn("db-proxy-endpoint", "\(proxy.resourceID)-default")),
-            "Status": .string(proxy.status.rawValue), "TargetRole": "READ_WRITE", "VpcId": .string(VirtualNetwork.id),
+            "Status": .string(proxy.status.rawValue), "TargetRole": "READ_WRITE",
+            "VpcId": .string(state.vpcID(ofSubnets: proxy.subnets)),
             "VpcSecurityGroupIds": AWSValue(proxy.securityGroups), "VpcSubnetIds": AWSValue(proxy.subnets),
             "CreatedDate": .timestamp(proxy.created), "EndpointNetworkType": "IPV4",
         ]
@@ -129,7 +132,7 @@ extension RDSService {
         var fields: [String: AWSValue] = [
             "DBProxyEndpointName": .string(record.id), "DBProxyName": .string(record.proxy), "IsDefault": false,
             "DBProxyEndpointArn": .string(account.arn("db-proxy-endpoint", record.resourceID)),
-            "Status": .string(record.status.rawValue), "VpcId": .string(VirtualNetwork.id),
+            "Status": .string(record.status.rawValue), "VpcId": .string(state.vpcID(ofSubnets: record.subnets)),
             "TargetRole": .string(record.isReadOnly ? "READ_ONLY" : "READ_WRITE"),
             "VpcSecurityGroupIds": AWSValue(record.securityGroups), "VpcSubnetIds": AWSValue(record.subnets),
             "CreatedDate": .timestamp(record.created), "EndpointNetworkType": "IPV4",

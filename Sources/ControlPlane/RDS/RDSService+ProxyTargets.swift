@@ -53,6 +53,10 @@ extension RDSService {
                     "The target's engine does not belong to the engine family \(record.family.rawValue) of \(record.id)."
                 )
             }
+            let vpc = state.vpcID(ofSubnets: record.subnets)
+            guard state.cluster(of: record)?.vpcID == vpc else {
+                throw AWSError.invalidValue("The target has to be in the VPC of the proxy \(record.id), \(vpc).")
+            }
             record.updated = .now
             state.proxies[record.id] = record
             return ["DBProxyTargets": .list(describeTargets(of: record, state))]

@@ -169,7 +169,7 @@ extension RDSService {
             "Engine": .string(cluster.engine.awsName), "EngineVersion": .string(cluster.engineVersion),
             "EngineMode": "provisioned", "LicenseModel": .string(cluster.engine.licenseModel),
             "MasterUsername": .string(cluster.masterUsername), "Port": .integer(Int64(cluster.port)),
-            "VpcId": .string(VirtualNetwork.id), "AllocatedStorage": 1, "StorageType": .string(cluster.storageType),
+            "VpcId": .string(cluster.vpcID), "AllocatedStorage": 1, "StorageType": .string(cluster.storageType),
             "IAMDatabaseAuthenticationEnabled": .boolean(cluster.hasTokenLogins == true),
             "BackupRetentionPeriod": .integer(Int64(cluster.backupRetentionDays)),
             "PreferredBackupWindow": .string(cluster.backupWindow),

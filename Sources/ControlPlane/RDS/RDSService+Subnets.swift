@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Subnet groups. The VPC has a subnet in each zone; any other name is taken for one as well, in the next zone.
+/// Subnet groups. A name that is no subnet's is taken for one of the default VPC, in the next zone.
 extension RDSService {
     static let subnetHandlers: [String: Handler] = [
         "CreateDBSubnetGroup": { try await $0.createSubnetGroup($1) },
@@ -20,16 +20,25 @@ extension RDSService {
         return ids
     }
 
-    private func subnets(_ input: Input) throws -> [SubnetGroupRecord.Subnet] {
+    /// The VPC that all of them have to be in.
+    func vpc(ofSubnets ids: [String], in state: DesiredState) throws(AWSError) -> String {
+        guard Set(ids.map { state.vpc(withSubnet: $0)?.id }).count <= 1 else {
+            throw fault("InvalidSubnet", "The subnets \(ids.joined(separator: ", ")) are not all in the same VPC.")
+        }
+        return state.vpcID(ofSubnets: ids)
+    }
+
+    private func subnets(_ input: Input, in state: DesiredState) throws -> [SubnetGroupRecord.Subnet] {
         let ids = try subnetIDs(input, "SubnetIds")
         guard Set(ids).count == ids.count else { throw fault("InvalidSubnet", "A subnet is named more than once.") }
         guard ids.count <= Quota.subnetsPerGroup else {
             throw fault(
                 "DBSubnetQuotaExceededFault", "A DB subnet group has at most \(Quota.subnetsPerGroup) subnets.")
         }
-        let known = VirtualNetwork(account: account).subnets
+        let known = (state.vpcs[try vpc(ofSubnets: ids, in: state)] ?? .standard(account)).subnets
         let subnets = ids.enumerated().map { index, id in
-            known.first { $0.id == id } ?? .init(id: id, zone: account.zones[index % account.zones.count])
+            SubnetGroupRecord.Subnet(
+                id: id, zone: known.first { $0.id == id }?.zone ?? account.zones[index % account.zones.count])
         }
         guard Set(subnets.map(\.zone)).count >= 2 else {
             throw fault(
@@ -52,11 +61,10 @@ extension RDSService {
     }
 
     private func createSubnetGroup(_ input: Input) async throws -> AWSValue {
-        let group = SubnetGroupRecord(
-            id: try Self.groupName(input),
-            description: try input.required("DBSubnetGroupDescription"), subnets: try subnets(input),
-            tags: try input.tags())
-        return try await update { state in
+        try await update { state in
+            let group = SubnetGroupRecord(
+                id: try Self.groupName(input), description: try input.required("DBSubnetGroupDescription"),
+                subnets: try subnets(input, in: state), tags: try input.tags())
             guard state.subnetGroup(group.id, account) == nil else {
                 throw fault("DBSubnetGroupAlreadyExistsFault", "The DB subnet group '\(group.id)' already exists.")
             }
@@ -72,10 +80,13 @@ extension RDSService {
 
     private func modifySubnetGroup(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBSubnetGroupName")
-        let subnets = try subnets(input)
         return try await update { state in
             var group = try subnetGroup(name, in: state)
-            group.subnets = subnets
+            let vpc = state.vpcID(ofSubnets: group.subnets.map(\.id))
+            group.subnets = try subnets(input, in: state)
+            guard state.vpcID(ofSubnets: group.subnets.map(\.id)) == vpc else {
+                throw AWSError.invalidValue("The new subnets are not in the VPC of the subnet group, \(vpc).")
+            }
             try checkInstances(of: group, in: state)
             if let text = input.string("DBSubnetGroupDescription") { group.description = text }
             state.subnetGroups[group.id] = group
@@ -123,7 +134,7 @@ extension RDSService {
     func describe(_ group: SubnetGroupRecord) -> AWSValue {
         [
             "DBSubnetGroupName": .string(group.id), "DBSubnetGroupDescription": .string(group.description),
-            "VpcId": .string(VirtualNetwork.id), "SubnetGroupStatus": "Complete",
+            "VpcId": .string(state.vpcID(ofSubnets: group.subnets.map(\.id))), "SubnetGroupStatus": "Complete",
             "Subnets": .list(
                 group.subnets.map {
                     [

@@ -14,6 +14,8 @@ package struct DesiredState: Sendable {
     package var proxyEndpoints: [String: ProxyEndpointRecord] = [:]
     package var parameterGroups: [String: ParameterGroupRecord] = [:]
     package var subnetGroups: [String: SubnetGroupRecord] = [:]
+    package var vpcs: [String: VPCRecord] = [:]
+    package var vpcEndpoints: [String: VPCEndpointRecord] = [:]
     package var securityGroups: [String: SecurityGroupRecord] = [:]
     package var events: [String: EventRecord] = [:]
     package var subscriptions: [String: EventSubscriptionRecord] = [:]
@@ -44,7 +46,8 @@ package struct DesiredState: Sendable {
     private static let tables = [
         Table(\.clusters), Table(\.instances), Table(\.endpoints), Table(\.snapshots), Table(\.retainedBackups),
         Table(\.backtracks), Table(\.proxies), Table(\.proxyEndpoints), Table(\.parameterGroups), Table(\.subnetGroups),
-        Table(\.securityGroups), Table(\.events), Table(\.subscriptions), Table(\.catalogs), Table(\.secrets),
+        Table(\.vpcs), Table(\.vpcEndpoints), Table(\.securityGroups), Table(\.events), Table(\.subscriptions),
+        Table(\.catalogs), Table(\.secrets),
         Table(\.alarms), Table(\.alarmChanges), Table(\.identities), Table(\.managedPolicies), Table(\.migrations),
         Table(\.globalClusters), Table(\.topics), Table(\.waitingMessages),
     ]

@@ -18,6 +18,8 @@ extension ClusterRecord {
             maintenanceWindow: "sun:05:00-sun:05:30", storageType: "aurora", logExports: [],
             isDeletionProtected: false, copiesTagsToSnapshots: false, upgradesMinorVersions: true, tags: [])
     }
+
+    var vpcID: String { vpc ?? VPCRecord.defaultID }
 }
 
 extension InstanceRecord {
@@ -71,7 +73,7 @@ extension DesiredState {
         let name = name.lowercased()
         if let stored = subnetGroups[name] { return stored }
         guard name == ClusterRecord.defaultSubnetGroup else { return nil }
-        return SubnetGroupRecord(
-            id: name, description: "default", subnets: VirtualNetwork(account: account).subnets, tags: [])
+        let subnets = VPCRecord.standard(account).subnets.map { SubnetGroupRecord.Subnet(id: $0.id, zone: $0.zone) }
+        return SubnetGroupRecord(id: name, description: "default", subnets: subnets, tags: [])
     }
 }

@@ -91,6 +91,8 @@ package struct ClusterRecord: StateRecord {
     /// Whether the database that was asked for exists.
     package var isDatabaseMade: Bool
     package var subnetGroup: String
+    /// That of its subnet group, which its snapshots outlive; nil: the default one.
+    package var vpc: String?
     package var securityGroups: [String]
     package var parameterGroup: String
     package var backupRetentionDays: Int
