@@ -151,7 +151,8 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, grdb, crypto, nioCore,
+                hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb, crypto,
+                nioCore,
                 nioPosix, nioHTTP1,
                 nioSSL, logging,
             ], swiftSettings: management),

@@ -128,8 +128,9 @@ package actor RegionLink {
         guard let endpoint else {
             throw ControlError("this region has no network", remedy: "start it with `borealis up --network RANGE`")
         }
-        guard let address = HTTPAddress(peer.endpoint) else {
-            throw ControlError("\(peer.endpoint) is no address", remedy: "invite the region again")
+        // The key that the two have in common goes with it.
+        guard peer.endpoint.hasPrefix("https://") else {
+            throw ControlError("\(peer.endpoint) is no https address", remedy: "invite the region again")
         }
         let message = RegionMessage(
             region: region, endpoint: endpoint,
@@ -138,10 +139,8 @@ package actor RegionLink {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(Array(peer.authority.utf8)))
         let call = HTTPCall(
-            host: address.host, port: address.port, tls: try NIOSSLContext(configuration: configuration),
-            answerBytesMax: Self.answerBytesMax)
+            url: peer.endpoint + RegionMessage.path, tls: configuration, answerBytesMax: Self.answerBytesMax)
         let answer = try await call.post(
-            RegionMessage.path,
             headers: [("authorization", RegionMessage.scheme + peer.key), ("content-type", "application/json")],
             body: try JSONEncoder().encode(message))
         guard answer.status == 200 else {

@@ -35,23 +35,22 @@ package struct AccessKeyClient: Sendable {
 
     /// - Parameter operation: one of `AccessKeyService`, with its input
     package func ask<Answer: Decodable>(_ operation: String, _ input: [String: String] = [:]) async throws -> Answer {
-        guard let address = HTTPAddress(keys.endpoint) else {
+        guard let address = URLComponents(string: keys.endpoint), let host = address.host, let port = address.port
+        else {
             throw ControlError("the API's address \(keys.endpoint) is not valid", remedy: "restart the region")
         }
         let body = try JSONEncoder().encode(input)
         var request = HTTPRequestMessage(
             method: "POST", path: "/", query: "",
-            headers: [("host", "\(address.host):\(address.port)"), ("x-amz-target", "AccessKey.\(operation)")],
+            headers: [("host", "\(host):\(port)"), ("x-amz-target", "AccessKey.\(operation)")],
             body: Array(body))
         SignatureV4.sign(
             &request, bodyHash: SHA256.hash(data: body).hexadecimal, accessKey: keys.accessKeyId,
             secretKey: keys.secretAccessKey, region: keys.region, service: "access-key", at: .now)
         let answer: HTTPCall.Answer
         do {
-            let headers = request.headers.filter { $0.name != "host" } + [("user-agent", "borealis")]
-            answer = try await HTTPCall(
-                host: address.host, port: address.port, answerBytesMax: Self.answerBytesMax
-            ).post("/", headers: headers, body: body)
+            answer = try await HTTPCall(url: keys.endpoint, answerBytesMax: Self.answerBytesMax)
+                .post(headers: request.headers + [("user-agent", "borealis")], body: body)
         } catch {
             throw ControlError(
                 "the API does not answer at \(keys.endpoint)",

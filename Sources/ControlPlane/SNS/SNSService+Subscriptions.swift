@@ -24,7 +24,7 @@ extension SNSService {
     private func subscribe(_ input: Input) async throws -> AWSValue {
         let (scheme, url) = (try input.required("Protocol"), try input.required("Endpoint"))
         guard ["http", "https"].contains(scheme) else { throw invalid("Protocol: this region has http and https") }
-        guard url.hasPrefix("\(scheme)://"), url.utf8.count <= 2048, HTTPAddress(url) != nil else {
+        guard url.hasPrefix("\(scheme)://"), url.utf8.count <= 2048, ReceiverAddress(url) != nil else {
             throw invalid("Endpoint must be a URL that matches the specified protocol")
         }
         let subscriber = try await keeper.update { state in

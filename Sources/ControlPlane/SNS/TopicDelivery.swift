@@ -89,17 +89,16 @@ actor TopicDelivery {
         guard let url = try subscriber.map({ try box.open($0.address, context: $0.arn) }) ?? route?.url else {
             return nil
         }
-        guard let address = HTTPAddress(url) else {
+        guard let address = ReceiverAddress(url) else {
             throw ControlError("the topic's address is not valid", remedy: "set it with `borealis topic set`")
         }
         var tls = TLSConfiguration.makeClientConfiguration()
-        if let file = route?.authority { tls.trustRoots = .file(file) }
-        let call = HTTPCall(
-            host: address.host, port: address.port, tls: address.isSecure ? try NIOSSLContext(configuration: tls) : nil,
-            answerBytesMax: 1 << 16)
+        // Read each time: it may have been renewed.
+        if let file = route?.authority { tls.trustRoots = .certificates(try NIOSSLCertificate.fromPEMFile(file)) }
+        let call = HTTPCall(url: address.url, tls: tls, answerBytesMax: 1 << 16)
         let request = try waiting.message.request(in: waiting.topic, to: subscriber, endpoint: endpoint)
         let headers = request.headers + (address.authorization.map { [("authorization", $0)] } ?? [])
-        switch try await call.post(address.target, headers: headers, body: request.body).status {
+        switch try await call.post(headers: headers, body: request.body).status {
         case 200...299: return nil
         case let status where (400...499).contains(status) && ![408, 429].contains(status): return status
         case let status: throw ControlError("the receiver answers \(status)", remedy: "see what it logs")

@@ -13,7 +13,7 @@ package struct Topics: Codable, Sendable, Equatable {
 
         /// Nil when the ARN is no topic's, or the address cannot be sent to.
         package init?(arn: String, url: String, authority: String?) {
-            guard Topics.isTopic(arn), HTTPAddress(url) != nil else { return nil }
+            guard Topics.isTopic(arn), ReceiverAddress(url) != nil else { return nil }
             self.arn = arn
             self.url = url
             self.authority = authority

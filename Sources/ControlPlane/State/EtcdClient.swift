@@ -14,7 +14,7 @@ struct EtcdClient: Sendable {
 
     let servers: [EtcdAddress.Server]
     /// Nil: in the clear.
-    let tls: NIOSSLContext?
+    let tls: TLSConfiguration?
 
     // MARK: - Calls
 
@@ -238,9 +238,10 @@ struct EtcdClient: Sendable {
             error: ControlError("no etcd server is named", remedy: "write etcd://host:port"), isCertain: true)
         for server in servers {
             let answer: HTTPCall.Answer
-            let call = HTTPCall(host: server.host, port: server.port, tls: tls, answerBytesMax: Self.answerBytesMax)
+            let url = "\(tls == nil ? "http" : "https")://\(server.host):\(server.port)/v3/\(path)"
+            let call = HTTPCall(url: url, tls: tls, answerBytesMax: Self.answerBytesMax)
             do {
-                answer = try await call.post("/v3/\(path)", headers: [("content-type", "application/json")], body: body)
+                answer = try await call.post(headers: [("content-type", "application/json")], body: body)
             } catch {
                 last.error = ControlError(
                     "etcd at \(server.host):\(server.port) does not answer: \(error)",

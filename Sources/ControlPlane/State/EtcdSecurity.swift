@@ -18,7 +18,7 @@ package struct EtcdSecurity: Codable, Sendable, Equatable {
     }
 
     /// Reads the files. TLS 1.2 is the least.
-    func context() throws -> NIOSSLContext {
+    func tls() throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.minimumTLSVersion = .tlsv12
         if let authority {
@@ -35,11 +35,12 @@ package struct EtcdSecurity: Codable, Sendable, Equatable {
         default:
             throw ControlError("a client's certificate and its key go together", remedy: "give both, or neither")
         }
-        do { return try NIOSSLContext(configuration: configuration) } catch {
+        do { _ = try NIOSSLContext(configuration: configuration) } catch {
             throw ControlError(
                 "the files for etcd's TLS do not fit together: \(error)",
                 remedy: "check that the key is the certificate's")
         }
+        return configuration
     }
 
     private static func read<Value>(_ path: String, _ option: String, _ body: (String) throws -> Value) throws -> Value

@@ -52,7 +52,7 @@ package final class EtcdStateStore: StateStore {
     package static func lead(
         _ address: EtcdAddress, _ security: EtcdSecurity, name: String, logger: Logger
     ) async throws -> EtcdStateStore {
-        let client = EtcdClient(servers: address.servers, tls: address.isSecure ? try security.context() : nil)
+        let client = EtcdClient(servers: address.servers, tls: address.isSecure ? try security.tls() : nil)
         let key = "\(address.prefix)leader"
         var isPatient = false
         while true {

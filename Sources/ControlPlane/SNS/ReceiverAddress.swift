@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Foundation
+
+/// The `http` or `https` URL of somebody who receives a topic's messages.
+struct ReceiverAddress {
+    /// Without the user and the password.
+    let url: String
+    /// A header's value for these.
+    let authorization: String?
+
+    /// Nil for any other text.
+    init?(_ text: String) {
+        guard var parts = URLComponents(string: text), ["http", "https"].contains(parts.scheme?.lowercased()),
+            parts.host?.isEmpty == false
+        else { return nil }
+        authorization = parts.user.map { "Basic " + Data("\($0):\(parts.password ?? "")".utf8).base64EncodedString() }
+        (parts.user, parts.password) = (nil, nil)
+        guard let url = parts.string else { return nil }
+        self.url = url
+    }
+}
