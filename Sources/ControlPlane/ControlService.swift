@@ -54,7 +54,7 @@ package struct ControlService: Sendable {
         let rds = RDSService(
             keeper: keeper, offers: offers, account: account, secrets: secrets, logs: logs, authority: authority,
             topics: topics, keys: plane, regions: regions)
-        let doors = VPCEndpointDoors(network: network?.host, loopback: host)
+        let ports = VPCEndpointPorts(network: network?.host, loopback: host)
         let endpoint = APIEndpoint(
             [
                 rds, STSService(callers: callers), IAMService(callers: callers), AccessKeyService(callers: callers),
@@ -62,17 +62,17 @@ package struct ControlService: Sendable {
                 DataAPIService(keeper: keeper, account: account, box: secrets, authority: authorityFile),
                 KMSService(account: account, keys: plane), CloudTrailService(trail: audit),
                 CloudWatchService(keeper: keeper, account: account, store: metrics),
-                EC2Service(keeper: keeper, account: account, addresses: network?.range, doors: doors),
+                EC2Service(keeper: keeper, account: account, addresses: network?.range, ports: ports),
                 KinesisService(keeper: keeper, account: account, store: streams),
                 SNSService(keeper: keeper, account: account, box: secrets, led: topics),
             ], callers: callers, audit: audit, logger: logger)
         self.endpoint = endpoint
-        local = HTTPEndpoint(endpoint: endpoint, door: .local(plane), host: host, port: port, logger: logger)
+        local = HTTPEndpoint(endpoint: endpoint, role: .local(plane), host: host, port: port, logger: logger)
         remote = network.map {
             HTTPEndpoint(
-                endpoint: endpoint, door: .network(regions), host: $0.host, port: port, place: $0, logger: logger)
+                endpoint: endpoint, role: .network(regions), host: $0.host, port: port, place: $0, logger: logger)
         }
-        vpcEndpoints = VPCEndpointListener(keeper: keeper, doors: doors, servers: [local, remote].compactMap { $0 })
+        vpcEndpoints = VPCEndpointListener(keeper: keeper, ports: ports, servers: [local, remote].compactMap { $0 })
     }
 
     /// Runs until the task is cancelled or the address cannot be listened on.

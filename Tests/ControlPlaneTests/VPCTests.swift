@@ -78,6 +78,13 @@ import Testing
         }
     }
 
+    @Test func `a name alone is that of a group in the default VPC`() async throws {
+        let found = try await ec2("DescribeSecurityGroups", ["GroupNames": ["default"]])["SecurityGroups"]
+        #expect(found?.list?.map { $0["VpcId"] } == ["vpc-00000000000000000"])
+        _ = try await group("g", in: vpc)
+        #expect(await refusal("DeleteSecurityGroup", ["GroupName": "g"]) == "InvalidGroup.NotFound")
+    }
+
     @Test func `a subnet group is in one VPC for life, and in its subnets' zones`() async throws {
         let twin = try await subnet("10.0.3.0/24", "us-east-1c")
         #expect(

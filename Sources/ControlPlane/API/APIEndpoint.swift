@@ -52,9 +52,9 @@ package struct APIEndpoint: Sendable {
     }
 
     /// The one call that nobody has to sign: a receiver visits its `SubscribeURL`. Nil: it is another.
-    private func confirmSubscription(_ request: HTTPRequestMessage, from origin: CallOrigin) async
-        -> HTTPResponseMessage?
-    {
+    private func confirmSubscription(
+        _ request: HTTPRequestMessage, from origin: CallOrigin
+    ) async -> HTTPResponseMessage? {
         guard request.method == "GET", origin.endpoint == nil, request.header("authorization") == nil,
             let sns = services["sns"] as? SNSService,
             let (operation, input) = try? WireCodec.read(request, .sns), operation.name == SNSService.confirmation
@@ -97,8 +97,7 @@ package struct APIEndpoint: Sendable {
         do {
             let asked = Input(input)
             try await authorization.check(
-                operation.name, asked, of: service, model, by: signer, from: origin,
-                isSecure: request.isSecure)
+                operation.name, asked, of: service, model, by: signer, from: origin, isSecure: request.isSecure)
             value = try await service.perform(operation.name, asked, caller: signer)
         } catch let error as AWSError {
             throw error

@@ -2,17 +2,23 @@
 
 internal import NIOCore
 
-/// Hangs up on a client who may not connect, before anything of his is read.
-final class Doorkeeper: ChannelInboundHandler, RemovableChannelHandler {
+/// Hangs up on a client who may not connect.
+final class ClientFilter: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = NIOAny
 
     private let admits: @Sendable (String?) -> Bool
+    private var isAdmitted = false
 
     /// - Parameter admits: decides by the client's IP address, which is nil if he has gone again
     init(admits: @escaping @Sendable (String?) -> Bool) { self.admits = admits }
 
     func channelActive(context: ChannelHandlerContext) {
-        guard admits(context.channel.remoteAddress?.ipAddress) else { return context.close(promise: nil) }
-        context.fireChannelActive()
+        isAdmitted = admits(context.channel.remoteAddress?.ipAddress)
+        if isAdmitted { context.fireChannelActive() } else { context.close(promise: nil) }
+    }
+
+    /// To close a connection with TLS may take a while, in which a request could still come.
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        if isAdmitted { context.fireChannelRead(data) }
     }
 }

@@ -27,7 +27,7 @@ private struct CallContext: RequestContext {
 /// The HTTP side of the API: turns requests into messages and back, and decides nothing.
 struct HTTPEndpoint: Sendable {
     /// What it serves besides the calls of AWS's clients, and to whom.
-    enum Door: Sendable {
+    enum Role: Sendable {
         /// This machine's, with metrics: monitoring signs nothing.
         case local(any DataPlane)
         /// Other machines', with what other regions say.
@@ -37,7 +37,7 @@ struct HTTPEndpoint: Sendable {
     }
 
     let endpoint: APIEndpoint
-    var door: Door
+    var role: Role
     let host: String
     var port: Int
     /// What has the certificate; nil: in the clear, for this machine alone.
@@ -46,7 +46,7 @@ struct HTTPEndpoint: Sendable {
 
     /// Serves until the task is cancelled.
     func run(onListening: @escaping @Sendable () -> Void) async throws {
-        let plain = HTTPServerBuilder.http1(configuration: .init(additionalChannelHandlers: doorkeepers()))
+        let plain = HTTPServerBuilder.http1(configuration: .init(additionalChannelHandlers: filters()))
         try await Application(
             responder: CallbackResponder<CallContext> { try await respond(to: $0, from: $1.source) },
             server: try place.map { try .tls(plain, tlsConfiguration: $0.tls()) } ?? plain,
@@ -81,19 +81,19 @@ struct HTTPEndpoint: Sendable {
         }
     }
 
-    private func doorkeepers() -> [any RemovableChannelHandler] {
-        guard case .vpcEndpoint(let id, let keeper) = door else { return [] }
-        let doorkeeper = Doorkeeper { client in
+    private func filters() -> [any RemovableChannelHandler] {
+        guard case .vpcEndpoint(let id, let keeper) = role else { return [] }
+        let filter = ClientFilter { client in
             let state = keeper.state
             return state.vpcEndpoints[id]?.admits(client, in: state) ?? false
         }
-        return [doorkeeper]
+        return [filter]
     }
 
     private func respond(to request: Request, from source: String) async throws -> Response {
         var origin = CallOrigin(address: source)
         // No operation of AWS's has one of these paths.
-        switch door {
+        switch role {
         case .local(let plane) where request.method == .get && request.head.path == "/metrics":
             return await Self.metrics(of: plane, endpoint.audit)
         case .network(let regions) where request.method == .post && request.head.path == RegionMessage.path:

@@ -90,6 +90,7 @@ extension EC2Service {
     private func describeGroups(_ input: Input) throws -> AWSValue {
         var groups = keeper.state.allSecurityGroups
         groups = try named("GroupIds", input, among: groups, id: \.id, else: Self.notFound)
+        if input.strings("GroupNames")?.isEmpty == false { groups.removeAll { $0.vpc != VPCRecord.defaultID } }
         groups = try named("GroupNames", input, among: groups, id: \.name, else: Self.notFound)
         let filters = try EC2Filters<SecurityGroupRecord>(
             input,

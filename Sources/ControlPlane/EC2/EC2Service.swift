@@ -15,7 +15,7 @@ package struct EC2Service: HandlerService {
     let keeper: StateKeeper
     let account: Account
     let defaultVPC: VPCRecord
-    let doors: VPCEndpointDoors
+    let ports: VPCEndpointPorts
 
     static let handlers = joined(
         groupHandlers, ruleHandlers, tagHandlers, vpcHandlers, subnetHandlers, endpointHandlers)
@@ -23,11 +23,11 @@ package struct EC2Service: HandlerService {
     /// - Parameter addresses: those of the region's network; nil: it has none
     package init(
         keeper: StateKeeper, account: Account, addresses: AddressRange? = nil,
-        doors: VPCEndpointDoors = VPCEndpointDoors()
+        ports: VPCEndpointPorts = VPCEndpointPorts()
     ) {
         self.keeper = keeper
         self.account = account
-        self.doors = doors
+        self.ports = ports
         defaultVPC = .standard(account, addresses: addresses)
     }
 

@@ -49,21 +49,23 @@ struct Authorization: Sendable {
             let action = resource.action ?? call
             let request = IAMPolicy.Request(action, on: resource.arn, context: context.merging(resource.context) { $1 })
             // What a service does with another one for the caller does not come his way.
-            var refusal =
+            let onTheWay =
                 action.hasPrefix("\(model.name):") ? way?.refusal(of: request, to: principal, in: account) : nil
-            if refusal == nil, isLimited {
-                refusal =
-                    if let policy = resource.policy { policy.refusal(of: request, to: principal, in: account) } else {
-                        Refusal(principal.decide(request))
-                    }
+            guard let refusal = onTheWay ?? (isLimited ? refusal(of: request, resource, to: principal) : nil) else {
+                continue
             }
-            guard let refusal else { continue }
             let message =
                 "User: \(principal.arn) is not authorized to perform: \(action) on resource: \(resource.arn) "
                 + refusal.reason(action)
             if let fault = resource.fault { throw AWSError(model, fault, message) }
             throw AWSError(Self.refusalCode(of: model), message, status: 403)
         }
+    }
+
+    /// What a caller's policies say together with that of the resource, if it has one; nil: he may.
+    private func refusal(of request: IAMPolicy.Request, _ resource: CallResource, to principal: Principal) -> Refusal? {
+        guard let policy = resource.policy else { return Refusal(principal.decide(request)) }
+        return policy.refusal(of: request, to: principal, in: account)
     }
 
     private static func refusalCode(of model: ServiceModel) -> String {
@@ -74,7 +76,7 @@ struct Authorization: Sendable {
         }
     }
 
-    /// What condition keys say of a call, but for how it came.
+    /// What condition keys say of a call, but for whether it came through TLS.
     private func context(of principal: Principal, _ input: Input, from origin: CallOrigin) -> [String: [String]] {
         let now = Timestamp.now
         var context = principal.context(in: account).merging(origin.context) { $1 }

@@ -42,7 +42,7 @@ extension EC2Service {
                 return ["VpcEndpoint": describe(made, in: state)]
             }
             guard state.vpcEndpoints.count < Quota.vpcEndpoints,
-                let port = doors.freePort(except: Set(state.vpcEndpoints.values.map(\.port)))
+                let port = ports.freePort(except: Set(state.vpcEndpoints.values.map(\.port)))
             else {
                 throw AWSError("VpcEndpointLimitExceeded", "The maximum number of VPC endpoints has been reached.")
             }
@@ -138,7 +138,7 @@ extension EC2Service {
     }
 
     private func status(of record: VPCEndpointRecord) -> String {
-        doors.state(of: record.id).isOpen ? "available" : "pending"
+        ports.state(of: record.id).isOpen ? "available" : "pending"
     }
 
     private func describeEndpoints(_ input: Input) throws -> AWSValue {
@@ -165,13 +165,13 @@ extension EC2Service {
             "State": .string(status(of: record)), "PolicyDocument": .string(record.policy),
             "SubnetIds": AWSValue(record.subnets), "Groups": .list(groups), "RouteTableIds": [],
             "NetworkInterfaceIds": [],
-            "DnsEntries": .list(doors.hosts.map { ["DnsName": .string("\($0):\(record.port)")] }),
+            "DnsEntries": .list(ports.hosts.map { ["DnsName": .string("\($0):\(record.port)")] }),
             "IpAddressType": "ipv4", "DnsOptions": ["DnsRecordIpType": "ipv4"],
             "PrivateDnsEnabled": .boolean(record.hasPrivateDNS), "RequesterManaged": false,
             "CreationTimestamp": .timestamp(record.created), "OwnerId": .string(account.id),
             "Tags": AWSValue(tags: record.tags),
         ]
-        fields["LastError"] = doors.state(of: record.id).failure.map {
+        fields["LastError"] = ports.state(of: record.id).failure.map {
             ["Code": "CannotListen", "Message": .string($0)]
         }
         return .structure(fields)

@@ -3,7 +3,7 @@
 /// Has the API listen at the port of each VPC endpoint, for as long as there is that endpoint.
 struct VPCEndpointListener: Sendable {
     let keeper: StateKeeper
-    let doors: VPCEndpointDoors
+    let ports: VPCEndpointPorts
     /// The API as it is at each of its addresses.
     let servers: [HTTPEndpoint]
 
@@ -26,10 +26,10 @@ struct VPCEndpointListener: Sendable {
         await withDiscardingTaskGroup { group in
             for var server in servers {
                 server.port = port
-                server.door = .vpcEndpoint(id, keeper)
-                group.addTask { [server] in await server.keepRunning { doors.note(id, at: server.host, failure: $0) } }
+                server.role = .vpcEndpoint(id, keeper)
+                group.addTask { [server] in await server.keepRunning { ports.note(id, at: server.host, failure: $0) } }
             }
         }
-        doors.forget(id)
+        ports.forget(id)
     }
 }

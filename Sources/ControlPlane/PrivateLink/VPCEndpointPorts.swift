@@ -4,9 +4,9 @@ internal import Engines
 internal import Synchronization
 
 /// Where VPC endpoints are reached, and whether they listen there now.
-package final class VPCEndpointDoors: Sendable {
+package final class VPCEndpointPorts: Sendable {
     /// Above those that a region chooses for its processes, below those of Linux's outgoing connections.
-    private static let ports = 30_000...32_000
+    private static let range = 30_000...32_000
 
     /// The API's addresses: the one for other machines first, if there is one, and that on loopback last.
     let hosts: [String]
@@ -19,7 +19,7 @@ package final class VPCEndpointDoors: Sendable {
 
     /// Nil: none is left.
     func freePort(except taken: Set<Int>) -> Int? {
-        Self.ports.shuffled().first { port in
+        Self.range.shuffled().first { port in
             !taken.contains(port) && !hosts.contains { LocalSocket.isTaken(host: $0, port: port) }
         }
     }

@@ -5,9 +5,9 @@ internal import AWSProtocol
 /// Which security groups clusters and proxies are in. `EC2Service` has what can be done with these.
 extension RDSService {
     /// Those that a member of a request names; the VPC's default one if it names none.
-    func securityGroups(_ input: Input, _ name: String, of vpc: String, in state: DesiredState) throws(AWSError)
-        -> [String]
-    {
+    func securityGroups(
+        _ input: Input, _ name: String, of vpc: String, in state: DesiredState
+    ) throws(AWSError) -> [String] {
         let ids = input.strings(name) ?? []
         try checkSecurityGroups(ids, of: vpc, in: state)
         return ids.isEmpty ? [SecurityGroupRecord.defaultID(of: vpc)] : ids
