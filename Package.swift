@@ -152,9 +152,7 @@ let package = Package(
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
                 hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb, crypto,
-                nioCore,
-                nioPosix, nioHTTP1,
-                nioSSL, logging,
+                nioCore, nioPosix, nioHTTP1, nioSSL, logging,
             ], swiftSettings: management),
         // Programs.
         .executableTarget(
