@@ -61,6 +61,11 @@ package enum LocalSocket {
         !isFree(host: host, port: port) && errno == EADDRINUSE
     }
 
+    /// A TCP port, by chance, that nobody has at any of the hosts; nil: none is left.
+    package static func freePort(in range: ClosedRange<Int>, at hosts: [String], except taken: Set<Int>) -> Int? {
+        range.shuffled().first { port in !taken.contains(port) && !hosts.contains { isTaken(host: $0, port: port) } }
+    }
+
     private static func take(_ fd: Int32, _ host: String, _ port: Int) -> Bool {
         var yes: Int32 = 1
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, socklen_t(MemoryLayout<Int32>.size))

@@ -127,11 +127,7 @@ extension DesiredState {
 
     /// What is in a group, or has a rule that names it; nil: nothing.
     func user(ofSecurityGroup id: String) -> String? {
-        var members: [(String, [String])] = clusters.values.map { ("the cluster \($0.id)", $0.securityGroups) }
-        members += proxies.values.map { ("the proxy \($0.id)", $0.securityGroups) }
-        members += proxyEndpoints.values.map { ("the proxy endpoint \($0.id)", $0.securityGroups) }
-        members += vpcEndpoints.values.map { ("the VPC endpoint \($0.id)", $0.securityGroups) }
-        if let member = members.first(where: { $0.1.contains(id) }) { return member.0 }
+        if let member = vpcMembers.first(where: { $0.securityGroups.contains(id) }) { return member.name }
         let others = securityGroups.values.filter { $0.id != id }
         return others.first { $0.rules.contains { $0.traffic.peer == .group(id) } }.map { "a rule of \($0.id)" }
     }

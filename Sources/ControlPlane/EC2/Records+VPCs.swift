@@ -51,14 +51,18 @@ extension DesiredState {
     /// The VPC of subnets that are all in one.
     func vpcID(ofSubnets ids: [String]) -> String { ids.first.flatMap(vpc(withSubnet:))?.id ?? VPCRecord.defaultID }
 
-    /// What is in a subnet; nil: nothing.
-    func user(ofSubnet id: String) -> String? {
-        var members = subnetGroups.values.map { ("the DB subnet group \($0.id)", $0.subnets.map(\.id)) }
-        members += proxies.values.map { ("the proxy \($0.id)", $0.subnets) }
-        members += proxyEndpoints.values.map { ("the proxy endpoint \($0.id)", $0.subnets) }
-        members += vpcEndpoints.values.map { ("the VPC endpoint \($0.id)", $0.subnets) }
-        return members.first { $0.1.contains(id) }?.0
+    /// All that names subnets or security groups, as a message calls it.
+    var vpcMembers: [(name: String, subnets: [String], securityGroups: [String])] {
+        var members = clusters.values.map { ("the cluster \($0.id)", [String](), $0.securityGroups) }
+        members += subnetGroups.values.map { ("the DB subnet group \($0.id)", $0.subnets.map(\.id), []) }
+        members += proxies.values.map { ("the proxy \($0.id)", $0.subnets, $0.securityGroups) }
+        members += proxyEndpoints.values.map { ("the proxy endpoint \($0.id)", $0.subnets, $0.securityGroups) }
+        members += vpcEndpoints.values.map { ("the VPC endpoint \($0.id)", $0.subnets, $0.securityGroups) }
+        return members
     }
+
+    /// What is in a subnet; nil: nothing.
+    func user(ofSubnet id: String) -> String? { vpcMembers.first { $0.subnets.contains(id) }?.name }
 
     /// What is in a VPC besides its default security group; nil: nothing.
     func user(of vpc: VPCRecord) -> String? {

@@ -18,11 +18,7 @@ package final class VPCEndpointPorts: Sendable {
     }
 
     /// Nil: none is left.
-    func freePort(except taken: Set<Int>) -> Int? {
-        Self.range.shuffled().first { port in
-            !taken.contains(port) && !hosts.contains { LocalSocket.isTaken(host: $0, port: port) }
-        }
-    }
+    func freePort(except taken: Set<Int>) -> Int? { LocalSocket.freePort(in: Self.range, at: hosts, except: taken) }
 
     /// - Parameter failure: why it does not listen; nil: it does
     func note(_ id: String, at host: String, failure: String?) {

@@ -25,10 +25,7 @@ package enum Ports {
 
     /// A free port that is not among those taken already.
     package static func choose(except taken: Set<Int>) throws -> Int {
-        for _ in 0..<1000 {
-            let port = Int.random(in: range)
-            if !taken.contains(port) && isFree(port) { return port }
-        }
+        if let port = LocalSocket.freePort(in: range, at: ["127.0.0.1"], except: taken) { return port }
         throw RegionError("no port between 20000 and 29999 is free on loopback", remedy: "stop what uses them")
     }
 }
