@@ -5,7 +5,7 @@ internal import Glibc
 
 /// Files outside the volume that only the engine's account may read.
 extension EngineAdapter {
-    func makeOwnDirectory(_ path: String) throws {
+    package func makeOwnDirectory(_ path: String) throws {
         if mkdir(path, 0o700) != 0 && errno != EEXIST { throw failure("create \(path)") }
         let fd = try openDirectory(path)
         defer { close(fd) }

@@ -121,6 +121,8 @@ package protocol EngineAdapter: Sendable {
     /// fnmatch(3) patterns of paths within the volume whose blocks a size cap of the cache leaves alone: logs that are read
     /// once more at most, and go as a whole soon.
     var logPaths: [String] { get }
+    /// Directories in `settings.directory` that rows get into, and that may be emptied while no engine runs.
+    var scratchDirectories: [String] { get }
     /// The engine's data directory within the volume's root.
     var dataDirectory: String { get }
     /// Where the running engine's messages go, and those of the program that fills a volume.
@@ -149,6 +151,8 @@ package protocol EngineAdapter: Sendable {
     func readiness(root: String, timeoutMilliseconds: Int) -> EngineReadiness
     /// What was changed in the running engine so that it acknowledges commits too early; nil: nothing, or it does not answer.
     func weakness(timeoutMilliseconds: Int) -> String?
+    /// Whether the settings have it refuse clients that come over TCP without TLS.
+    var demandsTLS: Bool { get }
     /// A complete URL for clients, password included, that works as it is.
     var url: String { get }
     /// A reader, before it is mounted: calls `find`, which finds an LSN, at a moment at which the writer's files are a state that

@@ -48,7 +48,9 @@ extension DataDirectory {
         _ = try? EngineProcesses(directory: path, ring: nil, account: engine?.account).killAll()
         engine?.adapter.removeLeftovers(root: "\(path)/volume")
         VolumeDriver.removeRings(of: path)
+        let key = CacheKey(ofInstance: path)
         for part in ["volume", "engine"] { EngineFile.removeDirectory("\(path)/\(part)", of: engine?.account) }
+        key?.withdraw()
     }
 
     /// Those of a kind that there are settings of.

@@ -154,6 +154,8 @@ def test_the_note_of_another_boot_is_not_trusted(region):
 
 def test_a_copied_cache_is_not_trusted(region):
     """A hole is a block to fetch, and many ways to copy a data directory write zeros instead."""
+    if region.cluster()["writer"]["isCacheEncrypted"]:
+        pytest.skip("nobody can copy an encrypted cache while its instance is stopped")
     before = checksums(region)
     detach_cache(region)
     region.down()

@@ -13,7 +13,7 @@ import Testing
         "symbolic-links=1", "log_bin=/var/log/binlog", "maximum_sync_binlog=0", "socket=/tmp/s", "nothing", "=1",
         "a b=1",
         "port=3306", "max_connections=1\nsync_binlog=0", "binlog_do_db=shop", "innodb_force_recovery=6",
-        "innodb_flush_log_at_trx=0", "data=/tmp", "require_secure_transport=1", "skip_ssl=1",
+        "innodb_flush_log_at_trx=0", "data=/tmp", "skip_ssl=1",
         "tx_read_only=1", "transaction-read-only=ON",
     ])
     func `what durability or the instance rests on is refused`(text: String) {

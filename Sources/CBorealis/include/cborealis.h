@@ -79,6 +79,21 @@ int bx_preallocate(int fd, int64_t offset, int64_t length);
 _Bool bx_has_lost_writes(int fd);
 /* Opens a file for direct I/O, or without on a file system that cannot do that; the descriptor, or -1 with errno. */
 int bx_open_direct(const char *path, int flags);
+
+/* Encryption by the file system that `fd`, a directory, is on. All give 0, or -1 with errno; EOPNOTSUPP or ENOTTY: it has none. */
+#define BX_FSCRYPT_KEY_BYTES 64
+typedef struct bx_key_id {
+    uint64_t high, low;
+} bx_key_id;
+/* Every account can use the files under a key from when it is added until it is removed, or the file system is unmounted. To remove
+   one writes out what is dirty there, whoever's it is. */
+int bx_fscrypt_add_key(int fd, const void *key, bx_key_id *id);
+int bx_fscrypt_remove_key(int fd, bx_key_id id);
+/* Has all that will be in an empty directory encrypted under a key that was added. */
+int bx_fscrypt_encrypt(int fd, bx_key_id id);
+/* ENODATA: the directory is not encrypted. The id is zero if its policy is of version 1. */
+int bx_fscrypt_key_of(int fd, bx_key_id *id);
+
 /* Has this machine take all IPv4 addresses that begin with so many bits of `first` for its own, or not any more; 0, or -1 with errno.
    EEXIST, ESRCH: that was so already. It takes CAP_NET_ADMIN. */
 int bx_change_local_range(const char *first, int bits, _Bool is_wanted);

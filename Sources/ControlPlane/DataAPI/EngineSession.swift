@@ -57,7 +57,7 @@ struct EngineSession: Sendable {
                 arguments: [
                     "--no-defaults", "--batch", "--skip-column-names", "--connect-timeout=\(Self.connectSeconds)",
                     "--init-command=\(Self.mariaOptions)", "--protocol=tcp", "--host=\(host)", "--port=\(port)",
-                    "--user=\(parts.user ?? "")",
+                    "--ssl", "--user=\(parts.user ?? "")",
                 ],
                 environment: ["MYSQL_PWD": password], input: sql
             ).text()

@@ -259,10 +259,9 @@ package struct MariaConfiguration: Sendable {
         "innodb_temp_data_file_path": "temporary files stay local by their names",
         "tmpdir": "the instance keeps temporary files local", "socket": "the instance's health check uses it",
         "pid_file": "the instance watches the engine itself", "log_error": "the instance keeps the log",
-        "ssl": "clients choose, or `ALTER USER ... REQUIRE SSL` does", "ssl_cert": "the region's authority issues it",
+        "ssl": "it is always there; require_secure_transport demands it",
+        "ssl_cert": "the region's authority issues it",
         "ssl_key": "the region's authority issues it", "skip_ssl": "readers and proxies insist on TLS",
-        "require_secure_transport":
-            "the region looks after its engines without TLS; `ALTER USER ... REQUIRE SSL` asks it of clients",
         "port": "use `borealis up --port`", "user": "use `borealis up --engine-user`",
         "skip_networking": "clients connect over TCP", "skip_grant_tables": "anybody on this machine could log in",
         "initialize": "the instance fills the volume itself",

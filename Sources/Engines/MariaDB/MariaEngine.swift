@@ -20,6 +20,7 @@ package struct MariaEngine: EngineAdapter {
     package let localNames = ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1", "#innodb_temp"]
     /// None: InnoDB's log stays for good, and binlogs for long.
     package let logPaths: [String] = []
+    package var scratchDirectories: [String] { [temporaryDirectory, relayDirectory] }
 
     package var logFile: String { "\(settings.directory)/mariadb.log" }
     package var creationLogFile: String { "\(settings.directory)/install.log" }
@@ -56,14 +57,16 @@ package struct MariaEngine: EngineAdapter {
     private var isMySQL: Bool { server?.server.flavour == .mysql }
     private var isReader: Bool { settings.replication?.source != nil }
 
+    package var demandsTLS: Bool {
+        ["1", "on", "true"].contains(settings.overrides["require_secure_transport"]?.lowercased())
+    }
+
     package var url: String {
         "mysql://\(settings.credentials)@\(settings.host):\(settings.port)"
     }
 
     package func prepare() throws {
-        for directory in [settings.directory, runDirectory, temporaryDirectory, relayDirectory] {
-            try makeOwnDirectory(directory)
-        }
+        for directory in [settings.directory, runDirectory] + scratchDirectories { try makeOwnDirectory(directory) }
         // The last start's would be recovered from, and refused if it knew another number of engines.
         unlink(coordinatorLog)
         if let replication = settings.replication, !isMySQL {
@@ -80,7 +83,7 @@ package struct MariaEngine: EngineAdapter {
 
     /// What an earlier mount was sent is of no use to this one.
     package func prepareReader(root: String) throws {
-        EngineFile.removeDirectory(relayDirectory, of: settings.account)
+        EngineFile.emptyDirectory(relayDirectory, of: settings.account)
     }
 
     /// Clients that ask for TLS get it; others are not asked.

@@ -88,8 +88,8 @@ package struct PostgresConfiguration: Sendable {
     /// For an engine whose commits wake several storage processes.
     private static let gatheringSettings = [
         Setting(
-            name: "commit_delay", value: "1000",
-            reason: "a commit waits a millisecond for those of five others: a batch wakes three zones for all of them")
+            name: "commit_delay", value: "500",
+            reason: "a commit waits half a millisecond for those of five others: one batch wakes the zones for all")
     ]
 
     /// For an instance of a cluster that can have readers.
@@ -135,7 +135,7 @@ package struct PostgresConfiguration: Sendable {
     /// RDS's own parameter. PostgreSQL takes and shows it like any setting with a dot, and what it says is done here.
     package static let forceTLS = "rds.force_ssl"
     /// Whatever does not say no says yes: a typing error leaves no way in without encryption.
-    private var forcesTLS: Bool { !["0", "off", "false", "no", nil].contains(overrides[Self.forceTLS]?.lowercased()) }
+    var forcesTLS: Bool { !["0", "off", "false", "no", nil].contains(overrides[Self.forceTLS]?.lowercased()) }
     /// Whatever does not say yes says no: readers that insist on TLS in vain get no stream.
     var hasTLS: Bool {
         forcesTLS || ["1", "on", "true", "yes"].contains(overrides["ssl"]?.lowercased() ?? (isPublic ? "on" : "off"))

@@ -20,6 +20,8 @@ package struct PostgresEngine: EngineAdapter {
         "postmaster.pid", "postmaster.opts", "pgsql_tmp*", "pg_internal.init*", ".s.PGSQL*", Self.standbySignal,
     ]
     package let logPaths = ["*/pg_wal/*"]
+    /// None: its temporary files are in its data directory.
+    package let scratchDirectories: [String] = []
     private static let standbySignal = "standby.signal"
 
     package var logFile: String { "\(settings.directory)/postgres.log" }
@@ -34,6 +36,8 @@ package struct PostgresEngine: EngineAdapter {
 
     /// Where an engine with this local directory lets the region's own account in without a password.
     package static func socketDirectory(in directory: String) -> String { "\(directory)/run" }
+
+    package var demandsTLS: Bool { configuration.forcesTLS }
 
     package var url: String {
         "postgres://\(settings.credentials)@\(settings.host):\(settings.port)/postgres"

@@ -323,6 +323,8 @@ package struct InstanceStatus: Codable, Sendable {
     package var incompleteVolume: String?
     /// The one that it has, or will make.
     package var volume: String?
+    /// Whether the file system encrypts its local copy of the volume; nil until it has one.
+    package var isCacheEncrypted: Bool?
 }
 
 /// Signs of life of an instance, for whoever may have to give its part to another.

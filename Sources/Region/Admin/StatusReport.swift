@@ -119,6 +119,10 @@ package struct StatusReport: Codable, Sendable {
         package var `class`: String?
         /// Whether nobody asked for its engine's newest end; left out when somebody did, and before the first.
         package var endedByItself: Bool?
+        /// Whether its local copy of the volume is encrypted as well, which takes a file system that can; left out while it does not run.
+        package var isCacheEncrypted: Bool?
+        /// Whether its settings have the engine refuse clients without TLS.
+        package var demandsTLS: Bool?
     }
 
     package struct Node: Codable, Sendable {

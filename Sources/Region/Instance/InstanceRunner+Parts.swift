@@ -12,6 +12,8 @@ internal import VolumeModel
 
 extension InstanceRunner {
     var isStopping: Bool { state.withLock { $0.isStopping } }
+    /// The local copy of the volume.
+    private var cache: String { "\(role.directory)/volume" }
     /// Whether it has the volume and takes no writes, because the primary cluster is in another region.
     var isSecondary: Bool { role.part == .writer && engine.settings.replication?.isPrimary == false }
 
@@ -118,14 +120,34 @@ extension InstanceRunner {
         let count = try EngineProcesses(directory: role.directory, ring: ring, account: role.engine.account)
             .killAll(timeoutMilliseconds: timeoutMilliseconds)
         if count > 0 { logger.info("killed what an engine left", metadata: ["processes": "\(count)"]) }
-        engine.removeLeftovers(root: "\(role.directory)/volume")
+        engine.removeLeftovers(root: cache)
     }
+
+    /// Has the file system encrypt what the engine keeps here, if it can. No engine runs and no driver is attached.
+    ///
+    /// - Returns: whether it does
+    func encryptCache() throws -> Bool {
+        mkdir(role.directory, 0o711)
+        guard !CacheKey.isEncrypted(role.directory) else { return true }
+        let dataKey = try keys.dataKey(volume: RoleConfiguration.volume(role.volume))
+        guard let key = try CacheKey(dataKey: dataKey, directory: role.directory) else { return false }
+        // That of the volume which the instance had before.
+        let former = key.covers(cache) ? nil : CacheKey(ofInstance: role.directory)
+        let engine = self.engine
+        try engine.makeOwnDirectory(engine.settings.directory)
+        for path in [cache] + engine.scratchDirectories { try key.cover(path, of: engine) }
+        former?.withdraw()
+        return true
+    }
+
+    /// For an instance that has stopped, and is not about to start again.
+    func lockCache() { CacheKey(ofInstance: role.directory)?.withdraw() }
 
     /// Removes the local copy of the volume. No engine runs and no driver is attached.
     func removeCache() throws {
-        EngineFile.removeDirectory("\(role.directory)/volume", of: role.engine.account)
-        guard !FileManager.default.fileExists(atPath: "\(role.directory)/volume") else {
-            throw RegionError("cannot remove \(role.directory)/volume", remedy: "check its owner")
+        EngineFile.removeDirectory(cache, of: role.engine.account)
+        guard !FileManager.default.fileExists(atPath: cache) else {
+            throw RegionError("cannot remove \(cache)", remedy: "check its owner")
         }
         state.withLock { $0.dropsCache = false }
     }

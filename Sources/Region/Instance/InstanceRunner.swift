@@ -49,6 +49,7 @@ package final class InstanceRunner: Sendable {
         var driverFailure: String?
         var isStopping = false
         var dropsCache = false
+        var isCacheEncrypted: Bool?
         var restarts = 0
         /// Whether nobody asked for the engine's newest end.
         var endedByItself = false
@@ -214,7 +215,8 @@ package final class InstanceRunner: Sendable {
             created: now.created, driver: facts, generation: role.generation ?? 0, part: role.part,
             lagMilliseconds: lag(now), replayed: role.part == .writer ? now.tending.position : nil,
             watch: watchFacts(now), endedByItself: now.endedByItself,
-            incompleteVolume: now.isIncomplete ? role.volume : nil, volume: role.volume)
+            incompleteVolume: now.isIncomplete ? role.volume : nil, volume: role.volume,
+            isCacheEncrypted: now.isCacheEncrypted)
     }
 
     /// Takes other settings of the engine, the master password that it has by now, and whom it is to follow. The running
@@ -299,8 +301,10 @@ package final class InstanceRunner: Sendable {
         enter(.attaching)
         try killLeftovers()
         if state.withLock({ $0.dropsCache }) { try removeCache() }
+        let isCacheEncrypted = try encryptCache()
         let driver = try VolumeDriver(driverConfiguration(), storage: access, keys: keys, logger: logger)
         state.withLock { state in
+            state.isCacheEncrypted = isCacheEncrypted
             state.driver = driver
             state.driverFailure = nil
         }

@@ -132,7 +132,10 @@ package final class RoleProcess: Sendable {
     }
 
     private func stop() {
-        instances.forEachAtOnce { $0.stop() }
+        instances.forEachAtOnce { instance in
+            instance.stop()
+            instance.lockCache()
+        }
         host?.stop()
     }
 
@@ -239,6 +242,8 @@ package final class RoleProcess: Sendable {
             if let next = takeSuccessor(of: runner) {
                 start(next, replacing: runner)
             } else {
+                // One that is hurried makes room for another writer, who would wait for the disk; it comes back as a reader.
+                if how == nil { runner.lockCache() }
                 hosted.withLock { $0.removeAll { $0 === runner } }
                 // One that came meanwhile.
                 if let next = takeSuccessor(of: runner) { start(next) }

@@ -125,7 +125,8 @@ extension Supervisor {
             host: record?.host, port: settings?.port,
             machine: record.flatMap { setup.host(ofZone: $0.zone)?.address?.host },
             class: record.flatMap { $0.instanceClass.isEmpty ? nil : $0.instanceClass },
-            endedByItself: status?.endedByItself == true ? true : nil)
+            endedByItself: status?.endedByItself == true ? true : nil, isCacheEncrypted: status?.isCacheEncrypted,
+            demandsTLS: settings?.adapter.demandsTLS)
     }
 
     private static func status(_ writer: InstanceStatus?) -> String {

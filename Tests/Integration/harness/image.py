@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A file system in a file: a disk that can be read as whoever steals it would."""
+
+import contextlib
+import mmap
+import os
+import subprocess
+
+import pytest
+
+
+class Image:
+    def __init__(self, path, directory):
+        self.path, self.directory = path, directory
+
+    def has(self, text):
+        """Whether it is anywhere on the disk, once all has been written there."""
+        os.sync()
+        with open(self.path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
+            return content.find(text.encode()) >= 0
+
+    def mount(self):
+        if subprocess.run(["mount", "-o", "loop", self.path, self.directory]).returncode != 0:
+            pytest.skip("needs a loop device")
+
+    def let_encrypt(self):
+        """While nothing runs on it."""
+        subprocess.run(["umount", self.directory], check=True)
+        subprocess.run(["tune2fs", "-O", "encrypt", self.path], capture_output=True, check=True)
+        self.mount()
+
+
+@contextlib.contextmanager
+def instances_on_image(region, megabytes=768):
+    """Has the instances of a new region on an ext4 of their own, which cannot encrypt yet. The region ends with it."""
+    if os.geteuid() != 0 or not os.path.exists("/sys/fs/ext4/features/encryption"):
+        pytest.skip("needs root to mount a file system, and a kernel whose ext4 encrypts")
+    region.up("--no-demo")
+    region.down()
+    image = Image(region.directory.with_suffix(".ext4"), region.directory / "instances")
+    subprocess.run(["mkfs.ext4", "-q", "-b", "4096", image.path, f"{megabytes}M"], capture_output=True, check=True)
+    image.mount()
+    try:
+        yield image
+    finally:
+        region.destroy(keep=True)
+        subprocess.run(["umount", "-l", image.directory], check=False)
+        image.path.unlink()

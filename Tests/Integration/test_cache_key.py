@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Where the file system can encrypt, no row is on an instance's disk in plain, and nobody reads the cache of one that has stopped."""
+
+import errno
+
+import pytest
+
+from harness.cluster import instances, wait_all, wait_writer_other_than
+from harness.image import instances_on_image
+from harness.region import amcheck
+
+
+def write(region, word):
+    """Into the log, a table and a temporary table that has no room in memory."""
+    with region.connect() as connection:
+        rows = f"SELECT '{word[:4]}' || '{word[4:]}' || i AS word FROM generate_series(1, 20000) i"
+        connection.execute(f"CREATE TABLE {word[:4]} AS {rows}")
+        connection.execute("SET temp_buffers = 100")
+        connection.execute(f"CREATE TEMPORARY TABLE spilt AS {rows}")
+        connection.execute("CHECKPOINT")
+
+
+def count(region, word):
+    with region.connect() as connection:
+        return connection.execute(f"SELECT count(*) FROM {word[:4]} WHERE word LIKE '{word[:4]}%'").fetchone()[0]
+
+
+def assert_locked(cache):
+    """The names are ciphertext, and no file opens."""
+    assert not (cache / "pgdata").exists()
+    with pytest.raises(OSError) as refusal:
+        next(path for path in cache.rglob("*") if path.is_file()).read_bytes()
+    assert refusal.value.errno == errno.ENOKEY
+
+
+@pytest.mark.parametrize("layout", ["compact", pytest.param("zones", marks=pytest.mark.long)])
+def test_the_cache_is_encrypted(make_region, layout):
+    region = make_region(layout=layout)
+    cache = region.directory / "instances/demo-1/volume"
+    with instances_on_image(region) as disk:
+        region.up()
+        write(region, "openly-told")
+        assert region.cluster()["writer"]["isCacheEncrypted"] is False
+        assert disk.has("openly-told")
+
+        # The plain cache is thrown away, and the next one is kept over a stop.
+        region.down()
+        disk.let_encrypt()
+        region.up()
+        assert count(region, "openly-told") == 20000
+        write(region, "keptsecret")
+        region.down()
+        assert_locked(cache)
+        region.up()
+        assert count(region, "keptsecret") == 20000
+        assert "the local cache is kept" in (region.directory / f"logs/{region.driver_role}.log").read_text()
+
+        # A reader's mount, which becomes a writer's cache.
+        region.command("instance", "add")
+        wait_all(region, 2)
+        region.command("failover", "demo")
+        wait_writer_other_than(region, "demo-1")
+        write(region, "latesecret")
+        assert all(instance["isCacheEncrypted"] for instance in instances(wait_all(region, 2)))
+        amcheck(region.url)
+        assert not disk.has("keptsecret") and not disk.has("latesecret")
+
+        # What a crash leaves is taken up again, and what is removed goes.
+        region.crash()
+        region.up()
+        wait_all(region, 2)
+        assert count(region, "latesecret") == 20000
+        region.command("instance", "remove", "demo-1")
+        region.wait("the reader's directory is gone", lambda _: not cache.parent.exists())
