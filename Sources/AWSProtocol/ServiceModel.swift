@@ -118,6 +118,7 @@ package struct ServiceModel: Sendable {
     package static let iam = ServiceModel(table: iamTable)
     package static let kinesis = ServiceModel(table: kinesisTable)
     package static let sns = ServiceModel(table: snsTable)
+    package static let config = ServiceModel(table: configTable)
 
     /// - Precondition: the table is well-formed; tables are part of the program.
     package init(table: String) {

@@ -65,6 +65,7 @@ package struct ControlService: Sendable {
                 EC2Service(keeper: keeper, account: account, addresses: network?.range, ports: ports),
                 KinesisService(keeper: keeper, account: account, store: streams),
                 SNSService(keeper: keeper, account: account, box: secrets, led: topics),
+                ConfigService(keeper: keeper, plane: plane, trail: audit, account: account),
             ], callers: callers, audit: audit, logger: logger)
         self.endpoint = endpoint
         local = HTTPEndpoint(endpoint: endpoint, role: .local(plane), host: host, port: port, logger: logger)

@@ -4,8 +4,6 @@ internal import ArgumentParser
 internal import ControlPlane
 internal import Foundation
 internal import Region
-internal import StorageNode
-internal import Synchronization
 
 /// The access keys of the AWS API: each user may have one of their own, and lose it alone.
 ///
@@ -27,34 +25,26 @@ struct AccessKey: ParsableCommand {
         var mayDo: String
     }
 
-    static func load(_ region: RegionOptions) throws -> AccessKeys {
-        let directory = try region.readableDirectory()
-        guard let keys = try AccessKeys.load(directory.accessKeys) else {
-            throw RegionError(
-                "\(directory.path) has no access keys yet",
-                remedy: "start the region with `borealis up`, without --no-api")
+    private struct Users: Decodable {
+        struct User: Decodable {
+            var name: String
+            var keys: [String]
+            /// `everything`, `nothing`, or that policies say it.
+            var rights: String
         }
-        return keys
+
+        var users: [User]
     }
 
-    /// Asks the control plane, and waits for its answer.
-    private static func ask<Answer: Decodable & Sendable>(
-        _ region: RegionOptions, _ operation: String, _ input: [String: String] = [:]
-    ) throws -> Answer {
-        let client = AccessKeyClient(keys: try load(region))
-        let result = Mutex<Result<Answer, any Error>?>(nil)
-        let done = Latch()
-        Task {
-            let answer: Result<Answer, any Error>
-            do { answer = .success(try await client.ask(operation, input)) } catch { answer = .failure(error) }
-            result.withLock { $0 = answer }
-            done.open()
-        }
-        guard done.wait(.seconds(30)), let answer = result.withLock({ $0 }) else {
-            throw RegionError("the control plane does not answer", remedy: "see logs/control.log")
-        }
-        return try answer.get()
+    private struct Made: Decodable {
+        var accessKeyId: String
+        var secretAccessKey: String
+        var rights: String
     }
+
+    private struct Document: Decodable { var policy: String }
+
+    private struct Nothing: Decodable {}
 
     /// The text of a policy's file.
     private static func document(_ file: String) throws -> String {
@@ -73,8 +63,8 @@ struct AccessKey: ParsableCommand {
         @Flag(help: "Print JSON.") var json = false
 
         func run() throws {
-            let first = try AccessKey.load(region).accessKeyId
-            let found: AccessKeyClient.Users = try AccessKey.ask(region, "ListUsers")
+            let first = try region.accessKeys().accessKeyId
+            let found: Users = try region.ask(.accessKeys, "ListUsers")
             var all = [Printed(user: "root", accessKeyId: first, mayDo: "everything")]
             for user in found.users {
                 let keys = user.keys.isEmpty ? [nil] : user.keys.map(Optional.some)
@@ -106,7 +96,7 @@ struct AccessKey: ParsableCommand {
         func run() throws {
             var input = ["userName": user]
             input["policy"] = try policy.map(AccessKey.document)
-            let made: AccessKeyClient.Key = try AccessKey.ask(region, "CreateKey", input)
+            let made: Made = try region.ask(.accessKeys, "CreateKey", input)
             if json {
                 return try Printed(
                     user: user, accessKeyId: made.accessKeyId, secretAccessKey: made.secretAccessKey, mayDo: made.rights
@@ -123,7 +113,7 @@ struct AccessKey: ParsableCommand {
         @Argument(help: "The key's id, or the user's name, as `list` prints them.") var name: String
 
         func run() throws {
-            let _: AccessKeyClient.Nothing = try AccessKey.ask(region, "Delete", ["keyOrUser": name])
+            let _: Nothing = try region.ask(.accessKeys, "Delete", ["keyOrUser": name])
         }
     }
 
@@ -149,12 +139,12 @@ struct AccessKey: ParsableCommand {
 
         func run() throws {
             guard file != nil || remove else {
-                let found: AccessKeyClient.Policy = try AccessKey.ask(region, "GetPolicy", ["userName": user])
+                let found: Document = try region.ask(.accessKeys, "GetPolicy", ["userName": user])
                 return print(found.policy)
             }
             var input = ["userName": user]
             input["policy"] = try file.map(AccessKey.document)
-            let _: AccessKeyClient.Nothing = try AccessKey.ask(region, "SetPolicy", input)
+            let _: Nothing = try region.ask(.accessKeys, "SetPolicy", input)
         }
     }
 }

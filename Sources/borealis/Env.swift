@@ -19,7 +19,7 @@ struct Env: ParsableCommand {
     @Flag(help: "Print JSON.") var json = false
 
     func run() throws {
-        let keys = try AccessKey.load(region)
+        let keys = try region.accessKeys()
         let authority = try network ? String(contentsOfFile: region.directory.authorityFile, encoding: .utf8) : nil
         let endpoint = network ? keys.networkEndpoint : keys.endpoint
         guard let endpoint else {

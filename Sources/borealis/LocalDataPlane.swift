@@ -42,6 +42,7 @@ struct LocalDataPlane: DataPlane {
             observed.isFilled = cluster.isFilled ?? true
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == "locked"
+            observed.isPublic = report.network != nil || report.supervisor != nil
             observed.allowed = cluster.allowed
             observed.readers = cluster.readers.map { Self.observed($0, .reader, directory) }
             observed.failover = cluster.failover.map {
@@ -96,6 +97,8 @@ struct LocalDataPlane: DataPlane {
         observed.enginePID = instance.pid
         observed.instanceClass = instance.class
         observed.endedByItself = instance.endedByItself ?? false
+        observed.isCacheEncrypted = instance.isCacheEncrypted
+        observed.demandsTLS = instance.demandsTLS ?? false
         return observed
     }
 

@@ -50,7 +50,7 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let keys = try AccessKey.load(region)
+            let keys = try region.accessKeys()
             guard let endpoint = keys.networkEndpoint else {
                 throw RegionError(
                     "other machines do not reach this region", remedy: "start it with `borealis up --network RANGE`")
@@ -71,7 +71,7 @@ struct PeerCommand: ParsableCommand {
         @OptionGroup var region: RegionOptions
 
         func run() throws {
-            let keys = try AccessKey.load(region)
+            let keys = try region.accessKeys()
             let path = DataDirectory.resolve(file)
             guard let data = FileManager.default.contents(atPath: path),
                 let peer = try? JSONDecoder().decode(KnownRegions.Peer.self, from: data)

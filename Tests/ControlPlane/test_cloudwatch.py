@@ -223,3 +223,19 @@ def test_what_there_is_not(api, watch):
         watch.get_metric_data, "InvalidParameterValue", StartTime=now - datetime.timedelta(hours=1), EndTime=now,
         MetricDataQueries=[{"Id": "e", "Expression": "SEARCH('a', 'Sum')"}])
     assert watch.list_metrics(Namespace="AWS/EC2")["Metrics"] == []
+
+
+def test_usage(api):
+    def used(*arguments):
+        report = json.loads(api.region.command("usage", "--json", *arguments).stdout)
+        return {line["item"]: line for line in report["usage"] if line["cluster"] == "demo"}
+
+    own = api.instance("demo-1")["DBInstanceClass"]
+    hours = until("a minute is booked", lambda: used("--from", "2020-01-01").get(own), SAMPLED, 1)
+    # Each minute that has begun counts, and once.
+    assert hours["unit"] == "hours" and 1 <= round(hours["amount"] * 60) <= len(datapoints(
+        api.client("cloudwatch"), "VolumeBytesUsed", [{"Name": "DBClusterIdentifier", "Value": "demo"}])) + 1
+    assert used("--to", "2020-02-29") == {}
+    assert own in api.region.command("usage", "--from", "2020-01-01").stdout
+    for wrong in (["--from", "2026-02-30"], ["--from", "2020-03-01", "--to", "2020-02-01"]):
+        assert "--from" in api.region.command("usage", *wrong, check=False).stderr

@@ -152,13 +152,15 @@ package struct AuditLog: Sendable {
         var previousRecordHash: String?
     }
 
-    /// Goes over all records.
+    /// Goes over the records.
     ///
-    /// - Parameter hash: of a record that has to be there
-    package func check(for hash: String? = nil) throws -> Check {
+    /// - Parameters:
+    ///   - hash: of a record that has to be there
+    ///   - filesMax: so many of the newest
+    package func check(for hash: String? = nil, filesMax: Int = .max) throws -> Check {
         var check = Check()
         check.hasHash = hash.map { _ in false }
-        for file in try files() {
+        for file in try files().suffix(filesMax) {
             for (index, line) in try lines(of: file).enumerated() {
                 let link = try? JSONDecoder().decode(Link.self, from: line)
                 // What came before the oldest one is too old to be kept.

@@ -9,7 +9,8 @@ package import Logging
 /// They are kept for 15 days or, where there are very many, for as long as `samplesMax` of them last: the file has some 100 MB at
 /// most. A crash may lose the newest. Without the file, as when it is damaged, they are kept in memory.
 package final class MetricStore: Sendable {
-    private static let minutesMax: Int64 = 15 * 1440
+    static let minutesADay: Int64 = 1440
+    private static let minutesMax = 15 * minutesADay
 
     /// One sample, and all dimensions that it is found by; those that it lacks are empty.
     package struct Sample: Sendable {
@@ -35,7 +36,7 @@ package final class MetricStore: Sendable {
         package var unit: String
     }
 
-    private let database: DatabaseQueue
+    let database: DatabaseQueue
     private let samplesMax: Int
 
     /// - Parameters:
@@ -59,7 +60,7 @@ package final class MetricStore: Sendable {
         return database
     }
 
-    private static func open(_ path: String) throws -> DatabaseQueue {
+    static func open(_ path: String) throws -> DatabaseQueue {
         if !FileManager.default.fileExists(atPath: path) {
             _ = FileManager.default.createFile(atPath: path, contents: nil, attributes: [.posixPermissions: 0o600])
         }
@@ -84,6 +85,15 @@ package final class MetricStore: Sendable {
                     CREATE TABLE sample (
                         minute INTEGER NOT NULL, series INTEGER NOT NULL, value REAL NOT NULL,
                         PRIMARY KEY (minute, series)) STRICT, WITHOUT ROWID;
+                    """)
+        }
+        migrator.registerMigration("2") { db in
+            try db.execute(
+                sql: """
+                    CREATE TABLE usage (
+                        day INTEGER NOT NULL, cluster TEXT NOT NULL, item TEXT NOT NULL, unit TEXT NOT NULL,
+                        amount REAL NOT NULL, newest INTEGER NOT NULL,
+                        PRIMARY KEY (day, cluster, item)) STRICT, WITHOUT ROWID;
                     """)
         }
         return migrator

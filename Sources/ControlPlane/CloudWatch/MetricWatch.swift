@@ -62,9 +62,10 @@ actor MetricWatch {
         let now = ContinuousClock.now
         let seconds = measured.map { $0.duration(to: now) / .seconds(1) } ?? 0
         measured = now
-        let samples = meter.samples(of: readings + connections + capacities, after: seconds)
         let state = keeper.state
-        try await store.add(samples.compactMap { state.sample($0) }, at: minute)
+        let samples = meter.samples(of: readings + connections + capacities, after: seconds).compactMap(state.sample)
+        try await store.add(samples, at: minute)
+        try await store.book(state.usage(samples, over: seconds, of: observed), at: minute)
         trouble = nil
     }
 

@@ -27,6 +27,7 @@ struct AWSManagedPolicy: Sendable {
     private static let databaseLooks = ["rds:Describe*", "rds:ListTagsForResource"]
     private static let userLooks = ["iam:Get*", "iam:List*", "iam:Simulate*"]
     private static let topicLooks = ["sns:Get*", "sns:List*"]
+    private static let ruleLooks = ["config:Describe*", "config:Get*"]
     private static let keyLooks = ["kms:DescribeKey", "kms:Get*", "kms:List*"]
 
     /// Name, description, and what is allowed on everything.
@@ -34,9 +35,15 @@ struct AWSManagedPolicy: Sendable {
         ("AdministratorAccess", "Provides full access to AWS services and resources.", ["*"]),
         (
             "ReadOnlyAccess", "Provides read-only access to AWS services and resources.",
-            databaseLooks + looks + userLooks + keyLooks + topicLooks + [
+            databaseLooks + looks + userLooks + keyLooks + topicLooks + ruleLooks + [
                 "rds:Download*", "ec2:Describe*", "cloudtrail:LookupEvents", "secretsmanager:DescribeSecret",
                 "secretsmanager:List*",
+            ]
+        ),
+        (
+            "SecurityAudit", "Grants access to read security configuration metadata.",
+            databaseLooks + userLooks + keyLooks + topicLooks + ruleLooks + [
+                "ec2:Describe*", "cloudtrail:LookupEvents", "cloudwatch:Describe*",
             ]
         ),
         (

@@ -43,7 +43,9 @@ extension VPCEndpointRecord {
 extension Account {
     /// What there can be endpoints for: the names that requests are signed for, by those that PrivateLink has.
     var endpointServices: [String: String] {
-        let alike = ["rds", "rds-data", "secretsmanager", "kms", "sts", "sns", "monitoring", "cloudtrail", "ec2"]
+        let alike = [
+            "rds", "rds-data", "secretsmanager", "kms", "sts", "sns", "monitoring", "cloudtrail", "config", "ec2",
+        ]
         var services = ["com.amazonaws.iam": "iam", "com.amazonaws.\(region).kinesis-streams": "kinesis"]
         for name in alike { services["com.amazonaws.\(region).\(name)"] = name }
         return services

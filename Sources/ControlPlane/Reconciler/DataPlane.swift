@@ -185,6 +185,10 @@ package struct ObservedCluster: Sendable {
         package var isPaused: Bool { phase == "paused" }
         /// Whether nobody asked for its engine's newest end.
         package var endedByItself = false
+        /// Whether its local copy of the volume is encrypted; nil while it does not run.
+        package var isCacheEncrypted: Bool?
+        /// Whether its engine refuses clients without TLS.
+        package var demandsTLS = false
 
         package init(id: String, generation: Int, isAvailable: Bool, url: String, reason: String?) {
             self.id = id
@@ -241,6 +245,8 @@ package struct ObservedCluster: Sendable {
     package var masterKey: String?
     /// Whether its writer is not started because that cannot be used.
     package var isLocked = false
+    /// Whether it listens where other machines may reach it.
+    package var isPublic = false
     /// The clients that its endpoints let in; nil: everybody.
     package var allowed: [AddressRange]?
 

@@ -39,8 +39,11 @@ extension DesiredState {
 
 extension EventSubscriptionRecord {
     /// Whether an event is one of those that were subscribed to.
-    func wants(_ event: EventRecord) -> Bool {
-        (sourceType == nil || event.sourceType == sourceType) && (sources.isEmpty || sources.contains(event.source))
-            && (categories.isEmpty || event.categories.contains(where: categories.contains))
+    func wants(_ event: EventRecord) -> Bool { wants(event.categories, of: event.sourceType, event.source) }
+
+    /// The same of one that has not happened.
+    func wants(_ kinds: [String], of type: String, _ source: String) -> Bool {
+        (sourceType == nil || type == sourceType) && (sources.isEmpty || sources.contains(source))
+            && (categories.isEmpty || kinds.contains(where: categories.contains))
     }
 }

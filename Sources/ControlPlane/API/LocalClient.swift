@@ -4,26 +4,20 @@ internal import AWSProtocol
 internal import Crypto
 internal import Foundation
 
-/// Asks the control plane on this machine about access keys, as the first one of them.
-package struct AccessKeyClient: Sendable {
-    package struct User: Codable, Sendable {
-        package var name: String
-        package var keys: [String]
-        /// `everything`, `nothing`, or that policies say it.
-        package var rights: String
+/// Calls the API of the region on this machine with its first key, for the commands of `borealis`.
+package struct LocalClient: Sendable {
+    /// One that speaks JSON.
+    package struct Service: Sendable {
+        let target: String
+        let signingName: String
+        /// For a call that is refused.
+        let remedy: String
+
+        package static let accessKeys = Service(
+            target: "AccessKey", signingName: "access-key", remedy: "see `borealis access-key list`")
+        package static let config = Service(
+            target: "StarlingDoveService", signingName: "config", remedy: "see `borealis compliance`")
     }
-
-    package struct Users: Decodable, Sendable { package var users: [User] }
-
-    package struct Key: Decodable, Sendable {
-        package var accessKeyId: String
-        package var secretAccessKey: String
-        package var rights: String
-    }
-
-    package struct Policy: Decodable, Sendable { package var policy: String }
-
-    package struct Nothing: Decodable, Sendable {}
 
     private struct Refusal: Decodable { var message: String }
 
@@ -33,8 +27,9 @@ package struct AccessKeyClient: Sendable {
 
     package init(keys: AccessKeys) { self.keys = keys }
 
-    /// - Parameter operation: one of `AccessKeyService`, with its input
-    package func ask<Answer: Decodable>(_ operation: String, _ input: [String: String] = [:]) async throws -> Answer {
+    package func ask<Answer: Decodable>(_ service: Service, _ operation: String, _ input: [String: String]) async throws
+        -> Answer
+    {
         guard let address = URLComponents(string: keys.endpoint), let host = address.host, let port = address.port
         else {
             throw ControlError("the API's address \(keys.endpoint) is not valid", remedy: "restart the region")
@@ -42,11 +37,11 @@ package struct AccessKeyClient: Sendable {
         let body = try JSONEncoder().encode(input)
         var request = HTTPRequestMessage(
             method: "POST", path: "/", query: "",
-            headers: [("host", "\(host):\(port)"), ("x-amz-target", "AccessKey.\(operation)")],
+            headers: [("host", "\(host):\(port)"), ("x-amz-target", "\(service.target).\(operation)")],
             body: Array(body))
         SignatureV4.sign(
             &request, bodyHash: SHA256.hash(data: body).hexadecimal, accessKey: keys.accessKeyId,
-            secretKey: keys.secretAccessKey, region: keys.region, service: "access-key", at: .now)
+            secretKey: keys.secretAccessKey, region: keys.region, service: service.signingName, at: .now)
         let answer: HTTPCall.Answer
         do {
             answer = try await HTTPCall(url: keys.endpoint, answerBytesMax: Self.answerBytesMax)
@@ -59,7 +54,7 @@ package struct AccessKeyClient: Sendable {
         guard answer.status == 200 else {
             let refusal = try? JSONDecoder().decode(Refusal.self, from: answer.body)
             throw ControlError(
-                refusal?.message ?? "the API answered \(answer.status)", remedy: "see `borealis access-key list`")
+                refusal?.message ?? "the API answered \(answer.status)", remedy: service.remedy)
         }
         return try JSONDecoder().decode(Answer.self, from: answer.body.isEmpty ? Data("{}".utf8) : answer.body)
     }

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import AWSProtocol
+internal import Foundation
+internal import Keyring
+internal import NetworkModel
+
+/// The rules that every region has. Limits are the defaults of AWS's managed rules:
+/// <https://docs.aws.amazon.com/config/latest/developerguide/managed-rules-by-aws-config.html>.
+extension ComplianceRule {
+    /// By name.
+    package static let all = (encryption + access + recovery + oversight).sorted { $0.name < $1.name }
+
+    private static let backupDaysMin = 7
+    private static let accessKeyDaysMax: Int64 = 90
+    private static let secondsADay: Int64 = 86_400
+    /// A whole trail may have a tenth of the disk.
+    private static let trailFilesMax = 4
+
+    private static func either(_ isCompliant: Bool, _ seen: String, else lack: String) -> Verdict {
+        (isCompliant, isCompliant ? seen : lack)
+    }
+
+    private static let encryption: [ComplianceRule] = [
+        ComplianceRule(
+            "rds-cluster-encrypted-with-cmk", "SC-28", "Volumes and backups are under a customer's key.", of: .clusters
+        ) { cluster, facts in
+            facts.observed(cluster).flatMap { observed in
+                either(
+                    observed.masterKey != nil, "AES-256-GCM under the key \(observed.masterKey ?? "")",
+                    else: "AES-256-GCM under the region's own key: restore or clone it with --kms-key-id")
+            }
+        },
+        ComplianceRule("rds-storage-encrypted", "SC-28", "Instances' local caches are encrypted.", of: .instances) {
+            instance, _ in
+            instance.isCacheEncrypted.flatMap {
+                either(
+                    $0, "the file system encrypts its cache",
+                    else: "its file system cannot encrypt its cache: `tune2fs -O encrypt` lets ext4")
+            }
+        },
+        ComplianceRule(
+            "rds-instance-encrypted-in-transit", "SC-8", "Instances take clients over TLS only.", of: .instances
+        ) { instance, _ in
+            either(
+                instance.demandsTLS, "it refuses clients without TLS",
+                else: "it takes clients without TLS: set rds.force_ssl, or require_secure_transport and reboot")
+        },
+        ComplianceRule("rds-proxy-tls-encryption", "SC-8", "Proxies take clients over TLS only.", of: .proxies) {
+            proxy, _ in
+            either(
+                proxy.requiresTLS, "it refuses clients without TLS",
+                else: "it takes clients without TLS: modify-db-proxy --require-tls")
+        },
+        ComplianceRule("cmk-backing-key-rotation-enabled", "SC-12", "Keys are rotated.", of: .keys) { key, _ in
+            guard key.deletion == nil else { return nil }
+            return either(
+                key.rotationDays != nil, "every \(key.rotationDays ?? 0) days",
+                else: "only on demand: kms enable-key-rotation")
+        },
+    ]
+
+    private static let access: [ComplianceRule] = [
+        ComplianceRule("rds-cluster-clients-restricted", "SC-7", "Not every address may connect.", of: .clusters) {
+            cluster, facts in
+            guard let observed = facts.observed(cluster) else { return nil }
+            guard observed.isPublic else { return (true, "it listens on loopback only") }
+            guard let allowed = observed.allowed else {
+                return (false, "it lets in 0.0.0.0/0: narrow \(cluster.securityGroups.joined(separator: ", "))")
+            }
+            return (
+                true, "it lets in " + (allowed.isEmpty ? "nobody" : allowed.map { "\($0)" }.joined(separator: ", "))
+            )
+        },
+        ComplianceRule(
+            "rds-cluster-iam-authentication-enabled", "IA-2", "Users can log in with IAM tokens.", of: .clusters
+        ) { cluster, _ in
+            either(
+                cluster.hasTokenLogins == true, "it takes IAM tokens",
+                else: "passwords only: modify-db-cluster --enable-iam-database-authentication")
+        },
+        ComplianceRule(
+            "rds-cluster-master-password-rotated", "IA-5", "Master passwords are changed regularly.", of: .clusters
+        ) { cluster, facts in
+            guard let secret = cluster.masterSecret.flatMap({ facts.state.secrets[$0] }) else {
+                return (false, "somebody has chosen it: modify-db-cluster --manage-master-user-password")
+            }
+            return either(
+                secret.rotationDays != nil, "every \(secret.rotationDays ?? 0) days, in the secret \(secret.id)",
+                else: "its secret is not rotated: secretsmanager rotate-secret")
+        },
+        ComplianceRule(
+            "rds-cluster-default-admin-check", "CM-6", "Master users have no name that is tried first.", of: .clusters
+        ) { cluster, _ in
+            let name = cluster.masterUsername
+            return (!["admin", "postgres"].contains(name), "its master user is \(name)")
+        },
+        ComplianceRule("access-keys-rotated", "IA-5", "Access keys are replaced within 90 days.", of: .users) {
+            user, facts in
+            guard let oldest = user.keys.filter(\.isActive).min(by: { $0.created < $1.created }) else { return nil }
+            let days = (facts.now.seconds - oldest.created.seconds) / secondsADay
+            return (days <= accessKeyDaysMax, "the oldest key, \(oldest.id), is \(days) days old")
+        },
+        ComplianceRule("iam-user-no-admin-access", "AC-6", "No user's policies allow everything.", of: .users) {
+            user, facts in
+            // No pattern but a star fits a star.
+            let decision = facts.state.policies(of: user, facts.account).decide(IAMPolicy.Request("*:*", on: "*"))
+            return either(
+                decision != .allowed, "no policy allows everything without a condition",
+                else: "a policy allows everything")
+        },
+    ]
+
+    private static let recovery: [ComplianceRule] = [
+        ComplianceRule(
+            "rds-cluster-backup-retention-check", "CP-9", "Backups are kept for a week or longer.", of: .clusters
+        ) { cluster, facts in
+            facts.observed(cluster)?.backupDays.map { ($0 >= backupDaysMin, "its BackupRetentionPeriod is \($0)") }
+        },
+        ComplianceRule(
+            "aurora-last-backup-recovery-point-created", "CP-9", "A moment of the last day can be restored.",
+            of: .clusters
+        ) { cluster, facts in
+            // One that does not run has nothing new.
+            guard facts.observed(cluster)?.writer?.isAvailable == true else { return nil }
+            guard let window = cluster.restorable else { return (false, "it has no backup") }
+            let (earliest, latest) = (Timestamp(window.earliest), Timestamp(window.latest))
+            return (
+                facts.now.seconds - latest.seconds <= secondsADay,
+                "\(earliest.iso8601) to \(latest.iso8601) can be restored"
+            )
+        },
+        ComplianceRule(
+            "rds-cluster-multi-az-enabled", "CP-10", "An instance of another zone can take over.", of: .clusters
+        ) { cluster, facts in
+            let zones = Set(facts.state.members(of: cluster.id).map(\.zone)).sorted()
+            return (
+                zones.count > 1, "it has instances in " + (zones.isEmpty ? "no zone" : zones.joined(separator: ", "))
+            )
+        },
+        ComplianceRule(
+            "rds-cluster-deletion-protection-enabled", "CM-3", "No single call deletes a cluster.", of: .clusters
+        ) { cluster, _ in
+            either(
+                cluster.isDeletionProtected, "it is protected",
+                else: "it is not protected: modify-db-cluster --deletion-protection")
+        },
+    ]
+
+    private static let oversight: [ComplianceRule] = [
+        ComplianceRule(
+            "rds-cluster-activity-stream-enabled", "AU-12", "What databases' clients do is recorded.", of: .clusters
+        ) { cluster, _ in
+            guard let stream = cluster.activity else { return (false, "it has no stream: start-activity-stream") }
+            if let obstacle = stream.obstacle { return (false, "its records wait: \(obstacle)") }
+            return (stream.isWanted && stream.isStarted, "the stream \(cluster.streamName) is \(stream.status)")
+        },
+        ComplianceRule(
+            "rds-cluster-event-notifications-configured", "SI-4", "Failovers and failures go to a topic.",
+            of: .clusters
+        ) { cluster, facts in
+            let subscriptions = facts.state.subscriptions.values.filter { subscription in
+                subscription.isEnabled
+                    && ["failover", "failure"].allSatisfy { subscription.wants([$0], of: "db-cluster", cluster.id) }
+            }
+            return either(
+                !subscriptions.isEmpty, "by " + subscriptions.map(\.id).sorted().joined(separator: ", "),
+                else: "no subscription has both categories: create-event-subscription")
+        },
+        ComplianceRule(
+            "cloud-trail-log-file-validation-enabled", "AU-9",
+            "The newest records of API calls are as they were written.",
+            of: .trail
+        ) { trail, _ in
+            let check = try trail.check(filesMax: trailFilesMax)
+            if let place = check.breaks.first { return (false, "it was changed before \(place)") }
+            guard let first = check.first, let hash = check.hash else { return nil }
+            return (true, "\(check.records) records since \(first); the newest has the hash \(hash)")
+        },
+    ]
+}
