@@ -26,13 +26,7 @@ struct Compliance: ParsableCommand {
         struct Rule: Encodable {
             var name: String
             var description: String
-            var findings: [Finding]
-        }
-
-        struct Finding: Encodable {
-            var resource: String
-            var isCompliant: Bool
-            var evidence: String
+            var findings: [ComplianceRule.Finding]
         }
 
         var account: String
@@ -88,13 +82,13 @@ struct Compliance: ParsableCommand {
                 case annotation = "Annotation"
             }
 
-            var finding: Report.Finding
+            var finding: ComplianceRule.Finding
 
             init(from decoder: any Decoder) throws {
                 let result = try decoder.container(keyedBy: CodingKeys.self)
                 let subject = try result.nestedContainer(keyedBy: CodingKeys.self, forKey: .identifier)
                     .nestedContainer(keyedBy: CodingKeys.self, forKey: .qualifier)
-                finding = try Report.Finding(
+                finding = try ComplianceRule.Finding(
                     resource: subject.decode(String.self, forKey: .resource),
                     isCompliant: result.decode(String.self, forKey: .type) == "COMPLIANT",
                     evidence: result.decode(String.self, forKey: .annotation))
@@ -110,9 +104,9 @@ struct Compliance: ParsableCommand {
         var next: String?
     }
 
-    private func findings(of rule: String) throws -> [Report.Finding] {
+    private func findings(of rule: String) throws -> [ComplianceRule.Finding] {
         var input = ["ConfigRuleName": rule]
-        var found: [Report.Finding] = []
+        var found: [ComplianceRule.Finding] = []
         repeat {
             let page: Page = try region.ask(.config, "GetComplianceDetailsByConfigRule", input)
             found += page.results.map(\.finding)

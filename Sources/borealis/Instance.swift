@@ -70,9 +70,7 @@ extension Instance {
             let began = ContinuousClock.now
             _ = try target.send(order)
             let found = try target.wait(for: name, in: cluster.id) { cluster in
-                (cluster.readers + [cluster.writer].compactMap { $0 }).first {
-                    $0.id == name && $0.state == "available"
-                }
+                cluster.members.first { $0.id == name && $0.state == "available" }
             }
             let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
             if target.json {

@@ -61,8 +61,7 @@ extension LocalDataPlane {
 
     private static func engines(_ report: StatusReport) -> [MetricReading] {
         // What engines on other machines take of those is not seen here.
-        let instances = report.clusters.flatMap { ($0.writer.map { [$0] } ?? []) + $0.readers }
-            .filter { $0.machine == nil }
+        let instances = report.clusters.flatMap(\.members).filter { $0.machine == nil }
         let usage = EngineUsage.all(of: Set(instances.compactMap(\.pid)))
         let processors = Double(ProcessInfo.processInfo.activeProcessorCount)
         let memory = availableMemory()

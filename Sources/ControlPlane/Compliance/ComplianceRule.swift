@@ -6,12 +6,18 @@ package import Keyring
 /// Something that an auditor asks of each resource of a type.
 package struct ComplianceRule: Sendable {
     /// What a rule has found of one resource.
-    package struct Finding: Sendable, Equatable {
+    package struct Finding: Encodable, Sendable {
         /// Its name; a key's id.
         package var resource: String
         package var isCompliant: Bool
         /// What was seen, and what to do if that falls short.
         package var evidence: String
+
+        package init(resource: String, isCompliant: Bool, evidence: String) {
+            self.resource = resource
+            self.isCompliant = isCompliant
+            self.evidence = evidence
+        }
     }
 
     /// What is judged: a region at one moment.

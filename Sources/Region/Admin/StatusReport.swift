@@ -199,6 +199,9 @@ package struct StatusReport: Codable, Sendable {
 }
 
 extension StatusReport.Cluster {
+    /// The writer, if there is one, and the readers.
+    package var members: [StatusReport.Instance] { (writer.map { [$0] } ?? []) + readers }
+
     /// Where clients on this machine connect, whichever instance is the writer; nil while there is none.
     package var url: String? {
         writer.map { writer in endpoints?.first { $0.kind == "writer" }?.url ?? writer.url }
