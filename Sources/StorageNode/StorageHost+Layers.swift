@@ -116,7 +116,8 @@ extension StorageHost {
             draft = made
         }
         guard let draft else { return false }
-        try segment.layers.cut(draft)
+        // A backup or a clone cuts beside the background, and whoever comes second has nothing left to do.
+        do { try segment.layers.cut(draft) } catch LayerStoreError.brokenChain { return false }
         return state.withLock { state in
             guard state.segments[id] === segment else { return false }
             noteLayers(of: id, in: &state)
