@@ -204,4 +204,4 @@ def test_a_key_goes_when_nobody_loses_data_by_it(own):
     assert [r["RotationType"] for r in kms.list_key_rotations(KeyId=yearly)["Rotations"]] == ["AUTOMATIC"]
     # With the snapshot goes what it is needed for.
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
-    until("the snapshot's key is gone", lambda: first not in keys(), 60)
+    until("the snapshot's key is gone", lambda: first not in keys(), 60, context=region.describe)

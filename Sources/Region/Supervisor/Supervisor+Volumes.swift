@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
+internal import Keyring
 internal import Logging
+internal import StorageNode
 internal import VolumeModel
 
 /// Giving back the space of volumes whose clusters are gone.
@@ -25,6 +27,8 @@ extension Supervisor {
                     try setup.metadata.erase(volume)
                     CrashPoint.pass("volume-erased")
                     try setup.saveRoles()
+                    // Its master key may have waited for that to go.
+                    if !setup.keyring.expired.isEmpty { backups.leftovers.signal() }
                     logger.notice(
                         "no node has anything of a removed volume any more", metadata: ["volume": "\(volume)"])
                 }
