@@ -70,6 +70,9 @@ def test_from_creation_to_deletion(api, engine):
     assert secrets.get_secret_value(SecretId=arn)["VersionId"] == version
     enter()
     assert secrets.describe_secret(SecretId=arn)["RotationRules"] == {"AutomaticallyAfterDays": 30}
+    secrets.rotate_secret(SecretId=arn, RotationRules={"ScheduleExpression": "rate(15 days)"}, RotateImmediately=False)
+    assert secrets.describe_secret(SecretId=arn)["RotationRules"] == {"AutomaticallyAfterDays": 15, "ScheduleExpression": "rate(15 days)"}
+    refused(secrets.rotate_secret, "InvalidParameterException", SecretId=arn, RotationRules={"ScheduleExpression": "cron(0 4 ? * 1 *)"})
     secrets.cancel_rotate_secret(SecretId=arn)
     assert "NextRotationDate" not in secrets.describe_secret(SecretId=arn)
 

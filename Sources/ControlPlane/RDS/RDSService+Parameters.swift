@@ -84,11 +84,7 @@ extension RDSService {
             guard !group.isDefault else {
                 throw invalidGroup("\(group.name) is a default parameter group, which cannot be deleted.")
             }
-            let isUsed =
-                api.level == .cluster
-                ? state.clusters.values.contains { $0.parameterGroup == group.name }
-                : state.instances.values.contains { $0.parameterGroup == group.name }
-            guard !isUsed else {
+            guard !isUsed(group, in: state) else {
                 throw invalidGroup(
                     "One or more database \(api.level.rawValue)s are still members of this parameter group \(group.name), so the group cannot be deleted"
                 )
@@ -96,6 +92,12 @@ extension RDSService {
             state.parameterGroups[group.id] = nil
             return [:]
         }
+    }
+
+    private func isUsed(_ group: ParameterGroupRecord, in state: DesiredState) -> Bool {
+        group.level == .cluster
+            ? state.clusters.values.contains { $0.parameterGroup == group.name }
+            : state.instances.values.contains { $0.parameterGroup == group.name }
     }
 
     private func invalidGroup(_ message: String) -> AWSError { fault("InvalidDBParameterGroupStateFault", message) }
@@ -136,7 +138,7 @@ extension RDSService {
                 guard let value = change.string("ParameterValue") else {
                     throw AWSError.missingParameter("ParameterValue")
                 }
-                let method = try applyMethod(change, of: parameter)
+                let method = try applyMethod(change, of: parameter, in: group)
                 try check(try Self.sample(of: value, parameter), of: parameter, catalog)
                 group.values[name] = .init(value: value, waitsForReboot: method == "pending-reboot")
                 note(.parameterUpdated(name, to: value, method: method))
@@ -155,7 +157,7 @@ extension RDSService {
             if resetsAll { group.values = [:] }
             for change in changes {
                 let name = try change.required("ParameterName").lowercased()
-                _ = try applyMethod(change, of: modifiable(name, catalog))
+                _ = try applyMethod(change, of: modifiable(name, catalog), in: group)
                 group.values[name] = nil
             }
         }
@@ -192,13 +194,15 @@ extension RDSService {
     }
 
     private func applyMethod(
-        _ change: Input, of parameter: ParameterCatalogRecord.Parameter
+        _ change: Input, of parameter: ParameterCatalogRecord.Parameter, in group: ParameterGroupRecord
     ) throws -> String {
         let method = change.string("ApplyMethod") ?? (parameter.isDynamic ? "immediate" : "pending-reboot")
         guard ["immediate", "pending-reboot"].contains(method) else {
             throw AWSError.invalidValue("ApplyMethod is immediate or pending-reboot.")
         }
-        guard method == "pending-reboot" || parameter.isDynamic else {
+        // Most of what Aurora MySQL takes at once takes a reboot here. While nobody has the group, there is no difference.
+        let isAlike = group.family.hasPrefix(EngineKind.mariadb.awsName) && !isUsed(group, in: state)
+        guard method == "pending-reboot" || parameter.isDynamic || isAlike else {
             throw AWSError.invalidCombination(
                 "cannot use immediate apply method for static parameter \(parameter.name)")
         }

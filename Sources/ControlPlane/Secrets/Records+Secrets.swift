@@ -29,6 +29,8 @@ package struct SecretRecord: StateRecord {
     package var pending: Version?
     /// After how many days the service that manages it gives it another value; nil: it does not.
     package var rotationDays: Int?
+    /// The same as `rate(N days)`, if it was given so.
+    package var rotationSchedule: String?
     package var created: Timestamp
     package var changed: Timestamp
     /// When it will be gone; it cannot be read from the moment somebody asked for that.

@@ -176,13 +176,17 @@ struct SecretsService: HandlerService {
     /// a function, and there are none here.
     private func rotate(_ input: Input) async throws -> AWSValue {
         let rules = input.structure("RotationRules")
-        let days = rules?.integer("AutomaticallyAfterDays")
-        guard days.map(Self.rotationDays.contains) ?? true, rules?.has("ScheduleExpression") != true,
-            rules?.has("Duration") != true
+        let schedule = rules?.string("ScheduleExpression")
+        let days =
+            rules?.integer("AutomaticallyAfterDays")
+            ?? schedule?.wholeMatch(of: /rate\(([0-9]+) days?\)/).flatMap { Int($0.1) }
+        guard days.map(Self.rotationDays.contains) ?? (schedule == nil), rules?.has("Duration") != true,
+            schedule == nil || rules?.has("AutomaticallyAfterDays") == false
         else {
             throw fault(
                 "InvalidParameterException",
-                "In this region RotationRules have AutomaticallyAfterDays, from 1 to 1000, and nothing else.")
+                "In this region RotationRules have 1 to 1000 days, as AutomaticallyAfterDays or as rate(N days), and nothing else."
+            )
         }
         let token = input.string("ClientRequestToken")
         return try await keeper.update { state in
@@ -194,6 +198,7 @@ struct SecretsService: HandlerService {
                     "InvalidRequestException",
                     "This region has no rotation functions: only secrets that RDS manages rotate, without one.")
             }
+            if days != nil { secret.rotationSchedule = schedule }
             secret.rotationDays = days ?? secret.rotationDays ?? SecretRecord.rotationDaysDefault
             secret.changed = .now
             state.secrets[secret.id] = secret
@@ -215,7 +220,7 @@ struct SecretsService: HandlerService {
     private func cancelRotation(_ input: Input) async throws -> AWSValue {
         try await keeper.update { state in
             var secret = try live(input, in: state)
-            secret.rotationDays = nil
+            (secret.rotationDays, secret.rotationSchedule) = (nil, nil)
             secret.changed = .now
             state.secrets[secret.id] = secret
             return answer(secret)
@@ -326,7 +331,9 @@ struct SecretsService: HandlerService {
         if let deletion = secret.deletion { fields["DeletedDate"] = .timestamp(deletion) }
         if let service = secret.owningService { fields["OwningService"] = .string(service) }
         if let days = secret.rotationDays {
-            fields["RotationRules"] = ["AutomaticallyAfterDays": .integer(Int64(days))]
+            var rules: [String: AWSValue] = ["AutomaticallyAfterDays": .integer(Int64(days))]
+            rules["ScheduleExpression"] = secret.rotationSchedule.map(AWSValue.string)
+            fields["RotationRules"] = .structure(rules)
         }
         if let next = secret.nextRotation { fields["NextRotationDate"] = .timestamp(next) }
         if let last = secret.lastRotation { fields["LastRotatedDate"] = .timestamp(last) }
