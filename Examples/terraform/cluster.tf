@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The cluster, its key, its parameters and its instances.
+# The cluster, its key, its parameters, its instances, and more readers while these are busy.
 
 data "aws_rds_engine_version" "postgres" {
   engine = "aurora-postgresql"
@@ -8,7 +8,7 @@ data "aws_rds_engine_version" "postgres" {
 }
 
 resource "aws_kms_key" "shop" {
-  description         = "Seals the shop's data and its activity stream"
+  description         = "Seals the shop's data, and what is recorded of its clients"
   enable_key_rotation = true
 }
 
@@ -42,6 +42,7 @@ resource "aws_rds_cluster" "shop" {
   db_cluster_parameter_group_name     = aws_rds_cluster_parameter_group.shop.name
   backup_retention_period             = 7
   final_snapshot_identifier           = "shop-final"
+  enabled_cloudwatch_logs_exports     = [basename(aws_cloudwatch_log_group.shop.name)]
   apply_immediately                   = true
 }
 
@@ -52,6 +53,36 @@ resource "aws_rds_cluster_instance" "shop" {
   engine             = aws_rds_cluster.shop.engine
   instance_class     = "db.r6g.large"
   promotion_tier     = count.index
+
+  performance_insights_enabled    = true
+  performance_insights_kms_key_id = aws_kms_key.shop.arn
+  monitoring_interval             = 60
+  monitoring_role_arn             = aws_iam_role.monitoring.arn
+}
+
+resource "aws_appautoscaling_target" "readers" {
+  service_namespace  = "rds"
+  scalable_dimension = "rds:cluster:ReadReplicaCount"
+  resource_id        = "cluster:${aws_rds_cluster.shop.id}"
+  min_capacity       = 1
+  max_capacity       = 2 * var.instances
+  depends_on         = [aws_rds_cluster_instance.shop]
+}
+
+resource "aws_appautoscaling_policy" "readers" {
+  name               = "shop-processors"
+  policy_type        = "TargetTrackingScaling"
+  service_namespace  = aws_appautoscaling_target.readers.service_namespace
+  scalable_dimension = aws_appautoscaling_target.readers.scalable_dimension
+  resource_id        = aws_appautoscaling_target.readers.resource_id
+
+  target_tracking_scaling_policy_configuration {
+    target_value = 60
+
+    predefined_metric_specification {
+      predefined_metric_type = "RDSReaderAverageCPUUtilization"
+    }
+  }
 }
 
 locals {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A topic that hears of failovers and of readers that fall behind, and a record of what clients do.
+# A topic that hears of failovers and of readers that fall behind, a record of what clients do, and the engines' logs.
 
 variable "pager" {
   description = "The URL of a receiver for the topic's messages, which confirms its subscription by itself."
@@ -46,4 +46,18 @@ resource "aws_rds_cluster_activity_stream" "shop" {
   mode         = "async"
   kms_key_id   = aws_kms_key.shop.key_id
   depends_on   = [aws_rds_cluster_instance.shop]
+}
+
+resource "aws_cloudwatch_log_group" "shop" {
+  name              = "/aws/rds/cluster/shop/postgresql"
+  retention_in_days = 14
+  kms_key_id        = aws_kms_key.shop.arn
+}
+
+resource "aws_iam_role" "monitoring" {
+  name = "shop-monitoring"
+  assume_role_policy = jsonencode({
+    Version   = "2012-10-17"
+    Statement = [{ Effect = "Allow", Action = "sts:AssumeRole", Principal = { Service = "monitoring.rds.amazonaws.com" } }]
+  })
 }

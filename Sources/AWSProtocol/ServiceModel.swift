@@ -119,6 +119,9 @@ package struct ServiceModel: Sendable {
     package static let kinesis = ServiceModel(table: kinesisTable)
     package static let sns = ServiceModel(table: snsTable)
     package static let config = ServiceModel(table: configTable)
+    package static let insights = ServiceModel(table: piTable)
+    package static let logs = ServiceModel(table: logsTable)
+    package static let autoScaling = ServiceModel(table: applicationAutoscalingTable)
 
     /// - Precondition: the table is well-formed; tables are part of the program.
     package init(table: String) {

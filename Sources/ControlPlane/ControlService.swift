@@ -9,6 +9,9 @@ package struct ControlService: Sendable {
     private let watch: MetricWatch
     private let members: GlobalReconciler
     private let activity: ActivityDelivery
+    private let load: LoadRecorder
+    private let export: LogExport
+    private let scaler: ReaderScaler
     /// The API, without HTTP.
     package let endpoint: APIEndpoint
     /// With HTTP: for this machine, for others if they reach it, and at VPC endpoints.
@@ -21,15 +24,18 @@ package struct ControlService: Sendable {
     ///   - network: where other machines reach the API, at the same port; nil: they do not
     ///   - offers: the engines that are installed
     ///   - authorityFile: the certificate that engines' own ones are from
+    ///   - instances: the directory of this machine's instances
     ///   - audit: gets a record of every call
     ///   - metrics: gets a sample of each metric a minute
     ///   - streams: gets what clusters' clients do, where that is wanted
+    ///   - insights: the file of Performance Insights; nil: that is kept in memory
+    ///   - exportedLogs: the same of CloudWatch Logs
     ///   - peers: the file of the regions that this one knows
     package init(
         store: any StateStore, plane: any DataPlane, offers: [EngineOffer], keyFile: AccessKeyFile,
-        authority: CertificateFacts, authorityFile: String, topics: TopicFile, logs: LogDirectory, audit: AuditTrail,
-        metrics: MetricStore, streams: StreamStore, peers: String, host: String, port: Int,
-        network: NetworkPlace? = nil, crash: CrashPoint, logger: Logger
+        authority: CertificateFacts, authorityFile: String, topics: TopicFile, instances: String, audit: AuditTrail,
+        metrics: MetricStore, streams: StreamStore, insights: String? = nil, exportedLogs: String? = nil, peers: String,
+        host: String, port: Int, network: NetworkPlace? = nil, crash: CrashPoint, logger: Logger
     ) async throws {
         let keys = keyFile.current
         let account = Account(id: keys.account, region: keys.region)
@@ -44,7 +50,12 @@ package struct ControlService: Sendable {
         delivery = TopicDelivery(
             keeper: keeper, led: topics, account: account, box: secrets, endpoint: url ?? "http://\(host):\(port)",
             logger: logger)
-        watch = MetricWatch(keeper: keeper, plane: plane, offers: offers, store: metrics, logger: logger)
+        let loadStore = try SealedStore(path: insights, keys: plane, box: secrets, logger: logger)
+        let logStore = try SealedStore(path: exportedLogs, keys: plane, box: secrets, logger: logger)
+        load = LoadRecorder(keeper: keeper, plane: plane, store: loadStore, logger: logger)
+        let logs = InstanceLogs(directory: instances, plane: plane)
+        export = LogExport(keeper: keeper, plane: plane, logs: logs, store: logStore, logger: logger)
+        watch = MetricWatch(keeper: keeper, plane: plane, offers: offers, store: metrics, load: load, logger: logger)
         let regions = try RegionLink(
             keeper: keeper, plane: plane, account: account, path: peers,
             endpoint: url, authorityFile: authorityFile, logger: logger)
@@ -54,6 +65,7 @@ package struct ControlService: Sendable {
         let rds = RDSService(
             keeper: keeper, offers: offers, account: account, secrets: secrets, logs: logs, authority: authority,
             topics: topics, keys: plane, regions: regions)
+        scaler = ReaderScaler(rds: rds, metrics: metrics, logger: logger)
         let ports = VPCEndpointPorts(network: network?.host, loopback: host)
         let endpoint = APIEndpoint(
             [
@@ -66,6 +78,9 @@ package struct ControlService: Sendable {
                 KinesisService(keeper: keeper, account: account, store: streams),
                 SNSService(keeper: keeper, account: account, box: secrets, led: topics),
                 ConfigService(keeper: keeper, plane: plane, trail: audit, account: account),
+                InsightsService(keeper: keeper, account: account, recorder: load),
+                LogsService(keeper: keeper, account: account, store: logStore, keys: plane),
+                AutoScalingService(keeper: keeper, account: account),
             ], callers: callers, audit: audit, logger: logger)
         self.endpoint = endpoint
         local = HTTPEndpoint(endpoint: endpoint, role: .local(plane), host: host, port: port, logger: logger)
@@ -84,6 +99,9 @@ package struct ControlService: Sendable {
             group.addTask { await watch.run() }
             group.addTask { await members.run() }
             group.addTask { await activity.run() }
+            group.addTask { await load.run() }
+            group.addTask { await export.run() }
+            group.addTask { await scaler.run() }
             group.addTask { try await local.run(onListening: onListening) }
             if let remote { group.addTask { await remote.keepRunning() } }
             group.addTask { await vpcEndpoints.run() }

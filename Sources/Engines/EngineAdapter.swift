@@ -128,8 +128,6 @@ package protocol EngineAdapter: Sendable {
     /// Where the running engine's messages go, and those of the program that fills a volume.
     var logFile: String { get }
     var creationLogFile: String { get }
-    /// Every log that a running engine appends to and never shortens.
-    var logFiles: [String] { get }
 
     /// Where an engine that was launched with these settings tells what its clients do; nil: it does not.
     var activity: ActivitySource? { get }

@@ -22,11 +22,14 @@ package enum LogFile {
             defer { close(log) }
             var status = stat()
             guard fstat(log, &status) == 0, status.st_size > bytesMax else { return }
-            keep(log, status, as: path + ".1")
+            keep(log, status, as: rotated(path))
             // Also if there was no room for a copy: then it is needed most.
             ftruncate(log, 0)
         }
     }
+
+    /// Where a log has what it had before its last rotation.
+    static func rotated(_ path: String) -> String { path + ".1" }
 
     /// The logs of a directory.
     package static func rotateAll(in directory: String) {

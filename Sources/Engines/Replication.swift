@@ -113,6 +113,8 @@ package protocol EngineLink: AnyObject {
     ///
     /// - Parameter readers: the account by which the cluster's own readers are known
     func users(besides readers: ReplicationAccount) throws -> Int
+    /// Those of clients, and of the engine's workers on tables, that are in a statement now.
+    func activeSessions() throws -> [ActiveSession]
     func close()
 }
 

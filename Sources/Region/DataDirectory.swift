@@ -23,6 +23,8 @@ internal import Keyring
 ///     logs/               one file a process (0700)
 ///     audit/              who called the AWS API (0700)
 ///     streams/            what clusters' clients did, sealed, for a day (0700)
+///     insights.sqlite     what sessions were busy with, sealed (0600)
+///     logs.sqlite         exported logs and enhanced monitoring, sealed (0600)
 ///
 /// The directory itself is 0711: an engine's account passes through to its instance and can list nothing.
 package struct DataDirectory: Sendable {

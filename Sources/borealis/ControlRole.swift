@@ -59,9 +59,11 @@ struct ControlRole: ParsableCommand {
                     store: store, plane: LocalDataPlane(socket: configuration.regionSocket), offers: offers,
                     keyFile: try AccessKeyFile(path: configuration.accessKeys), authority: authority,
                     authorityFile: configuration.authorityFile, topics: try TopicFile(path: configuration.topics),
-                    logs: LogDirectory(instances: configuration.instances), audit: audit,
+                    instances: configuration.instances, audit: audit,
                     metrics: try MetricStore(path: configuration.metrics, logger: log),
-                    streams: StreamStore(directory: configuration.streams, logger: log), peers: configuration.peers,
+                    streams: StreamStore(directory: configuration.streams, logger: log),
+                    insights: configuration.insights, exportedLogs: configuration.exportedLogs,
+                    peers: configuration.peers,
                     host: configuration.host,
                     port: configuration.port, network: network,
                     crash: CrashPoint(environment: ProcessInfo.processInfo.environment), logger: log)

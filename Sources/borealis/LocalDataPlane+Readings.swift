@@ -6,7 +6,7 @@ internal import Foundation
 internal import Proxy
 internal import Region
 
-/// The numbers behind CloudWatch's metrics, of a region, and of the engines and proxies on this machine.
+/// The numbers behind CloudWatch's metrics, of a region, its engines, and the proxies on this machine.
 extension LocalDataPlane {
     /// What a proxy says of itself that CloudWatch has a name for; those that are true grow.
     private static let proxyMetrics = [
@@ -27,7 +27,9 @@ extension LocalDataPlane {
                     return (try? await Blocking.run { try Self.proxy(id, pid, file) }) ?? []
                 }
             }
-            group.addTask { (try? await Blocking.run { Self.engines(report) }) ?? [] }
+            for instance in report.clusters.flatMap(\.members) where instance.pid != nil {
+                group.addTask { Self.engine(instance.id, try? await inspect(instance.id, .machine).machine) }
+            }
             return await group.reduce(into: report.clusters.flatMap { Self.cluster($0, report) }) { $0 += $1 }
         }
     }
@@ -59,30 +61,19 @@ extension LocalDataPlane {
         return found
     }
 
-    private static func engines(_ report: StatusReport) -> [MetricReading] {
-        // What engines on other machines take of those is not seen here.
-        let instances = report.clusters.flatMap(\.members).filter { $0.machine == nil }
-        let usage = EngineUsage.all(of: Set(instances.compactMap(\.pid)))
-        let processors = Double(ProcessInfo.processInfo.activeProcessorCount)
-        let memory = availableMemory()
-        return instances.flatMap { instance -> [MetricReading] in
-            guard let pid = instance.pid, let usage = usage[pid] else { return [] }
-            let subject = MetricReading.Subject.instance(instance.id)
-            let percent = 100 * usage.processorSeconds / processors
-            var found = [
-                MetricReading(subject, "CPUUtilization", "Percent", percent, .rate(counter: "\(pid)")),
-                MetricReading(subject, "EngineUptime", "Seconds", usage.uptimeSeconds),
-            ]
-            if let memory { found.append(MetricReading(subject, "FreeableMemory", "Bytes", memory)) }
-            return found
+    private static func engine(_ id: String, _ machine: MachineSample?) -> [MetricReading] {
+        guard let machine, let usage = machine.engine else { return [] }
+        let subject = MetricReading.Subject.instance(id)
+        let percent = 100 * usage.processorSeconds / Double(machine.processors)
+        var found = [
+            MetricReading(subject, "CPUUtilization", "Percent", percent, .rate(counter: "\(usage.pid)")),
+            MetricReading(subject, "EngineUptime", "Seconds", usage.uptimeSeconds),
+        ]
+        // The machine's, which all its engines share.
+        if let free = machine.memory["MemAvailable"] {
+            found.append(MetricReading(subject, "FreeableMemory", "Bytes", free * 1024))
         }
-    }
-
-    /// Of the machine, which all engines share: `MemAvailable` of proc(5), in bytes.
-    private static func availableMemory() -> Double? {
-        let text = (try? String(contentsOfFile: "/proc/meminfo", encoding: .utf8)) ?? ""
-        let line = text.split(separator: "\n").first { $0.hasPrefix("MemAvailable:") }
-        return line?.split(separator: " ").dropFirst().first.flatMap { Double($0) }.map { $0 * 1024 }
+        return found
     }
 
     private static func proxy(_ id: String, _ pid: Int32, _ file: String) throws -> [MetricReading] {

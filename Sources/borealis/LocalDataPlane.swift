@@ -15,6 +15,8 @@ struct LocalDataPlane: DataPlane {
     private static let storeTimeoutSeconds = 300
     /// For what may take the first backup of a cluster.
     private static let backupTimeoutSeconds = 3600
+    /// The supervisor takes 64 requests at a time, and questions to instances that hang are not to have all of these.
+    private static let inspections = DispatchSemaphore(value: 16)
 
     private let client: AdminClient
 
@@ -254,6 +256,16 @@ struct LocalDataPlane: DataPlane {
         request.instance = instance
         request.done = done
         return try await send(request).required(\.activity, "activity")
+    }
+
+    func inspect(_ instance: String, _ question: InstanceQuestion) async throws -> InstanceFacts {
+        try await Blocking.run { [client] in
+            Self.inspections.wait()
+            defer { Self.inspections.signal() }
+            var request = AdminRequest(.inspect)
+            (request.instance, request.question) = (instance, question)
+            return try client.send(request, timeoutSeconds: Self.timeoutSeconds).required(\.facts, "facts")
+        }
     }
 
     func retireInstance(_ id: String) async throws { try await perform(ClusterOrder(.retireInstance, instance: id)) }

@@ -16,7 +16,7 @@ import botocore.config
 import botocore.exceptions
 import pytest
 
-from harness.region import ROOT, Region, free_port, until
+from harness.region import ROOT, Region, free_port, kill, until
 
 pytest_plugins = ["harness.short"]
 PASSWORD = "Aw:kward#pass%1+&='"
@@ -64,8 +64,7 @@ class API:
         """A cluster and its writer; gives the cluster's name. The writer's is the same with -1."""
         cluster = cluster or self.name()
         password = {} if more.get("ManageMasterUserPassword") else {"MasterUserPassword": PASSWORD}
-        self.rds.create_db_cluster(
-            DBClusterIdentifier=cluster, Engine=engine, MasterUsername="app", **password, **more)
+        self.rds.create_db_cluster(DBClusterIdentifier=cluster, Engine=engine, **{"MasterUsername": "app", **password, **more})
         # The control plane may end after it has noted this and before it answers: boto3 asks again then.
         with contextlib.suppress(self.rds.exceptions.DBInstanceAlreadyExistsFault):
             self.rds.create_db_instance(
@@ -99,6 +98,13 @@ class API:
     def wait_crashed(self, step):
         """Until it has ended there and answers again."""
         until(f"the control plane has ended at {step}", lambda: not self.crash_file.exists(), 60)
+        self.wait_answers()
+
+    def kill_control_plane(self):
+        """And waits until another one answers."""
+        old = self.region.process("control")
+        kill(old)
+        until("there is another one", lambda: self.region.process("control") not in (None, old), 60)
         self.wait_answers()
 
     def wait_answers(self):

@@ -9,7 +9,7 @@ import botocore.model
 import pytest
 from botocore.exceptions import ClientError
 
-from harness.region import kill, until
+from harness.region import until
 from test_clusters import connect
 from test_event_delivery import ACCOUNT, Receiver
 from test_protocol import send, signed
@@ -196,10 +196,7 @@ def test_newer_clients_speak_a_third(api, watch, name, monkeypatch):
 def test_samples_outlive_the_control_plane(api, watch):
     sampled(watch, "demo-1")
     before = {point["Timestamp"] for point in datapoints(watch, "EngineUptime", of("demo-1"))}
-    old = api.region.process("control")
-    kill(old)
-    until("another one answers", lambda: api.region.process("control") not in (None, old), 60)
-    api.wait_answers()
+    api.kill_control_plane()
     assert before <= {point["Timestamp"] for point in datapoints(watch, "EngineUptime", of("demo-1"))}
 
 

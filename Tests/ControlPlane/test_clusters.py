@@ -17,10 +17,10 @@ def connect(api, name, password=PASSWORD, dbname="shop", **options):
     cluster = api.cluster(name)
     if cluster["Engine"] == "aurora-mysql":
         return pymysql.connect(
-            host=cluster["Endpoint"], port=cluster["Port"], user="app", password=password, database=dbname,
+            host=cluster["Endpoint"], port=cluster["Port"], user=cluster["MasterUsername"], password=password, database=dbname,
             autocommit=True, connect_timeout=10, **options)
     return psycopg.connect(
-        host=cluster["Endpoint"], port=cluster["Port"], user="app", password=password, dbname=dbname, autocommit=True,
+        host=cluster["Endpoint"], port=cluster["Port"], user=cluster["MasterUsername"], password=password, dbname=dbname, autocommit=True,
         connect_timeout=10, **options)
 
 
@@ -147,6 +147,13 @@ def test_parameters(api, postgres):
     assert [p["ParameterName"] for p in rds.describe_db_cluster_parameters(
         DBClusterParameterGroupName=group, Source="user")["Parameters"]] == ["max_connections", "work_mem"]
     assert "DB instance restarted." in api.messages(f"{postgres}-1", "db-instance")
+
+
+@pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
+def test_the_master_user_may_be_called_root(api, engine):
+    cluster = api.create(engine, DatabaseName="shop", MasterUsername="root")
+    assert ask(api, cluster, "SELECT current_user").split("@")[0] == "root"
+    api.delete(cluster)
 
 
 def test_maria_parameters(api, maria):

@@ -288,7 +288,8 @@ NOT_HERE = {
     "capacity, which is the machine's": {
         "InsufficientDBInstanceCapacityFault", "InsufficientStorageClusterCapacityFault", "StorageQuotaExceededFault",
         "ProvisionedIopsNotAvailableInAZFault", "DBCapacityReservationNotFoundFault", "StorageTypeNotAvailableFault",
-        "InvalidDBCapacityReservationStateFault", "DBInstanceNotReadyFault", "InsufficientDBClusterCapacityFault"},
+        "InvalidDBCapacityReservationStateFault", "InsufficientDBClusterCapacityFault"},
+    "other machines, which Integration/test_hosts.py has": {"DBInstanceNotReadyFault"},
     "snapshots of instances, and limits of backups that are retained": {
         "DBSnapshotAlreadyExistsFault", "DBSnapshotNotFoundFault", "InvalidDBSnapshotStateFault",
         "DBClusterAutomatedBackupQuotaExceededFault", "DBInstanceAutomatedBackupQuotaExceededFault",
@@ -484,7 +485,7 @@ REFUSED_VALUES = [
         "ManageMasterUserPassword": True, "EnableGlobalWriteForwarding": True,
         "EnableLocalWriteForwarding": True, "ScalingConfiguration": {"MinCapacity": 1, "MaxCapacity": 2},
         "Domain": "d", "DBClusterInstanceClass": "db.r6g.large", "Iops": 1000, "AllocatedStorage": 100,
-        "EnablePerformanceInsights": True, "MonitoringInterval": 60, "DatabaseInsightsMode": "advanced",
+        "PerformanceInsightsRetentionPeriod": 7, "MonitoringInterval": 60, "DatabaseInsightsMode": "advanced",
         "ClusterScalabilityType": "limitless", "MasterUserAuthenticationType": "iam-db-auth", "BacktrackWindow": 60,
         "StorageEncrypted": False, "EnableCloudwatchLogsExports": ["weather"]}.items()],
     *[("CreateDBCluster", "InvalidParameterValue", {**CLUSTER, name: value}) for name, value in {
@@ -504,7 +505,7 @@ REFUSED_VALUES = [
         "DBInstanceIdentifier": "demo-1", "PreferredMaintenanceWindow": "sun:05:00-sun:05:00"}),
     *[("CreateDBInstance", "InvalidParameterCombination", {**INSTANCE, name: value}) for name, value in {
         "MasterUserPassword": PASSWORD, "BackupRetentionPeriod": 3, "KmsKeyId": "k", "Port": 5433, "AllocatedStorage": 10,
-        "MultiAZ": True, "EnablePerformanceInsights": True, "MonitoringInterval": 60, "Iops": 1000, "VpcSecurityGroupIds": [
+        "MultiAZ": True, "DatabaseInsightsMode": "advanced", "MonitoringInterval": 60, "Iops": 1000, "VpcSecurityGroupIds": [
             "sg-1"], "DBSubnetGroupName": "nobody", "DeletionProtection": True, "EnableIAMDatabaseAuthentication": True,
         "DBParameterGroupName": "default.aurora-mysql10.11"}.items()],
     *[("CreateDBInstance", "InvalidParameterValue", {**INSTANCE, name: value}) for name, value in {

@@ -63,6 +63,7 @@ def test_the_example_is_applied_changed_and_destroyed(tmp_path):
         example.ask("proxy", "CREATE TABLE item AS SELECT 7 AS id")
         assert example.ask("writer", "SELECT id FROM item") == 7
         assert example.ask("readers", "SELECT pg_is_in_recovery()")
+        assert api.client("logs").describe_log_streams(logGroupName="/aws/rds/cluster/shop/postgresql")["logStreams"]
         private = api.client("rds", endpoint_url=f"http://{example.outputs['api']}")
         assert private.describe_db_proxies()["DBProxies"][0]["VpcId"] == api.instance("shop-1")["DBSubnetGroup"]["VpcId"]
         with pytest.raises(ClientError, match="no VPC endpoint policy"):

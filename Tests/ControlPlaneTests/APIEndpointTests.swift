@@ -26,7 +26,7 @@ import Testing
             store: ServiceFixture.MemoryStore(), plane: ScriptedPlane(), offers: [],
             keyFile: try AccessKeyFile(path: file.path),
             authority: CertificateFacts(thumbprint: "", validFrom: 0, validTill: 0), authorityFile: "",
-            topics: try TopicFile(path: nil), logs: LogDirectory(instances: "/none"), audit: audit,
+            topics: try TopicFile(path: nil), instances: "/none", audit: audit,
             metrics: try MetricStore(path: nil, logger: logger),
             streams: StreamStore(directory: directory.appending(path: "streams").path, logger: logger),
             peers: directory.appending(path: "regions.json").path,

@@ -18,6 +18,7 @@ actor ScriptedPlane: DataPlane {
     private(set) var refusals = 0
     private var obstacle: String?
     private var isLocked = false
+    private var sessions: [ActiveSession] = []
     /// The custom endpoints that it was told, by name.
     private(set) var endpoints: [String: EndpointWish] = [:]
     /// Proxies' endpoints that have an address for other machines.
@@ -217,6 +218,10 @@ actor ScriptedPlane: DataPlane {
     }
 
     func activity(of instance: String, without done: [String]) async throws -> [ActivityBatch] { [] }
+    func have(_ active: [ActiveSession]) { sessions = active }
+    func inspect(_ instance: String, _ question: InstanceQuestion) -> InstanceFacts {
+        InstanceFacts(sessions)
+    }
     func retireInstance(_ id: String) async throws {}
     func removeInstance(_ id: String) async throws { instances.removeAll { $0.id == id } }
     func configureInstance(_ id: String, settings: [String: String]) async throws {}

@@ -45,6 +45,8 @@ struct ServiceFixture {
         }
     }
 
+    static let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+
     let store = MemoryStore()
     let keys = MemoryKeys()
     let keeper: StateKeeper
@@ -64,7 +66,8 @@ struct ServiceFixture {
             EngineOffer(kind: .mariadb, version: "10.11.11", binaries: try binaries(.mariadb)),
         ]
         service = RDSService(
-            keeper: keeper, offers: offers, account: account, secrets: secrets, logs: LogDirectory(instances: "/none"),
+            keeper: keeper, offers: offers, account: account, secrets: secrets,
+            logs: InstanceLogs(directory: "/none", plane: ScriptedPlane()),
             authority: CertificateFacts(thumbprint: "", validFrom: 0, validTill: 0), topics: try TopicFile(path: nil),
             keys: keys)
         ec2 = EC2Service(keeper: keeper, account: account)
@@ -111,7 +114,7 @@ struct ServiceFixture {
         let reconciler = Reconciler(
             keeper: keeper, plane: plane, offers: offers, secrets: secrets, account: account,
             callers: callers, crash: CrashPoint(environment: [:]),
-            logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+            logger: Self.logger)
         return Task { await reconciler.run() }
     }
 

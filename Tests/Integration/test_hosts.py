@@ -65,12 +65,31 @@ def test_every_machine_leads_to_the_writer(machines):
             assert client.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
 
 
+def test_an_engine_on_another_machine_is_monitored(machines):
+    region = machines.region
+    far = next(i for i in instances(region.cluster()) if i["az"] == "b")
+    rds, logs, name = boto(region), boto(region, "logs"), {"DBInstanceIdentifier": far["id"]}
+    until("the API has it", lambda: any(
+        (i["DBInstanceIdentifier"], i["DBInstanceStatus"]) == (far["id"], "available") for i in rds.describe_db_instances()["DBInstances"]))
+    text = rds.download_db_log_file_portion(**name, LogFileName="error/postgresql.log")["LogFileData"]
+    assert f'listening on IPv4 address "{ADDRESSES["b"]}"' in text
+    assert json.loads(region.command("top", "--instance", far["id"], "--seconds", 1, "--json").stdout)["instance"] == far["id"]
+    logs.create_log_group(logGroupName="RDSOSMetrics")
+    rds.modify_db_instance(**name, MonitoringInterval=1, MonitoringRoleArn="arn:aws:iam::123456789012:role/any")
+    events = until("there is a sample", lambda: logs.filter_log_events(logGroupName="RDSOSMetrics")["events"])
+    rds.modify_db_instance(**name, MonitoringInterval=0)
+    assert json.loads(events[0]["message"])["processList"][0]["id"] == far["pid"]
+
+
 def test_commits_go_on_without_a_host(machines, committer):
     region = machines.region
+    far = next(i["id"] for i in instances(region.cluster()) if i["az"] == "c")
     machines.kill("c")
     committer.wait(50)
     lost = region.wait_nodes("down", ["c1", "c2"])
     assert all("host of zone c" in node["reason"] for node in lost["nodes"] if node["az"] == "c")
+    with pytest.raises(botocore.exceptions.ClientError, match="DBInstanceNotReady"):
+        boto(region).describe_db_log_files(DBInstanceIdentifier=far)
 
     machines.start("c")
     region.wait_nodes("up")
@@ -191,8 +210,8 @@ def parameter_groups(region):
     return []
 
 
-def boto(region):
+def boto(region, service="rds"):
     environment = json.loads(region.command("env", "--json").stdout)
     return boto3.client(
-        "rds", endpoint_url=environment["AWS_ENDPOINT_URL"], region_name=environment["AWS_DEFAULT_REGION"],
+        service, endpoint_url=environment["AWS_ENDPOINT_URL"], region_name=environment["AWS_DEFAULT_REGION"],
         aws_access_key_id=environment["AWS_ACCESS_KEY_ID"], aws_secret_access_key=environment["AWS_SECRET_ACCESS_KEY"])

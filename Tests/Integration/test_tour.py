@@ -142,7 +142,8 @@ def test_help_everywhere():
     for command in ["", "up", "down", "host", "status", "fault", "volume", "fault kill-az", "fault kill-node", "fault heal",
                     "fault slow-disk", "fault corrupt", "fault partition", "fault crash-writer", "volume dump",
                     "volume stat", "volume verify", "volume replace", "volume open", "volume detach-cache", "volume rotate-key",
-                    "fault start-node", "instance", "instance add", "backup", "backup create", "backup restore", "compliance", "usage"]:
+                    "fault start-node", "instance", "instance add", "backup", "backup create", "backup restore", "compliance", "usage",
+                    "top"]:
         result = subprocess.run([BOREALIS, *command.split(), "--help"], capture_output=True, text=True, timeout=60)
         assert result.returncode == 0 and "USAGE:" in result.stdout, command
     for command in ["", "fault", "volume", "instance"]:

@@ -18,10 +18,9 @@ import Testing
             try Self.process(20, of: 1, ticks: [700, 0, 0, 0], started: 900),
             try Self.process(21, of: 5, ticks: [9, 9, 9, 9]),
         ]
-        let found = EngineUsage.all(of: [10, 20, 30], processes, ticksPerSecond: 100, uptime: 60)
-        #expect(found.count == 2)
-        #expect(found[10]?.processorSeconds == 2.15 && found[10]?.uptimeSeconds == 55)
-        #expect(found[20]?.processorSeconds == 7 && found[20]?.uptimeSeconds == 51)
+        let found = [10, 20, 30].map { EngineUsage(of: $0, processes, ticksPerSecond: 100, uptime: 60) }
+        #expect(found.map { $0?.processorSeconds } == [2.15, 7, nil])
+        #expect(found.map { $0?.uptimeSeconds } == [55, 51, nil])
     }
 
     @Test func `a line that is cut off is no process`() {

@@ -32,9 +32,13 @@ protocol HandlerService: AWSService {
 
     /// By the names of their operations.
     static var handlers: [String: Handler] { get }
+    /// Its one code for parameters that are missing or wrong; nil: it has RDS's three.
+    static var badInput: String? { get }
 }
 
 extension HandlerService {
+    static var badInput: String? { nil }
+
     static func joined(_ tables: [String: Handler]...) -> [String: Handler] {
         tables.reduce(into: [:]) { all, some in all.merge(some) { $1 } }
     }
@@ -45,11 +49,20 @@ extension HandlerService {
 
     func handle(_ operation: String, _ input: Input) async throws -> AWSValue {
         guard let handler = Self.handlers[operation] else { throw AWSError.unavailable(operation) }
-        return try await handler(self, input)
+        do {
+            return try await handler(self, input)
+        } catch var error as AWSError where error.isAboutInput {
+            error.code = Self.badInput ?? error.code
+            throw error
+        }
     }
 }
 
 extension AWSError {
+    fileprivate var isAboutInput: Bool {
+        ["MissingParameter", "InvalidParameterValue", "InvalidParameterCombination"].contains(code)
+    }
+
     /// Of an operation that AWS has and a region does not.
     static func unavailable(_ operation: String) -> AWSError {
         .notImplemented("The operation \(operation) is not available in this region yet.")

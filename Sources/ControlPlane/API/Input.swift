@@ -95,6 +95,12 @@ struct Input: Sendable {
         return tags
     }
 
+    /// The same where a service has them as a map.
+    func tags(inMap name: String) throws(AWSError) -> [Tag] {
+        let tags = texts(name).sorted { $0.key < $1.key }.map { Tag(key: $0.key, value: $0.value) }
+        return try Input(["Tags": AWSValue(tags: tags)]).tags()
+    }
+
     /// Refuses what AWS offers and this region does not, so that nobody believes to have it.
     func refuse(_ names: [String]) throws(AWSError) {
         for name in names where has(name) && boolean(name) != false && string(name) != "" && integer(name) != 0 {

@@ -22,6 +22,8 @@ enum Quota {
     static let topics = 100
     static let subscribersPerTopic = 20
     static let alarms = 500
+    /// Those that RDS makes for its exports count, and are never refused.
+    static let logGroups = 1000
     static let keysPerUser = 2
     static let groupsPerUser = 10
     static let policiesPerIdentity = 10

@@ -28,4 +28,6 @@ extension [Tag] {
 
 extension AWSValue {
     init(tags: [Tag]) { self = .list(tags.map { ["Key": .string($0.key), "Value": .string($0.value)] }) }
+
+    init(map tags: [Tag]) { self = .structure(Dictionary(tags.map { ($0.key, .string($0.value)) }) { $1 }) }
 }

@@ -127,7 +127,7 @@ package struct AuditRecord: Encodable, Sendable {
 
     /// How operations begin that change nothing. Those that use a key of KMS are among them, as at AWS.
     private static let readings = [
-        "Describe", "Get", "List", "Lookup", "Download", "BatchGet",
+        "Describe", "Get", "List", "Lookup", "Filter", "Download", "BatchGet",
         "Encrypt", "Decrypt", "ReEncrypt", "Generate", "Derive", "Sign", "Verify",
     ]
 

@@ -16,7 +16,6 @@ extension CloudWatchService {
         "DisableAlarmActions": { try await $0.setActions($1, isEnabled: false) },
     ]
 
-    private static let initialReason = "Unchecked: Initial alarm creation"
     private static let usualPageSize = 50
     private static let topicsMax = 5
 
@@ -81,7 +80,7 @@ extension CloudWatchService {
             datapointsToAlarm: try input.integer("DatapointsToAlarm", in: 1...periods), threshold: threshold,
             comparison: comparison, missingData: missingData, fewSamples: fewSamples, tags: try input.tags(),
             configured: now,
-            state: .insufficientData, reason: Self.initialReason, reasonData: nil, updated: now, changed: now,
+            state: .insufficientData, reason: AlarmRecord.initialReason, reasonData: nil, updated: now, changed: now,
             isUnchecked: true)
     }
 

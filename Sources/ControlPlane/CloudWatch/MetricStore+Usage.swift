@@ -29,7 +29,7 @@ extension MetricStore {
     /// - Parameter days: since 1970, in UTC
     package static func usage(in days: ClosedRange<Int64>, from path: String) throws -> [Usage] {
         guard FileManager.default.fileExists(atPath: path) else { return [] }
-        return try open(path).read { db in
+        return try LocalDatabase.open(path, migrator).read { db in
             try Row.fetchAll(
                 db,
                 sql: """

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import Foundation
 internal import GRDB
 package import Logging
 
@@ -44,36 +43,10 @@ package final class MetricStore: Sendable {
     ///   - samplesMax: how many are kept, give or take a minute's
     package init(path: String?, samplesMax: Int = 4_000_000, logger: Logger) throws {
         self.samplesMax = samplesMax
-        database = try Self.open(path, logger)
+        database = try LocalDatabase.open(path, Self.migrator, logger: logger)
     }
 
-    private static func open(_ path: String?, _ logger: Logger) throws -> DatabaseQueue {
-        do {
-            if let path { return try open(path) }
-        } catch {
-            logger.warning(
-                "the file of metrics cannot be used, so they are kept in memory; remove it if it is damaged, and restart",
-                metadata: ["file": "\(path ?? "")", "error": "\(error)"])
-        }
-        let database = try DatabaseQueue()
-        try migrator.migrate(database)
-        return database
-    }
-
-    static func open(_ path: String) throws -> DatabaseQueue {
-        if !FileManager.default.fileExists(atPath: path) {
-            _ = FileManager.default.createFile(atPath: path, contents: nil, attributes: [.posixPermissions: 0o600])
-        }
-        var configuration = Configuration()
-        configuration.busyMode = .timeout(5)
-        // A minute's samples are not worth a flush of the disk.
-        configuration.journalMode = .wal
-        let database = try DatabaseQueue(path: path, configuration: configuration)
-        try migrator.migrate(database)
-        return database
-    }
-
-    private static var migrator: DatabaseMigrator {
+    static var migrator: DatabaseMigrator {
         var migrator = DatabaseMigrator()
         migrator.registerMigration("1") { db in
             try db.execute(

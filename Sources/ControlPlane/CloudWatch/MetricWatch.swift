@@ -15,17 +15,22 @@ actor MetricWatch {
     private let plane: any DataPlane
     private let offers: [EngineOffer]
     private let store: MetricStore
+    private let load: LoadRecorder
     private let logger: Logger
     private var meter = Meter()
     private var measured: ContinuousClock.Instant?
     /// What went wrong the last time, which the log has.
     private var trouble: String?
 
-    init(keeper: StateKeeper, plane: any DataPlane, offers: [EngineOffer], store: MetricStore, logger: Logger) {
+    init(
+        keeper: StateKeeper, plane: any DataPlane, offers: [EngineOffer], store: MetricStore, load: LoadRecorder,
+        logger: Logger
+    ) {
         self.keeper = keeper
         self.plane = plane
         self.offers = offers
         self.store = store
+        self.load = load
         self.logger = logger
     }
 
@@ -58,7 +63,7 @@ actor MetricWatch {
         let observed = try await plane.observe()
         let connections = await connectionReadings(observed)
         let capacities = keeper.state.capacities(of: observed)
-        let readings = try await plane.measure()
+        let readings = try await plane.measure() + load.takeReadings()
         let now = ContinuousClock.now
         let seconds = measured.map { $0.duration(to: now) / .seconds(1) } ?? 0
         measured = now

@@ -5,6 +5,7 @@ package import AWSProtocol
 /// An alarm on a metric, as somebody asked for it, and how it is.
 package struct AlarmRecord: StateRecord {
     package static let kind = "metricAlarm"
+    static let initialReason = "Unchecked: Initial alarm creation"
 
     package enum State: String, Codable, Sendable {
         case ok = "OK"
@@ -17,7 +18,7 @@ package struct AlarmRecord: StateRecord {
         package var value: String
     }
 
-    /// Topics that are told when it takes a state.
+    /// Topics that are told when it takes a state, or the scaling policy that it is for.
     package struct Actions: Codable, Equatable, Sendable {
         package var ok: [String] = []
         package var alarm: [String] = []
@@ -113,7 +114,7 @@ extension DesiredState {
         let last = alarmChanges.keys.max().flatMap { Int64($0) } ?? 0
         let id = EventRecord.id(number: max(last + 1, now.milliseconds * 1000))
         var topics: [String] = []
-        for topic in record.topics where !topics.contains(topic) { topics.append(topic) }
+        for topic in record.topics where Topics.isTopic(topic) && !topics.contains(topic) { topics.append(topic) }
         alarmChanges[id] = AlarmChangeRecord(id: id, alarm: record, old: old, date: now, undelivered: topics)
         let oldest = now.seconds - Self.eventSeconds
         for change in alarmChanges.values where change.date.seconds < oldest { alarmChanges[change.id] = nil }

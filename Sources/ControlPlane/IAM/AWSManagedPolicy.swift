@@ -19,6 +19,10 @@ struct AWSManagedPolicy: Sendable {
     static let all = Dictionary(uniqueKeysWithValues: table.map(make).map { ($0.arn, $0) })
 
     private static let looks = ["cloudwatch:Describe*", "cloudwatch:Get*", "cloudwatch:List*"]
+    private static let logLooks = ["logs:Describe*", "logs:Get*", "logs:List*", "logs:FilterLogEvents"]
+    /// What AWS's policies for RDS have of that.
+    private static let streamLooks = ["logs:DescribeLogStreams", "logs:GetLogEvents"]
+    private static let loadLooks = ["pi:Describe*", "pi:Get*", "pi:List*"]
     private static let networkLooks = [
         "ec2:DescribeAvailabilityZones", "ec2:DescribeSecurityGroups", "ec2:DescribeSubnets",
         "ec2:DescribeVpcAttribute",
@@ -35,8 +39,9 @@ struct AWSManagedPolicy: Sendable {
         ("AdministratorAccess", "Provides full access to AWS services and resources.", ["*"]),
         (
             "ReadOnlyAccess", "Provides read-only access to AWS services and resources.",
-            databaseLooks + looks + userLooks + keyLooks + topicLooks + ruleLooks + [
-                "rds:Download*", "ec2:Describe*", "cloudtrail:LookupEvents", "secretsmanager:DescribeSecret",
+            [databaseLooks, looks, logLooks, loadLooks, userLooks, keyLooks, topicLooks, ruleLooks].flatMap(\.self) + [
+                "application-autoscaling:Describe*", "application-autoscaling:List*", "rds:Download*", "ec2:Describe*",
+                "cloudtrail:LookupEvents", "secretsmanager:DescribeSecret",
                 "secretsmanager:List*",
             ]
         ),
@@ -48,9 +53,16 @@ struct AWSManagedPolicy: Sendable {
         ),
         (
             "AmazonRDSFullAccess", "Provides full access to Amazon RDS.",
-            ["rds:*"] + looks + networkLooks
+            ["rds:*", "pi:*", "application-autoscaling:*"] + looks + streamLooks + networkLooks
         ),
-        ("AmazonRDSReadOnlyAccess", "Provides read only access to Amazon RDS.", databaseLooks + looks + networkLooks),
+        (
+            "AmazonRDSReadOnlyAccess", "Provides read only access to Amazon RDS.",
+            databaseLooks + looks + streamLooks + networkLooks
+        ),
+        (
+            "AmazonRDSPerformanceInsightsReadOnly", "Read-only policy for Performance Insights.",
+            loadLooks + databaseLooks
+        ),
         (
             "AmazonRDSDataFullAccess", "Allows full access to use the RDS data APIs and to manage their secrets.",
             [
@@ -61,8 +73,9 @@ struct AWSManagedPolicy: Sendable {
         ("SecretsManagerReadWrite", "Provides read/write access to AWS Secrets Manager.", ["secretsmanager:*"]),
         ("AmazonSNSFullAccess", "Provides full access to Amazon SNS.", ["sns:*"]),
         ("AmazonSNSReadOnlyAccess", "Provides read only access to Amazon SNS.", topicLooks),
-        ("CloudWatchFullAccess", "Provides full access to CloudWatch.", ["cloudwatch:*"]),
-        ("CloudWatchReadOnlyAccess", "Provides read only access to CloudWatch.", looks),
+        ("CloudWatchFullAccess", "Provides full access to CloudWatch.", ["cloudwatch:*", "logs:*"]),
+        ("CloudWatchReadOnlyAccess", "Provides read only access to CloudWatch.", looks + logLooks),
+        ("CloudWatchLogsReadOnlyAccess", "Provides read only access to CloudWatch Logs.", logLooks),
         ("IAMFullAccess", "Provides full access to IAM.", ["iam:*"]),
         ("IAMReadOnlyAccess", "Provides read only access to IAM.", userLooks),
         // What RDS itself does for its users takes no permission here, so these two only have to be there.

@@ -94,14 +94,16 @@ struct Authorization: Sendable {
             context["kms:encryptioncontext:\(key.lowercased())", default: []].append(value)
         }
         context["kms:encryptioncontextkeys"] = Array(encryption.keys)
-        var tagKeys = input.strings("TagKeys") ?? []
-        // EC2 has them with the type of what is to have them.
+        // EC2 has them with the type of what is to have them, KMS has names of its own for the two, and some have maps.
         let specified = (input.structures("TagSpecifications") ?? []).flatMap { $0.structures("Tags") ?? [] }
-        for tag in (input.structures("Tags") ?? []) + specified {
-            // KMS has names of its own for the two.
-            guard let key = tag.string("Key") ?? tag.string("TagKey") else { continue }
+        let listed = ((input.structures("Tags") ?? []) + specified).compactMap { tag in
+            (tag.string("Key") ?? tag.string("TagKey")).map {
+                ($0, tag.string("Value") ?? tag.string("TagValue") ?? "")
+            }
+        }
+        var tagKeys = input.strings("TagKeys") ?? input.strings("tagKeys") ?? []
+        for (key, value) in listed + ["Tags", "tags"].flatMap({ input.texts($0).map { ($0.key, $0.value) } }) {
             tagKeys.append(key)
-            let value = tag.string("Value") ?? tag.string("TagValue") ?? ""
             for prefix in ["aws:requesttag/", "rds:req-tag/"] { context[prefix + key.lowercased()] = [value] }
         }
         context["aws:tagkeys"] = tagKeys

@@ -8,6 +8,27 @@ package protocol KeyPlane: Sendable {
     func answer(_ order: KeyOrder) async throws -> KeyAnswer
 }
 
+extension KeyPlane {
+    /// What a caller has to be allowed who lets a service use a key; nothing if that is no customer's.
+    func resources(
+        of name: String?, for actions: [String], via service: String, in account: Account
+    ) async throws -> [CallResource] {
+        guard let name, !name.isEmpty else { return [] }
+        let key: KeyFacts?
+        // What is no key is refused by the call itself.
+        do { key = try await answer(.describe(name)).keys.first } catch is KeyRefusal { return [] }
+        guard let key, key.customersID != nil else { return [] }
+        return actions.map { action in
+            var resource = CallResource(key: key, of: account)
+            resource.action = action
+            resource.facts["kms:viaservice"] = ["\(service).\(account.region).amazonaws.com"]
+            resource.facts["kms:grantisforawsresource"] = ["true"]
+            resource.facts["aws:viaawsservice"] = ["true"]
+            return resource
+        }
+    }
+}
+
 extension Account {
     /// - Parameter resource: `key/ID` or `alias/NAME`
     func keyARN(_ resource: String) -> String { "arn:aws:kms:\(region):\(id):\(resource)" }
@@ -22,6 +43,9 @@ extension Account {
 }
 
 extension KeyFacts {
+    /// Nil: it is the region's own.
+    var customersID: String? { terms == nil ? nil : id }
+
     /// Where nobody has given one, it leaves all to the callers' own policies, in AWS's words.
     func policy(in account: Account) -> String {
         terms?.policy ?? """

@@ -45,6 +45,7 @@ extension Account {
     var endpointServices: [String: String] {
         let alike = [
             "rds", "rds-data", "secretsmanager", "kms", "sts", "sns", "monitoring", "cloudtrail", "config", "ec2",
+            "logs", "pi", "application-autoscaling",
         ]
         var services = ["com.amazonaws.iam": "iam", "com.amazonaws.\(region).kinesis-streams": "kinesis"]
         for name in alike { services["com.amazonaws.\(region).\(name)"] = name }

@@ -21,8 +21,7 @@ extension RDSService {
         "EnableGlobalWriteForwarding", "EnableLocalWriteForwarding",
         "ScalingConfiguration", "Domain", "DomainIAMRoleName",
         "DBClusterInstanceClass", "Iops", "AllocatedStorage", "EnableLimitlessDatabase", "WithExpressConfiguration",
-        "EnablePerformanceInsights", "PerformanceInsightsKMSKeyId", "PerformanceInsightsRetentionPeriod",
-        "MonitoringInterval", "CharacterSetName", "CACertificateIdentifier", "DBSystemId",
+        "CharacterSetName", "CACertificateIdentifier", "DBSystemId",
         "RdsCustomClusterConfiguration", "PreSignedUrl", "PubliclyAccessible", "AwsBackupRecoveryPointArn",
         "AllowEngineModeChange", "EnableInternetAccessGateway",
     ]
@@ -42,7 +41,7 @@ extension RDSService {
 
     private func createCluster(_ input: Input) async throws -> AWSValue {
         let offer = try offer(input.required("Engine"), version: input.string("EngineVersion"))
-        var cluster = try newCluster(input, offer)
+        var cluster = try await newCluster(input, offer)
         cluster.masterKey = try await masterKey(input)
         let global = try globalCluster(for: cluster, input)
         if let global, global.primary != nil, global.primary != account.region {
@@ -60,7 +59,7 @@ extension RDSService {
     }
 
     /// With what can be said of every new cluster, wherever its data come from.
-    func newCluster(_ input: Input, _ offer: EngineOffer) throws -> ClusterRecord {
+    func newCluster(_ input: Input, _ offer: EngineOffer) async throws -> ClusterRecord {
         let id = try input.identifier("DBClusterIdentifier")
         try input.refuse(Self.unsupported)
         try checkZones(input)
@@ -76,7 +75,7 @@ extension RDSService {
             cluster.vpc = state.vpcID(ofSubnets: group.subnets.map(\.id))
             cluster.securityGroups = [SecurityGroupRecord.defaultID(of: cluster.vpcID)]
         }
-        try change(&cluster, input)
+        try change(&cluster, await checkingInsights(input, of: offer.kind))
         return cluster
     }
 
@@ -115,7 +114,7 @@ extension RDSService {
             )
         }
         // `rdsrepladmin` is whom readers log in as: each writer makes it anew when it starts.
-        let names = ["rdsadmin", "rdsrepladmin", "root", "mysql", "mariadb.sys", "borealis"]
+        let names = ["rdsadmin", "rdsrepladmin", "mysql", "mariadb.sys", "borealis"]
         let reserved = names + (engine == .postgres ? ["admin"] : [])
         let isSystem = engine == .postgres && name.lowercased().hasPrefix("pg_")
         guard !reserved.contains(name.lowercased()), !isSystem else {
@@ -212,6 +211,7 @@ extension RDSService {
         if let scaling = input.structure("ServerlessV2ScalingConfiguration") {
             cluster.scaling = try ServerlessScaling(scaling, changing: cluster.scaling)
         }
+        cluster.monitoring = try Monitoring.changing(cluster.monitoring, by: input)
         if let types = input.strings("EnableCloudwatchLogsExports") { cluster.logExports = try checked(types, cluster) }
         if let change = input.structure("CloudwatchLogsExportConfiguration") {
             let enabled = try checked(change.strings("EnableLogTypes") ?? [], cluster)
@@ -309,12 +309,12 @@ extension RDSService {
             "HttpEndpointEnabled": .boolean(cluster.hasHTTPEndpoint == true),
             "CopyTagsToSnapshot": .boolean(cluster.copiesTagsToSnapshots), "CrossAccountClone": false,
             "DomainMemberships": [], "TagList": AWSValue(tags: cluster.tags), "NetworkType": "IPV4",
-            "DatabaseInsightsMode": "standard", "PerformanceInsightsEnabled": false,
             "ClusterScalabilityType": "standard",
             "AutoMinorVersionUpgrade": .boolean(cluster.upgradesMinorVersions),
         ]
         fields.merge(encryption(of: cluster)) { $1 }
         fields.merge(activity(of: cluster)) { $1 }
+        fields.merge(describe(cluster.monitoring)) { $1 }
         if !cluster.host.isEmpty {
             fields["Endpoint"] = .string(cluster.host)
             fields["ReaderEndpoint"] = .string(cluster.readerHost ?? cluster.host)
@@ -362,6 +362,7 @@ extension RDSService {
     private func modifyCluster(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBClusterIdentifier")
         try input.refuse(Self.unsupported)
+        let input = try await checkingInsights(input, of: cluster(name, in: state).engine)
         return try await update { state in
             var record = try cluster(name, in: state)
             let old = record
@@ -382,6 +383,10 @@ extension RDSService {
                 throw AWSError.invalidCombination("\(extra) is the primary cluster's: change it there.")
             }
             try change(&record, input)
+            for member in state.members(of: record.id) {
+                state.instances[member.id]?.monitoring = Monitoring.following(
+                    member.monitoring, from: old.monitoring, to: record.monitoring)
+            }
             try changePassword(of: &record, input, in: &state)
             if input.has("NewDBClusterIdentifier") {
                 try checkAlone(record, in: state)
@@ -429,7 +434,7 @@ extension RDSService {
             }
             let snapshot = try Self.finalSnapshot(input)
             let members = state.members(of: record.id)
-            guard members.allSatisfy({ $0.status == .deleting }) else {
+            guard members.allSatisfy({ $0.status == .deleting || $0.isAutoScaled }) else {
                 throw fault(
                     "InvalidDBClusterStateFault",
                     "Cluster cannot be deleted, it still contains DB instances in non-deleting state.")
@@ -438,6 +443,11 @@ extension RDSService {
                 // Of a cluster that was to be new nothing is lost.
                 if record.origin != nil { try checkFilled(record) }
                 try makeSnapshot(snapshot, of: record, tags: [], in: &state)
+            }
+            // Whoever has made the cluster does not know of these.
+            for member in members where member.status != .deleting {
+                state.instances[member.id]?.status = .deleting
+                state.instances[member.id]?.deleted = .now
             }
             record.keepsBackups = input.boolean("DeleteAutomatedBackups").map { !$0 }
             record.status = .deleting

@@ -11,16 +11,12 @@ extension RDSService {
         "ModifyDBInstance": { try await $0.modifyInstance($1) },
         "DeleteDBInstance": { try await $0.deleteInstance($1) },
         "RebootDBInstance": { try await $0.rebootInstance($1) },
-        "DescribeDBLogFiles": { try $0.describeLogFiles($1) },
-        "DownloadDBLogFilePortion": { try $0.downloadLogFilePortion($1) },
     ]
 
     private static let unsupported = [
-        "EnablePerformanceInsights", "EnableIAMDatabaseAuthentication", "Domain",
-        "DomainFqdn", "DomainIAMRoleName", "TdeCredentialArn", "TdeCredentialPassword", "MultiTenant",
-        "CustomIamInstanceProfile", "Iops", "StorageThroughput", "MonitoringInterval", "PerformanceInsightsKMSKeyId",
-        "PerformanceInsightsRetentionPeriod", "MultiAZ", "MaxAllocatedStorage", "ProcessorFeatures",
-        "DedicatedLogVolume",
+        "EnableIAMDatabaseAuthentication", "Domain", "DomainFqdn", "DomainIAMRoleName", "TdeCredentialArn",
+        "TdeCredentialPassword", "MultiTenant", "CustomIamInstanceProfile", "Iops", "StorageThroughput", "MultiAZ",
+        "MaxAllocatedStorage", "ProcessorFeatures", "DedicatedLogVolume",
         "EnableCustomerOwnedIp", "AdditionalStorageVolumes", "DBCapacityReservationIdentifier", "DBSystemId",
         "NcharCharacterSetName", "CharacterSetName", "Timezone", "AwsBackupRecoveryPointArn", "DBSecurityGroups",
     ]
@@ -44,6 +40,7 @@ extension RDSService {
         try input.refuse(Self.unsupported)
         try refuseClusterProperties(input)
         try await checkKey(of: cluster(clusterName, in: state))
+        let input = try await checkingInsights(input, of: offer.kind)
         return try await update { state in
             let cluster = try cluster(clusterName, in: state)
             guard cluster.engine == offer.kind else {
@@ -70,6 +67,7 @@ extension RDSService {
                 cluster: cluster.id, instanceClass: "", offer: offer, account: account)
             record.status = .creating
             record.tags = try input.tags()
+            record.monitoring = cluster.monitoring
             try change(&record, cluster, input, in: state)
             record.instanceClass = try checkedClass(input.required("DBInstanceClass"), of: cluster)
             record.zone = try zone(input, cluster, members, in: state)
@@ -154,6 +152,8 @@ extension RDSService {
             }
             record.parameterGroup = found.name
         }
+        try input.refuse("DatabaseInsightsMode", otherThan: "standard")
+        record.monitoring = try Monitoring.changing(record.monitoring, by: input)
         if let tier = try input.integer("PromotionTier", in: 0...15) { record.promotionTier = tier }
         if let window = try input.window("PreferredMaintenanceWindow", isWeekly: true) {
             record.maintenanceWindow = window.text
@@ -236,17 +236,21 @@ extension RDSService {
             "StorageType": .string(cluster.storageType), "DbInstancePort": 0,
             "DBClusterIdentifier": .string(cluster.id), "DbiResourceId": .string(instance.resourceID),
             "CACertificateIdentifier": .string(instance.certificateAuthority), "DomainMemberships": [],
-            "CopyTagsToSnapshot": .boolean(instance.copiesTagsToSnapshots), "MonitoringInterval": 0,
+            "CopyTagsToSnapshot": .boolean(instance.copiesTagsToSnapshots),
             "PromotionTier": .integer(Int64(instance.promotionTier)),
             "DBInstanceArn": .string(account.arn("db", instance.id)),
             "IAMDatabaseAuthenticationEnabled": .boolean(cluster.hasTokenLogins == true),
-            "PerformanceInsightsEnabled": false, "DeletionProtection": .boolean(cluster.isDeletionProtected),
+            "DeletionProtection": .boolean(cluster.isDeletionProtected),
             "AssociatedRoles": [], "TagList": AWSValue(tags: instance.tags), "NetworkType": "IPV4",
-            "DatabaseInsightsMode": "standard",
             // The engine's own certificate is renewed by the supervisor; when it ends is not known here.
             "CertificateDetails": ["CAIdentifier": .string(instance.certificateAuthority)],
         ]
         fields.merge(encryption(of: cluster)) { $1 }
+        fields.merge(describe(instance.monitoring)) { $1 }
+        fields["EnabledCloudwatchLogsExports"] = AWSValue(cluster.logExports)
+        fields["EnhancedMonitoringResourceArn"] = instance.monitoring?.enhanced.map { _ in
+            .string("\(account.logGroupARN(LogGroupRecord.osMetrics)):log-stream:\(instance.resourceID)")
+        }
         if let group = state.subnetGroup(cluster.subnetGroup, account) {
             fields["DBSubnetGroup"] = describe(group)
         }
@@ -266,6 +270,7 @@ extension RDSService {
         let name = try input.required("DBInstanceIdentifier")
         try input.refuse(Self.unsupported)
         try refuseClusterProperties(input)
+        let input = try await checkingInsights(input, of: cluster(instance(name, in: state).cluster, in: state).engine)
         return try await update { state in
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
@@ -361,49 +366,5 @@ extension RDSService {
             state.instances[record.id] = record
             return ["DBInstance": describe(record, cluster, state)]
         }
-    }
-
-    // MARK: - Logs
-
-    private func describeLogFiles(_ input: Input) throws -> AWSValue {
-        let state = state
-        let record = try instance(input.required("DBInstanceIdentifier"), in: state)
-        guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
-        _ = try Filters<LogDirectory.File>(input, [:])
-        var files = logs.files(of: record.planeID, cluster.engine)
-        if let part = input.string("FilenameContains") { files = files.filter { $0.name.contains(part) } }
-        if let size = input.integer("FileSize") { files = files.filter { $0.bytes >= size } }
-        if let since = input.integer("FileLastWritten") {
-            files = files.filter { $0.written.milliseconds >= Int64(since) }
-        }
-        return try Page(input).answer(files, as: "DescribeDBLogFiles", key: \.name) { file in
-            [
-                "LogFileName": .string(file.name), "LastWritten": .integer(file.written.milliseconds),
-                "Size": .integer(Int64(file.bytes)),
-            ]
-        }
-    }
-
-    private func downloadLogFilePortion(_ input: Input) throws -> AWSValue {
-        let state = state
-        let record = try instance(input.required("DBInstanceIdentifier"), in: state)
-        guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
-        let name = try input.required("LogFileName")
-        guard logs.files(of: record.planeID, cluster.engine).contains(where: { $0.name == name }) else {
-            throw fault("DBLogFileNotFoundFault", "The log file \(name) of \(record.id) does not exist.")
-        }
-        let lines = try input.integer("NumberOfLines", in: 1...10_000)
-        var offset: Int?
-        if let marker = input.string("Marker") {
-            guard let number = Int(marker), number >= 0 else {
-                throw AWSError.invalidValue("Invalid marker: \(marker.prefix(100))")
-            }
-            offset = number
-        }
-        let portion = try logs.portion(of: record.planeID, cluster.engine, from: offset, lines: lines)
-        return [
-            "LogFileData": .string(portion.text), "Marker": .string("\(portion.end)"),
-            "AdditionalDataPending": .boolean(portion.isMore),
-        ]
     }
 }

@@ -32,9 +32,10 @@ extension RDSService {
                 "DBEngineDescription": .string("\(offer.kind.title) on a Borealis volume"),
                 "DBEngineVersionDescription": .string("\(offer.kind.title) \(offer.version)"),
                 "ValidUpgradeTarget": [], "ExportableLogTypes": AWSValue(offer.kind.logTypes),
-                "SupportsLogExportsToCloudwatchLogs": false, "SupportsReadReplica": false,
+                "SupportsLogExportsToCloudwatchLogs": true, "SupportsReadReplica": false,
                 "SupportedEngineModes": ["provisioned"], "SupportedFeatureNames": [], "Status": "available",
-                "SupportsParallelQuery": false, "SupportsGlobalDatabases": false, "SupportsBabelfish": false,
+                "SupportsParallelQuery": false, "SupportsGlobalDatabases": .boolean(offer.kind == .postgres),
+                "SupportsBabelfish": false,
                 "SupportsLimitlessDatabase": false, "SupportsLocalWriteForwarding": false, "TagList": [],
                 "SupportedCACertificateIdentifiers": AWSValue(Self.authorities),
                 "ServerlessV2FeaturesSupport": ServerlessScaling.support,
@@ -51,6 +52,7 @@ extension RDSService {
         var classes = InstanceClass.all.map(\.name) + [InstanceClass.serverless]
         if let name = input.string("DBInstanceClass") { classes = classes.filter { $0 == name } }
         _ = try Filters<String>(input, [:])
+        let isComplete = !offer.isMySQL
         let zones = AWSValue.list(account.zones.map { ["Name": .string($0)] })
         return try Page(input, Page.Style(sizes: 20...1000)).answer(
             classes.sorted(), as: "OrderableDBInstanceOptions", key: \.self
@@ -61,10 +63,11 @@ extension RDSService {
                 "LicenseModel": .string(offer.kind.licenseModel),
                 "AvailabilityZones": zones, "MultiAZCapable": false, "ReadReplicaCapable": false, "Vpc": true,
                 "SupportsStorageEncryption": true, "StorageType": "aurora", "SupportsIops": false,
-                "SupportsEnhancedMonitoring": false, "SupportsIAMDatabaseAuthentication": false,
-                "SupportsPerformanceInsights": false, "AvailableProcessorFeatures": [],
+                "SupportsEnhancedMonitoring": true, "SupportsIAMDatabaseAuthentication": .boolean(isComplete),
+                "SupportsPerformanceInsights": .boolean(isComplete), "AvailableProcessorFeatures": [],
                 "SupportedEngineModes": ["provisioned"], "SupportsStorageAutoscaling": false,
-                "SupportsKerberosAuthentication": false, "OutpostCapable": false, "SupportsGlobalDatabases": false,
+                "SupportsKerberosAuthentication": false, "OutpostCapable": false,
+                "SupportsGlobalDatabases": .boolean(offer.kind == .postgres),
                 "SupportsClusters": true, "SupportedNetworkTypes": ["IPV4"], "SupportsHttpEndpoint": true,
             ]
         }

@@ -39,7 +39,7 @@ extension RDSService {
                     + "\(snapshot.cluster.engine.awsName).")
         }
         try checkAvailable(snapshot)
-        var cluster = try newCluster(input, offer)
+        var cluster = try await newCluster(input, offer)
         if !input.has("Port") { cluster.port = snapshot.cluster.port }
         return try await add(cluster, like: snapshot.cluster, from: snapshot.content, input)
     }
@@ -75,7 +75,7 @@ extension RDSService {
             try checkClonable(source)
             origin = .clone(of: source.name)
         }
-        var cluster = try newCluster(input, offer(source.cluster.engine.awsName, version: nil))
+        var cluster = try await newCluster(input, offer(source.cluster.engine.awsName, version: nil))
         // As at AWS, a copy inherits it as well.
         cluster.cloneGroup = source.cluster.cloneGroup
         return try await add(cluster, like: source.cluster, from: origin, input)

@@ -10,7 +10,7 @@ package struct RDSService: HandlerService {
     let offers: [EngineOffer]
     let account: Account
     let secrets: SecretBox
-    let logs: LogDirectory
+    let logs: InstanceLogs
     let authority: CertificateFacts
     let topics: TopicFile
     let keys: any KeyPlane
@@ -22,10 +22,10 @@ package struct RDSService: HandlerService {
         clusterHandlers, snapshotHandlers, restoreHandlers, instanceHandlers, endpointHandlers, certificateHandlers,
         parameterHandlers, subnetHandlers, tagHandlers, eventHandlers, offerHandlers, absentHandlers,
         proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers, httpEndpointHandlers, backtrackHandlers,
-        globalClusterHandlers, activityHandlers)
+        globalClusterHandlers, activityHandlers, logFileHandlers)
 
     package init(
-        keeper: StateKeeper, offers: [EngineOffer], account: Account, secrets: SecretBox, logs: LogDirectory,
+        keeper: StateKeeper, offers: [EngineOffer], account: Account, secrets: SecretBox, logs: InstanceLogs,
         authority: CertificateFacts, topics: TopicFile, keys: any KeyPlane, regions: RegionLink? = nil
     ) {
         self.keeper = keeper

@@ -69,6 +69,8 @@ package protocol DataPlane: KeyPlane {
     ///
     /// - Parameter done: the names of batches that are elsewhere by now, and go
     func activity(of instance: String, without done: [String]) async throws -> [ActivityBatch]
+    /// Throws if the instance has no process, or that does not answer within seconds.
+    func inspect(_ instance: String, _ question: InstanceQuestion) async throws -> InstanceFacts
     /// Has endpoints lead nobody new to a reader that is about to be removed.
     func retireInstance(_ id: String) async throws
     func removeInstance(_ id: String) async throws

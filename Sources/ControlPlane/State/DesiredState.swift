@@ -29,6 +29,8 @@ package struct DesiredState: Sendable {
     package var globalClusters: [String: GlobalClusterRecord] = [:]
     package var topics: [String: TopicRecord] = [:]
     package var waitingMessages: [String: WaitingMessageRecord] = [:]
+    package var logGroups: [String: LogGroupRecord] = [:]
+    package var scalableTargets: [String: ScalableTargetRecord] = [:]
 
     /// One kind of record, and where a state has those.
     private struct Table: Sendable {
@@ -49,7 +51,8 @@ package struct DesiredState: Sendable {
         Table(\.vpcs), Table(\.vpcEndpoints), Table(\.securityGroups), Table(\.events), Table(\.subscriptions),
         Table(\.catalogs), Table(\.secrets),
         Table(\.alarms), Table(\.alarmChanges), Table(\.identities), Table(\.managedPolicies), Table(\.migrations),
-        Table(\.globalClusters), Table(\.topics), Table(\.waitingMessages),
+        Table(\.globalClusters), Table(\.topics), Table(\.waitingMessages), Table(\.logGroups),
+        Table(\.scalableTargets),
     ]
 
     package init() {}

@@ -118,6 +118,7 @@ package struct ClusterRecord: StateRecord {
     /// Before it, `StorageType` does not become I/O-Optimized once more.
     package var ioOptimizedNext: Timestamp?
     package var logExports: [String]
+    package var monitoring: Monitoring?
     package var isDeletionProtected: Bool
     package var copiesTagsToSnapshots: Bool
     package var upgradesMinorVersions: Bool
@@ -177,6 +178,7 @@ package struct InstanceRecord: StateRecord {
     package var isPubliclyAccessible: Bool
     package var copiesTagsToSnapshots: Bool
     package var tags: [Tag]
+    package var monitoring: Monitoring?
     /// Raised by everything that restarts the engine; 0 is an engine that was found running and never touched.
     package var generation: Int
     package var applied: Applied?

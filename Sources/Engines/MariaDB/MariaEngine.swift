@@ -22,11 +22,10 @@ package struct MariaEngine: EngineAdapter {
     package let logPaths: [String] = []
     package var scratchDirectories: [String] { [temporaryDirectory, relayDirectory] }
 
-    package var logFile: String { "\(settings.directory)/mariadb.log" }
+    package var logFile: String { EngineLog.error.path(in: settings.directory) }
     package var creationLogFile: String { "\(settings.directory)/install.log" }
-    package var logFiles: [String] { [logFile, generalLog, slowLog] }
-    private var generalLog: String { "\(settings.directory)/general.log" }
-    private var slowLog: String { "\(settings.directory)/slow.log" }
+    private var generalLog: String { EngineLog.general.path(in: settings.directory) }
+    private var slowLog: String { EngineLog.slowQuery.path(in: settings.directory) }
 
     /// SIGTERM flushes what is dirty and ends sessions.
     package var stopSignal: Int32 { SIGTERM }

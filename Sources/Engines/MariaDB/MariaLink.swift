@@ -15,6 +15,10 @@
 /// between the two leaves a transaction that only its readers know. Nobody will ever finish it there, and replay would wait for
 /// its locks. So a reader that holds anything prepared when it comes to the start of a writer is mounted anew.
 final class MariaLink: EngineLink {
+    /// Of a row of the process list: whether it is one of the instance's own sessions.
+    private static let isOwn =
+        "(user IN ('\(MariaAccounts.watcher)', '\(MariaReplication.link)') AND host = 'localhost')"
+
     private let session: MariaSession
     private let replication: MariaReplication
     /// Who vouches for the writer: see `MariaReplication.following`.
@@ -69,18 +73,47 @@ final class MariaLink: EngineLink {
     }
 
     func users(besides readers: ReplicationAccount) throws -> Int {
-        let own = [MariaAccounts.watcher, MariaReplication.link].map(MariaAccounts.literal).joined(separator: ", ")
         let row = try session.run(
             """
             SELECT COUNT(*) AS users FROM information_schema.processlist
             WHERE command <> 'Daemon' AND user NOT IN ('system user', \(MariaAccounts.literal(readers.user)))
-                AND NOT (user IN (\(own)) AND host = 'localhost')
+                AND NOT \(Self.isOwn)
             """
         ).first
         guard let count = row?["users"].flatMap({ Int($0) }) else {
             throw EngineSilence("MariaDB does not say who uses it")
         }
         return count
+    }
+
+    /// MariaDB has wait events in its performance schema alone, which is off: a thread's state stands for them
+    /// (mariadb.com/kb/en/general-thread-states). That does not show a wait for a row, which InnoDB's transactions do.
+    func activeSessions() throws -> [ActiveSession] {
+        try session.run(
+            """
+            SELECT user, SUBSTRING_INDEX(host, ':', 1) AS address, db, LEFT(info, 4096) AS statement,
+                IF(trx_state = 'LOCK WAIT', 'Waiting for row lock', state) AS doing
+            FROM information_schema.processlist LEFT JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id
+            WHERE command IN ('Query', 'Execute') AND user <> 'system user' AND NOT \(Self.isOwn)
+            """
+        ).map { row in
+            let state = row["doing"] ?? ""
+            var session = ActiveSession(wait: Self.waitType(of: state).map { (type: $0, name: state) })
+            (session.user, session.host, session.database) = (row["user"] ?? "", row["address"] ?? "", row["db"] ?? "")
+            session.setStatement(row["statement"] ?? "", of: .mariadb)
+            return session
+        }
+    }
+
+    /// By PostgreSQL's names; nil: it is no wait.
+    private static func waitType(of state: String) -> String? {
+        switch state.lowercased() {
+        case "commit": "IO"
+        case "user sleep": "Timeout"
+        case "writing to net", "reading from net": "Client"
+        case let other where other.hasSuffix(" lock"): "Lock"
+        case let other: other.hasPrefix("waiting") ? "IPC" : nil
+        }
     }
 
     func close() { session.leave() }

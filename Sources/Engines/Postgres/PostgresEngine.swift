@@ -24,8 +24,7 @@ package struct PostgresEngine: EngineAdapter {
     package let scratchDirectories: [String] = []
     private static let standbySignal = "standby.signal"
 
-    package var logFile: String { "\(settings.directory)/postgres.log" }
-    package var logFiles: [String] { [logFile] }
+    package var logFile: String { EngineLog.postgresql.path(in: settings.directory) }
     package var creationLogFile: String { "\(settings.directory)/initdb.log" }
 
     package var stopSignal: Int32 { SIGINT }

@@ -48,7 +48,9 @@ package final class PostgresLink: EngineLink {
 
     /// The first row of a statement's result, NULL as nil; empty if there is no row.
     @discardableResult
-    package func query(_ text: String) throws -> [String?] {
+    package func query(_ text: String) throws -> [String?] { try rows(text).first ?? [] }
+
+    private func rows(_ text: String) throws -> [[String?]] {
         try transmit(UInt8(ascii: "Q"), Array(text.utf8) + [0])
         return try answer()
     }
@@ -119,6 +121,25 @@ package final class PostgresLink: EngineLink {
         return count
     }
 
+    /// postgresql.org/docs/15/monitoring-stats.html#MONITORING-PG-STAT-ACTIVITY-VIEW
+    package func activeSessions() throws -> [ActiveSession] {
+        try rows(
+            """
+            SELECT wait_event_type, wait_event, usename, host(client_addr), datname, application_name, query
+            FROM pg_stat_activity WHERE state = 'active' AND application_name <> 'borealis'
+                AND backend_type IN ('client backend', 'parallel worker', 'autovacuum worker')
+            """
+        ).compactMap { row in
+            guard row.count == 7 else { return nil }
+            let texts = row.map { $0 ?? "" }
+            var session = ActiveSession(wait: row[0].map { (type: $0, name: texts[1]) })
+            (session.user, session.host, session.database) = (texts[2], texts[3], texts[4])
+            session.application = texts[5]
+            session.setStatement(texts[6], of: .postgres)
+            return session
+        }
+    }
+
     // MARK: - Messages
 
     /// `0/16B3740` as a number.
@@ -144,16 +165,16 @@ package final class PostgresLink: EngineLink {
     }
 
     /// Reads up to ReadyForQuery. Throws the first error that the server reports.
-    private func answer() throws -> [String?] {
-        var row: [String?]?
+    private func answer() throws -> [[String?]] {
+        var rows: [[String?]] = []
         var failure: String?
         while true {
             let (type, body) = try receive()
             switch type {
             case UInt8(ascii: "Z"):
                 if let failure { throw EngineError("PostgreSQL says: \(failure)", remedy: "see its log") }
-                return row ?? []
-            case UInt8(ascii: "D") where row == nil: row = Self.values(in: body)
+                return rows
+            case UInt8(ascii: "D"): rows.append(Self.values(in: body))
             case UInt8(ascii: "E"):
                 failure = failure ?? Self.message(in: body)
                 // A fatal error ends the session without ReadyForQuery; so does one during the login.

@@ -58,6 +58,8 @@ package struct AdminRequest: Codable, Sendable {
         case users
         /// What the clients of an instance (`instance`) did, as `activity`, but for the batches that are `done`.
         case activity
+        /// What an instance (`instance`) says to a `question`, as `facts`.
+        case inspect
         /// A host: do what `order` says. Answered with `report`, as is `watch`.
         case host
     }
@@ -76,6 +78,7 @@ package struct AdminRequest: Codable, Sendable {
     package var isFresh: Bool?
     /// Names of batches that somebody has elsewhere by now.
     package var done: [String]?
+    package var question: InstanceQuestion?
     package var keys: KeyOrder?
     package var order: HostOrder?
     /// A host: who asks. Without it only `claim` is answered.
@@ -121,6 +124,7 @@ package struct AdminReply: Codable, Sendable {
     package var users: Int?
     package var backtrack: BacktrackReport?
     package var activity: [ActivityBatch]?
+    package var facts: InstanceFacts?
     package var report: HostReport?
     /// Another machine has the region, and its orders are followed.
     package var term: Term?

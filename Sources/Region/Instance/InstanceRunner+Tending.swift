@@ -120,9 +120,13 @@ extension InstanceRunner {
         var link: (any EngineLink)?
         // It is told until it has taken it.
         var mustTell = true
-        defer { link?.close() }
+        defer {
+            link?.close()
+            sessions.close(ifUnusedFor: .zero)
+        }
         while isOurs(process) {
             let began = ContinuousClock.now
+            sessions.close(ifUnusedFor: .seconds(10))
             if state.withLock({ $0.tending.takeNews() }) { mustTell = true }
             do {
                 let open = try link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)

@@ -83,6 +83,7 @@ package final class InstanceRunner: Sendable {
     let networkFault: NetworkFault
     /// What its clients did, on the way to the cluster's activity stream.
     let activity: ActivitySpool
+    let sessions = SessionWatch()
 
     /// - Parameters:
     ///   - shim: the installed shim library
@@ -542,7 +543,7 @@ package final class InstanceRunner: Sendable {
                 if becomeAvailable(process), engine.settings.replication != nil {
                     Thread.detachNewThread { [self] in tend(process) }
                 }
-                engine.logFiles.forEach(LogFile.rotate)
+                for log in EngineLog.allCases { LogFile.rotate(log.path(in: engine.settings.directory)) }
                 watchDurability(of: process)
             case .notYet(let text), .silent(let text):
                 state.withLock { state in

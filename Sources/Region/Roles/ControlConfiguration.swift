@@ -81,6 +81,10 @@ package struct ControlConfiguration: Codable, Sendable {
     package var audit: String { directory.audit }
     /// The directory of Kinesis' streams.
     package var streams: String { directory.streams }
+    /// The file of Performance Insights.
+    package var insights: String { "\(directory.path)/insights.sqlite" }
+    /// The file of CloudWatch Logs.
+    package var exportedLogs: String { "\(directory.path)/logs.sqlite" }
     /// The file of CloudWatch's samples.
     package var metrics: String { directory.metrics }
     /// The certificate of the region's authority.

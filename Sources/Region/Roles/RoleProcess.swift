@@ -177,6 +177,9 @@ package final class RoleProcess: Sendable {
         case .settle: try instance(of: request).settle()
         case .users: reply.users = try instance(of: request).countUsers()
         case .activity: reply.activity = try instance(of: request).activity.take(without: request.done ?? [])
+        case .inspect:
+            guard let question = request.question else { throw Self.unclear }
+            reply.facts = try instance(of: request).answer(question)
         case .rotateKeys, .keys, .mount, .cluster, .endpoints, .backups, .host: throw Self.unclear
         }
         return reply

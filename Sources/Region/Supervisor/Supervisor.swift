@@ -358,6 +358,8 @@ package final class Supervisor: Sendable {
             // A batch may have a megabyte, and its machine a slow network.
             reply.activity = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 20)
                 .activity
+        case .inspect:
+            reply.facts = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 5).facts
         case .endpoints:
             if let report = request.endpoints { take(report) }
             reply.topology = try ownTopology()

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package import AWSProtocol
+
+/// A cluster whose number of readers is looked after by Application Auto Scaling.
+package struct ScalableTargetRecord: StateRecord {
+    package static let kind = "scalableTarget"
+    /// Readers that have it were made for a target, and no others are removed for one.
+    static let tagKey = "application-autoscaling:resourceId"
+
+    /// Keeps the average of a metric over the readers near a value.
+    package struct Policy: Codable, Equatable, Sendable {
+        package enum Metric: String, Codable, Sendable {
+            case processors = "RDSReaderAverageCPUUtilization"
+            case connections = "RDSReaderAverageDatabaseConnections"
+        }
+
+        package var name: String
+        /// In its ARN, and in the names of its alarms.
+        package var token: String
+        package var metric: Metric
+        package var target: Double
+        /// As they were given; nil: 300.
+        package var outCooldownSeconds: Int?
+        package var inCooldownSeconds: Int?
+        package var disablesScaleIn: Bool?
+        package var created: Timestamp
+    }
+
+    /// A change of the number of readers.
+    package struct Activity: Codable, Equatable, Sendable {
+        package var id: String
+        package var readers: Int
+        package var cause: String
+        package var began: Timestamp
+        /// Nil: it is under way.
+        package var ended: Timestamp?
+        package var failure: String?
+    }
+
+    /// The cluster's name.
+    package var id: String
+    /// In its ARN.
+    package var token: String
+    package var readers: ClosedRange<Int>
+    /// As it was given; it means nothing here.
+    package var role: String
+    /// The members of `SuspendedState` that are true.
+    package var suspended: Set<String> = []
+    package var created: Timestamp
+    package var tags: [Tag]
+    package var policies: [Policy] = []
+    /// The newest first.
+    package var activities: [Activity] = []
+}
+
+extension ScalableTargetRecord {
+    var resourceID: String { "cluster:\(id)" }
+
+    func arn(_ account: Account) -> String { account.scalableTargetARN(token) }
+
+    func arn(of policy: Policy, _ account: Account) -> String {
+        "arn:aws:autoscaling:\(account.region):\(account.id):scalingPolicy:\(policy.token):resource/rds/\(resourceID)"
+            + ":policyName/\(policy.name)"
+    }
+
+    func metric(of policy: Policy) -> MetricName {
+        MetricName(policy.metric == .processors ? "CPUUtilization" : "DatabaseConnections", .role("READER", of: id))
+    }
+
+    func alarmName(of policy: Policy, isHigh: Bool) -> String {
+        "TargetTracking-\(resourceID)-Alarm\(isHigh ? "High" : "Low")-\(policy.token)"
+    }
+
+    /// As at AWS: three minutes above the value, and fifteen below nine tenths of it.
+    func alarms(of policy: Policy, _ account: Account) -> [AlarmRecord] {
+        let metric = metric(of: policy)
+        return (policy.disablesScaleIn == true ? [true] : [true, false]).map { isHigh in
+            AlarmRecord(
+                id: alarmName(of: policy, isHigh: isHigh),
+                description: "DO NOT EDIT OR DELETE. For TargetTrackingScaling policy \(arn(of: policy, account)).",
+                actions: AlarmRecord.Actions(alarm: [arn(of: policy, account)]), hasActions: true,
+                namespace: MetricName.namespace, metric: metric.name,
+                dimensions: metric.dimensions.map { AlarmRecord.Dimension(name: $0.name, value: $0.value) },
+                statistic: "Average", period: 60, evaluationPeriods: isHigh ? 3 : 15,
+                threshold: isHigh ? policy.target : 0.9 * policy.target, comparison: isHigh ? .greater : .less,
+                tags: [],
+                configured: .now, state: .insufficientData, reason: AlarmRecord.initialReason, updated: .now,
+                changed: .now, isUnchecked: true)
+        }
+    }
+}
+
+extension Account {
+    func scalableTargetARN(_ token: String) -> String {
+        "arn:aws:application-autoscaling:\(region):\(id):scalable-target/\(token)"
+    }
+}
+
+extension InstanceRecord {
+    var isAutoScaled: Bool { tags.contains { $0.key == ScalableTargetRecord.tagKey } }
+}
+
+extension DesiredState {
+    /// With their alarms.
+    mutating func removePolicies(of target: String, where isRemoved: (ScalableTargetRecord.Policy) -> Bool) {
+        guard let record = scalableTargets[target] else { return }
+        for policy in record.policies.filter(isRemoved) {
+            for isHigh in [true, false] { alarms[record.alarmName(of: policy, isHigh: isHigh)] = nil }
+        }
+        scalableTargets[target]?.policies.removeAll(where: isRemoved)
+    }
+
+    /// Its readers stay.
+    mutating func removeScalableTarget(_ id: String) {
+        removePolicies(of: id) { _ in true }
+        scalableTargets[id] = nil
+    }
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package import AWSProtocol
+internal import Engines
+package import Logging
+
+/// Looks once a second at the sessions of the instances that have Performance Insights, and keeps their load.
+///
+/// Each minute, and before somebody reads, the new looks are added to three series: so a year is read as quickly as an hour.
+package actor LoadRecorder {
+    /// One of the series.
+    private struct Resolution {
+        /// Of a period, and of a chunk.
+        let seconds: Int
+        let chunkSeconds: Int
+        let daysMax: Int
+
+        func group(of instance: InstanceRecord) -> String { "\(instance.resourceID)/\(seconds)" }
+    }
+
+    /// From the coarsest.
+    private static let resolutions = [
+        Resolution(seconds: 3600, chunkSeconds: 86400, daysMax: 731),
+        Resolution(seconds: 60, chunkSeconds: 3600, daysMax: 62), Resolution(seconds: 1, chunkSeconds: 60, daysMax: 7),
+    ]
+    private static let series = "load"
+
+    private let keeper: StateKeeper
+    private let plane: any DataPlane
+    private let store: SealedStore
+    private let logger: Logger
+    /// By `DbiResourceId`, as are the next two.
+    private var asked: Set<String> = []
+    private var unstored: [String: Load] = [:]
+    /// Since the last of CloudWatch's samples.
+    private var tallies: [String: (looks: Double, running: Double, waiting: Double)] = [:]
+
+    package init(keeper: StateKeeper, plane: any DataPlane, store: SealedStore, logger: Logger) {
+        self.keeper = keeper
+        self.plane = plane
+        self.store = store
+        self.logger = logger
+    }
+
+    private var watched: [InstanceRecord] { keeper.state.instances.values.filter { $0.monitoring?.insights != nil } }
+
+    /// Until the task is cancelled.
+    func run() async {
+        await withDiscardingTaskGroup { group in
+            var minute: Int64?
+            while !Task.isCancelled {
+                let (seen, now, instances) = (keeper.version, Timestamp.now, watched)
+                for instance in instances where instance.mayRun && asked.insert(instance.resourceID).inserted {
+                    group.addTask { await self.look(at: instance, second: Int(now.seconds)) }
+                }
+                if minute != now.seconds / 60 { group.addTask { await self.storeAll(now: now) } }
+                minute = now.seconds / 60
+                if instances.isEmpty {
+                    await keeper.awaitChange(since: seen, for: .seconds(60))
+                } else {
+                    try? await Task.sleep(for: .milliseconds(1000 - Timestamp.now.milliseconds % 1000))
+                }
+            }
+        }
+    }
+
+    /// A second in which an engine does not answer has no look.
+    package func look(at instance: InstanceRecord, second: Int) async {
+        defer { asked.remove(instance.resourceID) }
+        guard let sessions = try? await plane.inspect(instance.planeID, .sessions).sessions else { return }
+        unstored[instance.resourceID, default: Load()].add(sessions, at: second)
+        unstored[instance.resourceID]?.reduce()
+        let running = sessions.count { $0.waitType == ActiveSession.running }
+        let old = tallies[instance.resourceID] ?? (0, 0, 0)
+        tallies[instance.resourceID] = (
+            old.looks + 1, old.running + Double(running), old.waiting + Double(sessions.count - running)
+        )
+    }
+
+    /// The averages since the last call, for CloudWatch.
+    func takeReadings() -> [MetricReading] {
+        defer { tallies = [:] }
+        return watched.flatMap { instance -> [MetricReading] in
+            guard let (looks, running, waiting) = tallies[instance.resourceID] else { return [] }
+            return [("DBLoad", running + waiting), ("DBLoadCPU", running), ("DBLoadNonCPU", waiting)].map {
+                MetricReading(.instance(instance.planeID), $0.0, "None", $0.1 / looks)
+            }
+        }
+    }
+
+    // MARK: - The store
+
+    /// Stores what is new, and lets go of what is too old or nobody's any more.
+    package func storeAll(now: Timestamp) async {
+        let instances = watched
+        unstored = unstored.filter { id, _ in instances.contains { $0.resourceID == id } }
+        var kept: [String: Int64] = [:]
+        for instance in instances {
+            await attempt { try await self.storeNew(of: instance) }
+            for resolution in Self.resolutions {
+                let days = min(resolution.daysMax, instance.monitoring?.insights?.retentionDays ?? 0)
+                let seconds = Int64(days * 86400 + resolution.chunkSeconds)
+                kept[resolution.group(of: instance)] = (now.seconds - seconds) * 1000
+            }
+        }
+        await attempt { [kept] in try await self.store.keep(kept) }
+    }
+
+    private func attempt(_ body: () async throws -> Void) async {
+        do { try await body() } catch { logger.warning("load is not stored", metadata: ["error": "\(error)"]) }
+    }
+
+    private func storeNew(of instance: InstanceRecord) async throws {
+        guard let new = unstored.removeValue(forKey: instance.resourceID) else { return }
+        let key = instance.monitoring?.insights?.masterKey
+        for resolution in Self.resolutions {
+            let series = SealedStore.Series(Self.series, of: resolution.group(of: instance))
+            let (length, period) = (resolution.chunkSeconds, resolution.seconds)
+            for start in Set(new.looks.keys.map { $0 / length * length }) {
+                try await store.update(series, at: Int64(start) * 1000, under: key) { (old: Load?) in
+                    var load = old ?? Load()
+                    load.add(new, in: start..<start + length, period: period)
+                    load.reduce()
+                    return load
+                }
+            }
+        }
+    }
+
+    /// - Parameters:
+    ///   - seconds: since 1970, whole periods
+    ///   - period: seconds; 1, or whole minutes
+    /// - Throws: `KeyRefusal` while its key cannot be used
+    package nonisolated func load(of instance: InstanceRecord, in seconds: Range<Int>, period: Int) async throws -> Load
+    {
+        try await storeNew(of: instance)
+        var load = Load()
+        guard let resolution = Self.resolutions.first(where: { period % $0.seconds == 0 }) else { return load }
+        let times = Int64(seconds.lowerBound - resolution.chunkSeconds + 1) * 1000..<Int64(seconds.upperBound) * 1000
+        for chunk in try await store.chunks(of: resolution.group(of: instance), in: times) {
+            load.add(try chunk.value(), in: seconds, period: period)
+        }
+        return load
+    }
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Foundation
+
+/// The way to engines' log files. Those of this machine are read directly, so also while their instances are stopped.
+package struct InstanceLogs: Sendable {
+    private let directory: String
+    private let plane: any DataPlane
+
+    /// - Parameter directory: has one of each instance of this machine
+    package init(directory: String, plane: any DataPlane) {
+        self.directory = directory
+        self.plane = plane
+    }
+
+    func ask(_ question: LogQuestion, of instance: InstanceRecord) async throws -> InstanceFacts {
+        let engine = "\(directory)/\(instance.planeID)/engine"
+        guard FileManager.default.fileExists(atPath: engine) else {
+            return try await plane.inspect(instance.planeID, .logs(question))
+        }
+        return try await Blocking.run { try question.answer(in: engine) }
+    }
+}

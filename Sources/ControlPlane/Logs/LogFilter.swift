@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package import AWSProtocol
+internal import Foundation
+
+/// A filter pattern of terms: `ERROR "duplicate key" -orders`, or `?ERROR ?FATAL` for any of them. Case counts.
+///
+/// <https://docs.aws.amazon.com/AmazonCloudWatch/latest/logs/FilterAndPatternSyntax.html#matching-terms-unstructured-log-events>
+package struct LogFilter: Sendable {
+    private var required: [String] = []
+    private var alternatives: [String] = []
+    private var excluded: [String] = []
+
+    package init(_ pattern: String) throws(AWSError) {
+        guard pattern.count <= 1024, pattern.count(where: { $0 == "\"" }) % 2 == 0 else {
+            throw .invalidValue("A filter pattern has at most 1024 characters, and closes its quotes.")
+        }
+        for match in pattern.matches(of: /([?-]?)(?:"([^"]*)"|([^\s"]+))/) {
+            if let first = match.3?.first, "{[%".contains(first) {
+                throw .invalidValue(
+                    "This region matches terms, and no JSON, fields or regular expressions. Put \(first) in quotes.")
+            }
+            let term = String(match.2 ?? match.3 ?? "")
+            switch match.1 {
+            case _ where term.isEmpty: continue
+            case "?": alternatives.append(term)
+            case "-": excluded.append(term)
+            default: required.append(term)
+            }
+        }
+    }
+
+    package func admits(_ message: String) -> Bool {
+        let has = { (term: String) in message.utf8.firstRange(of: term.utf8) != nil }
+        // As at AWS, alternatives count where nothing is required.
+        let isWanted =
+            required.isEmpty ? alternatives.isEmpty || alternatives.contains(where: has) : required.allSatisfy(has)
+        return isWanted && !excluded.contains(where: has)
+    }
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A session that works on a statement, or waits in one, at the moment of a look. Those that are alike are equal.
+package struct ActiveSession: Codable, Hashable, Sendable {
+    /// Stands for the wait event of a session that has none: it runs, or waits for a processor.
+    package static let running = "CPU"
+    /// Bytes of a statement that are kept.
+    private static let statementBytesMax = 4096
+
+    /// Such as `Lock`.
+    package var waitType: String
+    /// With its type: `Lock:transactionid`.
+    package var waitEvent: String
+    package var user = ""
+    /// The client's address; empty for the engine's own workers.
+    package var host = ""
+    package var database = ""
+    package var application = ""
+    /// As it was sent; one that may have a password in it is as `digest`.
+    package var statement = ""
+    /// The statement without its values: see `StatementDigest`.
+    package var digest = ""
+
+    /// - Parameter wait: nil: it runs
+    package init(wait: (type: String, name: String)?) {
+        waitType = wait?.type ?? Self.running
+        waitEvent = wait.map { "\($0.type):\($0.name)" } ?? Self.running
+    }
+
+    package mutating func setStatement(_ text: String, of engine: EngineKind) {
+        let cut = String(decoding: text.utf8.prefix(Self.statementBytesMax), as: UTF8.self)
+        let lowered = cut.lowercased()
+        digest = StatementDigest.text(of: cut, for: engine)
+        statement = ["password", "identified"].contains { lowered.contains($0) } ? digest : cut
+    }
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Synchronization
+
+extension InstanceRunner {
+    func answer(_ question: InstanceQuestion) throws -> InstanceFacts {
+        switch question {
+        case .sessions:
+            guard state.withLock({ $0.phase == .available }) else {
+                throw RegionError("\(role.id) accepts no connections now", remedy: "see `borealis status`")
+            }
+            return InstanceFacts(try sessions.look(at: engine))
+        case .logs(let question): return try question.answer(in: engine.settings.directory)
+        case .machine:
+            let pid = state.withLock { $0.enginePid }
+            return InstanceFacts(MachineSample(engine: pid, directory: role.directory))
+        }
+    }
+}
+
+/// Looks at an engine's sessions over a link that stays open in between: a log-in costs the engine far more than a look.
+///
+/// It is not the link of `Tending`, which waits with the commits, and those are the moments that somebody wants to see.
+final class SessionWatch: Sendable {
+    private static let linkMilliseconds = 2000
+
+    private let open = Mutex<(link: any EngineLink, used: ContinuousClock.Instant)?>(nil)
+
+    func look(at engine: any EngineAdapter) throws -> [ActiveSession] {
+        try open.withLock { open in
+            do {
+                let link = try open?.link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
+                open = (link, .now)
+                return try link.activeSessions()
+            } catch {
+                open?.link.close()
+                open = nil
+                throw error
+            }
+        }
+    }
+
+    /// Waits for nobody: a link that is in use stays.
+    func close(ifUnusedFor time: Duration) {
+        open.withLockIfAvailable { open in
+            guard let used = open?.used, used + time <= .now else { return }
+            open?.link.close()
+            open = nil
+        }
+    }
+}
