@@ -10,7 +10,7 @@ import pytest
 from conftest import ONCE
 from harness.region import until
 from test_clusters import ask, authority
-from test_proxies import create as create_proxy
+from test_proxies import available, create as create_proxy
 from test_resources import refused
 
 CLUSTER, INSTANCE = "AWS::RDS::DBCluster", "AWS::RDS::DBInstance"
@@ -96,6 +96,7 @@ def test_proxies(api):
     name = create_proxy(api)["DBProxyName"]
     try:
         assert verdicts(api, "AWS::RDS::DBProxy", name) == {"rds-proxy-tls-encryption": False}
+        available(api, name)
         api.rds.modify_db_proxy(DBProxyName=name, RequireTLS=True)
         assert verdicts(api, "AWS::RDS::DBProxy", name) == {"rds-proxy-tls-encryption": True}
     finally:
