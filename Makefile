@@ -7,8 +7,6 @@ SHELL := /bin/bash
 export PATH := $(PATH):/opt/swift/usr/bin:/usr/local/swift/usr/bin:$(HOME)/.local/share/swiftly/bin
 SWIFT := swift
 BOREALIS := .build/release/borealis
-# Without testable imports the tests link the very objects that `build` has made; with them all would be built again.
-UNIT := timeout 2400 $(SWIFT) test -c release --disable-testable-imports
 SEEDS ?= 1..2000
 MINUTES ?= 10
 ENGINE ?= postgres
@@ -36,12 +34,12 @@ shim:
 test: setup build
 	scripts/check-purity
 	$(MAKE) --no-print-directory -s -C Shim check
-	$(UNIT)
+	scripts/test-unit
 	scripts/test
 
-## Unit tests and the simulator's short form alone.
+## Unit tests and the simulator's short form alone: make unit ARGS="--filter SnapshotTests"
 unit: build
-	$(UNIT)
+	scripts/test-unit $(ARGS)
 
 ## Tests with real engines alone.
 integration: build

@@ -54,10 +54,10 @@ import Testing
         await plane.keepHistory(of: "c", from: Self.past(1800))
         try await fixture.reconcile(plane) { $0.clusters["c"]?.backtrackFrom != nil }
         #expect(await plane.backtrackWindows == ["c": 7200])
-        #expect(await refusal { try await goBack(-60) } == "InvalidParameterValue")
-        #expect(await refusal { try await goBack(1900) } == "InvalidParameterValue")
+        #expect(await refusal { try await goBack(-3600) } == "InvalidParameterValue")
+        #expect(await refusal { try await goBack(5400) } == "InvalidParameterValue")
 
-        let asked = try await goBack(1900, ["UseEarliestTimeOnPointInTimeUnavailable": true])
+        let asked = try await goBack(5400, ["UseEarliestTimeOnPointInTimeUnavailable": true])
         #expect(asked["Status"]?.string == "applying")
         #expect(fixture.keeper.state.clusters["c"]?.status.rawValue == "backtracking")
         #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")

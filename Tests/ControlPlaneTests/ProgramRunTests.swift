@@ -4,11 +4,9 @@ import ControlPlane
 import Testing
 
 @Suite struct ProgramRunTests {
-    @Test func `a program that does not end is killed`() {
-        let began = ContinuousClock.now
-        let sleep = ProgramRun("/bin/sleep", arguments: ["60"], limit: .milliseconds(100))
-        #expect(throws: ControlError.self) { try sleep.text() }
-        #expect(began.duration(to: .now) < .seconds(30))
+    @Test(.mustEnd) func `a program that does not end is killed`() {
+        let sleep = ProgramRun("/bin/sleep", arguments: ["600"], limit: .milliseconds(100))
+        #expect { try sleep.text() } throws: { "\($0)".contains("was killed") }
     }
 
     @Test func `what a program prints is its text, whatever its input`() throws {

@@ -97,7 +97,7 @@ import Testing
         try await fixture.keeper.update { $0.clusters["c"]?.automaticRestart = Self.past }
         // The store takes one change more and then none: what it has then is what the next control plane begins with.
         await fixture.store.refuse(after: 1)
-        try await fixture.reconcile(plane, for: .milliseconds(300))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status != .stopped }
         let kept = try DesiredState(try await fixture.store.load())
         #expect(kept.clusters["c"]?.status == .starting)
         #expect(kept.instances.values.map(\.status) == [.starting, .starting])
@@ -140,10 +140,10 @@ import Testing
         try await settle("c")
         await plane.refuseFailovers()
         _ = try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"])
-        try await fixture.reconcile(plane, for: .seconds(1))
-        // Four on a machine that has nothing else to do, where there are twenty passes.
-        let refusals = await plane.refusals
-        #expect((1...8).contains(refusals))
+        let began = ContinuousClock.now
+        while await plane.refusals == 0 { try await fixture.reconcile(plane, for: .seconds(1)) }
+        // Four a second at most, where there are twenty passes.
+        #expect(await Double(plane.refusals) <= 8 * (began.duration(to: .now) / .seconds(1)))
     }
 
     @Test(.mustEnd) func `a writer that is promoted again is told of as such`() async throws {

@@ -256,19 +256,20 @@ import Testing
             }
             return nil
         }
-        func ago(_ seconds: Double) -> AWSValue {
-            .timestamp(Timestamp(milliseconds: Int64((Date.now.timeIntervalSince1970 - seconds) * 1000)))
+        let now = Date.now
+        func ago(_ hours: Double) -> AWSValue {
+            .timestamp(Timestamp(milliseconds: Int64((now.timeIntervalSince1970 - hours * 3600) * 1000)))
         }
-        #expect(await code(["RestoreToTime": ago(20)]) == "InvalidRestoreFault")
-        await plane.backUp("c", from: .now.addingTimeInterval(-60), to: .now.addingTimeInterval(-30))
+        #expect(await code(["RestoreToTime": ago(1)]) == "InvalidRestoreFault")
+        await plane.backUp("c", from: now - 3 * 3600, to: now - 2 * 3600)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
-        #expect(await code(["RestoreToTime": ago(90)]) == "InvalidRestoreFault")
-        #expect(await code(["RestoreToTime": ago(-90)]) == "InvalidRestoreFault")
+        #expect(await code(["RestoreToTime": ago(4)]) == "InvalidRestoreFault")
+        #expect(await code(["RestoreToTime": ago(-1)]) == "InvalidRestoreFault")
         #expect(await code([:]) == "InvalidParameterCombination")
         for other in ["UseLatestRestorableTime": true, "RestoreType": "copy-on-write"] as [String: AWSValue] {
-            #expect(await code(["RestoreToTime": ago(20), other.key: other.value]) == "InvalidParameterCombination")
+            #expect(await code(["RestoreToTime": ago(1), other.key: other.value]) == "InvalidParameterCombination")
         }
-        #expect(await code(["RestoreToTime": ago(20)]) == nil)
+        #expect(await code(["RestoreToTime": ago(1)]) == nil)
     }
 
     @Test func `the earliest moment that is told can be restored`() async throws {
