@@ -47,19 +47,12 @@ package actor LoadRecorder {
     /// Until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
-            var minute: Int64?
-            while !Task.isCancelled {
-                let (seen, now, instances) = (keeper.version, Timestamp.now, watched)
-                for instance in instances where instance.mayRun && asked.insert(instance.resourceID).inserted {
+            var ticker = Ticker(keeper)
+            while let (now, isNewMinute) = await ticker.next(isIdle: watched.isEmpty) {
+                for instance in watched where instance.mayRun && asked.insert(instance.resourceID).inserted {
                     group.addTask { await self.look(at: instance, second: Int(now.seconds)) }
                 }
-                if minute != now.seconds / 60 { group.addTask { await self.storeAll(now: now) } }
-                minute = now.seconds / 60
-                if instances.isEmpty {
-                    await keeper.awaitChange(since: seen, for: .seconds(60))
-                } else {
-                    try? await Task.sleep(for: .milliseconds(1000 - Timestamp.now.milliseconds % 1000))
-                }
+                if isNewMinute { group.addTask { await self.storeAll(now: now) } }
             }
         }
     }

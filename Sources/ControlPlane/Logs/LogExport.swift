@@ -30,7 +30,11 @@ actor LogExport {
         let log: EngineLog?
         let intervalSeconds: Int
 
-        var name: String { "\(instance.resourceID)/\(log?.rawValue ?? LogGroupRecord.osMetrics)" }
+        var name: String { Self.name(of: log, instance) }
+
+        static func name(of log: EngineLog?, _ instance: InstanceRecord) -> String {
+            "\(instance.resourceID)/\(log?.rawValue ?? LogGroupRecord.osMetrics)"
+        }
     }
 
     init(keeper: StateKeeper, plane: any DataPlane, logs: InstanceLogs, store: SealedStore, logger: Logger) {
@@ -44,22 +48,15 @@ actor LogExport {
     /// Until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
-            var minute: Int64?
-            while !Task.isCancelled {
-                let (seen, now, sources) = (keeper.version, Timestamp.now, sources)
+            var ticker = Ticker(keeper)
+            while let (now, isNewMinute) = await ticker.next(isIdle: sources.isEmpty) {
                 for source in sources where source.instance.mayRun && receivers.isFree(source.name) {
                     let turn = now.seconds / Int64(source.intervalSeconds)
                     guard turns.updateValue(turn, forKey: source.name) != turn else { continue }
                     receivers.begin(source.name)
                     group.addTask { await self.deliver(source) }
                 }
-                if minute != now.seconds / 60 { group.addTask { await self.letGo(now: now) } }
-                minute = now.seconds / 60
-                if sources.isEmpty {
-                    await keeper.awaitChange(since: seen, for: .seconds(60))
-                } else {
-                    try? await Task.sleep(for: .milliseconds(1000 - Timestamp.now.milliseconds % 1000))
-                }
+                if isNewMinute { group.addTask { await self.letGo(now: now) } }
             }
         }
     }
@@ -131,7 +128,7 @@ actor LogExport {
         let groups = state.logGroups.values.map { ($0.stored, $0.oldest(now: now)) }
         // An export that is turned on again goes on where it was.
         let notes = state.instances.values.flatMap { instance in
-            EngineLog.allCases.map { "\(instance.resourceID)/\($0.rawValue)" }
+            EngineLog.allCases.map { Source.name(of: $0, instance) }
         }
         do { try await store.keep(Dictionary(uniqueKeysWithValues: groups), notes: Set(notes)) } catch {
             logger.warning("old log events stay", metadata: ["error": "\(error)"])
