@@ -83,7 +83,7 @@ extension VolumeDriver {
                         volume: self.configuration.volume, group: group, node: node, file: file, first: at / block,
                         count: count, at: lsn, complete: complete)
                 }, nodes: nodes, patience: patience)
-            try copy(body, count: Int(count), into: buffer, at: Int(at - offset))
+            try BlockAnswer.read(body, into: .init(rebasing: buffer[Int(at - offset)..<Int(until - offset)]))
             at = until
         }
     }
@@ -123,24 +123,5 @@ extension VolumeDriver {
             if bx_monotonic_ns() < deadline { changes.wait(seen: seen, milliseconds: 100) }
         } while bx_monotonic_ns() < deadline && core.withLock({ $0.failure == nil })
         throw DriverError("no node has the blocks: \(failures.joined(separator: "; "))")
-    }
-
-    private func copy(
-        _ answer: ByteBuffer, count: Int, into buffer: UnsafeMutableRawBufferPointer, at start: Int
-    ) throws(DriverError) {
-        var answer = answer
-        for index in 0..<count {
-            guard let checksum: UInt32 = answer.readInteger(endianness: .little) else {
-                throw DriverError("a storage node's answer is too short")
-            }
-            guard checksum != 0 else { continue }
-            guard let block = answer.readSlice(length: Int(BX_BLOCK)), BlockAnswer.checksum(of: block) == checksum
-            else { throw DriverError("a block arrived damaged") }
-            let at = start + index * Int(BX_BLOCK)
-            block.withUnsafeReadableBytes { bytes in
-                let length = min(bytes.count, buffer.count - at)
-                if length > 0 { memcpy(buffer.baseAddress! + at, bytes.baseAddress!, length) }
-            }
-        }
     }
 }

@@ -49,12 +49,14 @@ package final class VolumeReader: Sendable {
     /// Keeps an LSN readable while `body` runs, for a day at most.
     package func holding<T>(_ lsn: LSN, _ body: () throws -> T) rethrows -> T {
         let holder = UInt64.random(in: 1 ... .max)
-        func pin(seconds: UInt32) {
-            _ = askAll({ .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) }, read: { $1 })
-        }
-        pin(seconds: 86_400)
-        defer { pin(seconds: 0) }
+        pin(lsn, holder: holder, seconds: 86_400)
+        defer { pin(lsn, holder: holder, seconds: 0) }
         return try body()
+    }
+
+    /// Takes or renews a lease on an LSN; 0 seconds give it up.
+    func pin(_ lsn: LSN, holder: UInt64, seconds: UInt32) {
+        _ = askAll({ .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) }, read: { $1 })
     }
 
     /// What each node that answers says of itself, and the nodes that do not answer.

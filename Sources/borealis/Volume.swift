@@ -8,7 +8,9 @@ internal import Region
 struct Volume: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Look into volumes, and look after them.",
-        subcommands: [Dump.self, Stat.self, Verify.self, DetachCache.self, Open.self, Replace.self, RotateKey.self])
+        subcommands: [
+            Dump.self, Stat.self, Verify.self, DetachCache.self, Open.self, Export.self, Replace.self, RotateKey.self,
+        ])
 }
 
 /// What the commands about a volume share.

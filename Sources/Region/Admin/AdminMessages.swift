@@ -30,6 +30,8 @@ package struct AdminRequest: Codable, Sendable {
         case keys
         /// Supervisor: a configuration for a copy-on-write mount of a volume (`volume` has its LSN and directory).
         case mount
+        /// Supervisor: where the files of a volume are read (`volume` has its LSN), as `export`.
+        case export
         /// Replaces a storage node: `node` says which. The supervisor reports progress until it is done; a process takes the
         /// order up and answers at once.
         case replaceNode
@@ -135,6 +137,7 @@ package struct AdminReply: Codable, Sendable {
     package var refusal: KeyRefusal?
     /// For `cluster`, where other regions replicate from it.
     package var source: GlobalSource?
+    package var export: VolumeExport.Place?
 
     package init(ok: Bool? = nil, error: String? = nil, note: String? = nil) {
         self.ok = ok
@@ -259,6 +262,8 @@ package struct VolumeOrder: Codable, Hashable, Sendable {
     package var directory: String?
     package var at: UInt64?
     package var port: Int?
+    /// export: whether it is to be of an LSN from which an engine can replicate exactly.
+    package var isForReplica: Bool?
 
     package init(_ action: Action?, cluster: String?) {
         self.action = action

@@ -139,11 +139,7 @@ extension Supervisor {
 
 extension RegionSetup {
     /// For the supervisor's own questions to storage nodes.
-    func reader(of volume: VolumeID) throws -> VolumeReader {
-        let configuration = try base("backup")
-        return try VolumeReader(
-            volume: volume, access: .remote(PeerDirectory(try configuration.peerAddresses()), configuration.security))
-    }
+    func reader(of volume: VolumeID) throws -> VolumeReader { try base("backup").reader(of: volume) }
 
     /// The volume that is to be another one's clone: with the same data key, which is bound to its own name.
     func newClone(of source: VolumeRecord, under masterKey: String?) throws -> VolumeRecord {

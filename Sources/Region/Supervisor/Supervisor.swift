@@ -367,6 +367,9 @@ package final class Supervisor: Sendable {
             guard var order = request.volume else { throw Self.unclear }
             order.cluster = try clusterID(order.cluster)
             reply.path = try makeMount(order)
+        case .export:
+            guard let order = request.volume else { throw Self.unclear }
+            reply.export = try place(of: order)
         case .replaceNode:
             guard let order = request.node else { throw Self.unclear }
             let (note, node) = try replace(order, emit: emit)

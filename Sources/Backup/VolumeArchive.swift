@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import NamespaceCore
+package import VolumeDriver
+internal import VolumeModel
+
+/// The files of a volume as they were at one LSN, as a tar archive that is read from the storage nodes piece by piece.
+///
+/// Unpacked, it is what the engine's directory would be after a crash at that moment.
+package struct VolumeArchive: Sendable {
+    /// A whole number of blocks.
+    private static let pieceBytes: UInt64 = 4 << 20
+
+    private var view: VolumeView
+    private let time: UInt64
+    /// What is still to come, the last one first; nil after the end.
+    private var items: [Namespace.Item]?
+    /// The file that is being read.
+    private var open: (id: FileID, offset: UInt64, size: UInt64)?
+    /// The first name of each file so far.
+    private var names: [FileID: String] = [:]
+
+    /// - Parameter time: what all members are dated, seconds since 1970
+    package init(_ view: VolumeView, time: UInt64) {
+        self.view = view
+        self.time = time
+        items = view.namespace.items.reversed()
+    }
+
+    /// Some megabytes at most; nil after the last ones. Blocks while storage nodes are asked.
+    package mutating func next() throws -> [UInt8]? {
+        var piece: [UInt8] = []
+        while piece.count < Self.pieceBytes, items != nil {
+            if let (id, offset, size) = open {
+                let content = try view.read(id, offset..<min(size, offset + Self.pieceBytes))
+                let end = offset + UInt64(content.count)
+                piece += content
+                if end == size { piece += TarHeader.padding(after: size) }
+                open = end == size ? nil : (id, end, size)
+            } else if let item = items?.popLast() {
+                piece += begin(item).bytes(time: time)
+            } else {
+                piece += TarHeader.end
+                items = nil
+            }
+        }
+        return piece.isEmpty ? nil : piece
+    }
+
+    private mutating func begin(_ item: Namespace.Item) -> TarHeader {
+        switch item.entry {
+        case .directory(let mode): return TarHeader(.directory, item.path + "/", mode: mode)
+        case .symlink(let target): return TarHeader(.symlink, item.path, target: target)
+        case .file(let id):
+            if let first = names[id] { return TarHeader(.hardLink, item.path, target: first) }
+            names[id] = item.path
+            let file = view.namespace.file(id)
+            let header = TarHeader(.file, item.path, mode: file?.mode ?? 0o600, size: file?.size ?? 0)
+            if header.size > 0 { open = (id, 0, header.size) }
+            return header
+        }
+    }
+}

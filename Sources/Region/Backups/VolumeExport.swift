@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Backup
+internal import Engines
+internal import Foundation
+internal import StorageNode
+internal import Synchronization
+internal import VolumeDriver
+internal import VolumeModel
+
+/// A cluster's files as a tar archive. The supervisor says where they are, and whoever wants them reads them from the storage nodes.
+package final class VolumeExport: Sendable {
+    /// What the supervisor answers.
+    package struct Place: Codable, Sendable {
+        var volume: String
+        var lsn: UInt64
+        var chunkBytes: UInt64
+        /// Has the storage processes, and a certificate for them.
+        var configuration: RoleConfiguration
+    }
+
+    package let lsn: String
+    private let reader: VolumeReader
+    private let archive: Mutex<VolumeArchive>
+
+    /// - Parameter order: names the cluster, and the LSN or that it is for a replica
+    package init(_ order: VolumeOrder, from supervisor: AdminClient) throws {
+        let place = try supervisor.send(AdminRequest(.export, volume: order)).required(\.export, "export")
+        let reader = try place.configuration.reader(of: RoleConfiguration.volume(place.volume))
+        do {
+            let view = try VolumeView(reader, at: LSN(place.lsn), chunkBytes: place.chunkBytes)
+            archive = Mutex(VolumeArchive(view, time: UInt64(time(nil))))
+            lsn = "\(view.lsn)"
+        } catch {
+            reader.close()
+            throw RegionError("\(error)", remedy: "see `borealis status`, or choose another LSN")
+        }
+        self.reader = reader
+    }
+
+    deinit { reader.close() }
+
+    /// As `VolumeArchive.next`.
+    package func next() throws -> [UInt8]? { try archive.withLock { try $0.next() } }
+}
+
+extension Supervisor {
+    func place(of order: VolumeOrder) throws -> VolumeExport.Place {
+        let id = try clusterID(order.cluster)
+        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }), cluster.state == .available,
+            let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume })
+        else { throw RegionError("\(id) is still being created", remedy: "wait until it is available") }
+        if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
+        let lsn = try order.at ?? (order.isForReplica == true ? startPoint(of: cluster) : newestPoint(of: cluster))
+        return VolumeExport.Place(
+            volume: "\(volume.id)", lsn: lsn, chunkBytes: volume.chunkBytes, configuration: try setup.base("backup"))
+    }
+
+    private func newestPoint(of cluster: ClusterRecord) throws -> UInt64 {
+        let reader = try setup.reader(of: cluster.volume)
+        defer { reader.close() }
+        return try reader.tail(reaching: durableEnd(of: cluster)).lsn.value
+    }
+
+    /// As a reader finds it. A reader that is not exact is soon mounted anew; a copy would stay as it is.
+    private func startPoint(of cluster: ClusterRecord) throws -> UInt64 {
+        guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
+            throw RegionError("the cluster \(cluster.id) has no writer", remedy: "make an instance of it")
+        }
+        var reader = try setup.instance(writer).engine
+        let source = ReplicationSource(host: reader.host, port: reader.port)
+        reader.replication?.source = source
+        let point = try reader.adapter.startPoint {
+            let found = try client(forWriterOf: cluster.id).send(AdminRequest(.instances), timeoutSeconds: 2).process
+            guard let vdl = found?.instances.first(where: { $0.id == writer.id })?.driver?.vdl else {
+                throw RegionError("\(writer.id) does not say where its log ends", remedy: "it is asked again")
+            }
+            return vdl
+        }
+        if let obstacle = point?.obstacle {
+            throw RegionError("\(writer.id) does not come to rest: \(obstacle)", remedy: "it is tried again")
+        }
+        return try point?.found ?? newestPoint(of: cluster)
+    }
+}
+
+extension RoleConfiguration {
+    /// For questions to the storage nodes from outside their processes.
+    func reader(of volume: VolumeID) throws -> VolumeReader {
+        try VolumeReader(volume: volume, access: .remote(PeerDirectory(try peerAddresses()), security))
+    }
+}

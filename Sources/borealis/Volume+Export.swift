@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import ArgumentParser
+internal import Foundation
+internal import Glibc
+internal import Region
+
+extension Volume {
+    struct Export: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Write the engine's data directory as a tar archive, which a stock server starts on.",
+            discussion: """
+                It has all that was committed when the command began; the server recovers as after a crash. The cluster stays in \
+                use meanwhile. The archive is not encrypted.
+                """)
+
+        @Argument(help: "A new file, or - for standard output.") var file: String
+        @OptionGroup var target: VolumeTarget
+        @Option(help: ArgumentHelp("The LSN. Default: the newest durable one.", valueName: "lsn")) var at: LSNArgument?
+
+        private struct Report: Encodable {
+            var file: String
+            var lsn: String
+            var bytes: Int
+        }
+
+        func validate() throws {
+            guard file == "-" else { return }
+            if isatty(1) == 1 { throw ValidationError("standard output is a terminal: name a file, or use a pipe") }
+            if target.json { throw ValidationError("--json goes with a file") }
+        }
+
+        func run() throws {
+            var order = VolumeOrder(nil, cluster: target.cluster)
+            order.at = at?.value
+            let export = try VolumeExport(order, from: target.region.client)
+            let bytes = file == "-" ? try write(export, to: .standardOutput) : try save(export)
+            guard !target.json else { return try Report(file: file, lsn: export.lsn, bytes: bytes).printJSON() }
+            Terminal.note("written \(bytes >> 20) MB, as of \(export.lsn)")
+        }
+
+        /// Under another name until it is complete, for tar(1) may take a part of an archive for all of it.
+        private func save(_ export: VolumeExport) throws -> Int {
+            guard access(file, F_OK) != 0 else { throw RegionError("\(file) exists", remedy: "name a new file") }
+            let part = "\(file).part"
+            unlink(part)
+            let descriptor = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+            guard descriptor >= 0 else { throw failure(errno) }
+            defer { unlink(part) }
+            let handle = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+            let bytes = try write(export, to: handle)
+            guard fsync(handle.fileDescriptor) == 0, rename(part, file) == 0 else { throw failure(errno) }
+            return bytes
+        }
+
+        private func write(_ export: VolumeExport, to handle: FileHandle) throws -> Int {
+            var (bytes, told) = (0, ContinuousClock.now)
+            while let piece = try export.next() {
+                do { try handle.write(contentsOf: piece) } catch { throw failure(errno) }
+                bytes += piece.count
+                guard !target.json, told.duration(to: .now) > .seconds(2) else { continue }
+                Terminal.note("written \(bytes >> 20) MB so far")
+                told = .now
+            }
+            return bytes
+        }
+
+        private func failure(_ code: Int32) -> RegionError {
+            RegionError("cannot write \(file): \(String(cString: strerror(code)))", remedy: "choose another place")
+        }
+    }
+}

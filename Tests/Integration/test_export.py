@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`volume export`: a stock server starts on what it writes, without anything of Borealis."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from harness.commits import TABLE, Committer
+from harness.region import BOREALIS, PG_BIN
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    # Small groups, so that a file is in several.
+    region = make_region(arguments=["--group-bytes", "16M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute(TABLE)
+        connection.execute("CREATE TABLE ballast AS SELECT i, md5(i::text) AS body FROM generate_series(1, 300000) i")
+        connection.execute("CHECKPOINT")
+    return region
+
+
+def ask_stock(archive, question):
+    """What PostgreSQL in single-user mode answers, on the archive's files."""
+    place = archive.with_suffix("")
+    place.mkdir()
+    subprocess.run(["tar", "-xf", archive, "-C", place], check=True, timeout=120)
+    user = "postgres" if os.geteuid() == 0 else None
+    if user:
+        subprocess.run(["chown", "-R", user, place], check=True)
+    result = subprocess.run(
+        [f"{PG_BIN}/postgres", "--single", "-D", place / "pgdata", "-c", "fsync=off", "postgres"], input=question, user=user,
+        cwd="/", capture_output=True, text=True, timeout=120)
+    assert result.returncode == 0 and "ERROR" not in result.stderr, result.stderr
+    return result.stdout
+
+
+def test_it_has_what_was_committed_while_a_zone_is_down(region):
+    question = "SELECT md5(string_agg(body, '' ORDER BY i)) FROM ballast"
+    with region.connect() as connection:
+        [digest] = connection.execute(question).fetchone()
+    committer = Committer([region.url])
+    committer.start()
+    region.fault("kill-az", "a")
+    committer.wait(50)
+    last, archive = committer.acknowledged[-1], region.directory.parent / "demo.tar"
+    try:
+        report = json.loads(region.command("volume", "export", archive, "--json").stdout)
+    finally:
+        committer.stop()
+        region.heal()
+    assert (report["bytes"], archive.stat().st_mode & 0o777) == (archive.stat().st_size, 0o600)
+    answer = ask_stock(archive, f"{question}\nSELECT count(*) FROM heard WHERE n <= {last}\n")
+    assert digest in answer and f'count = "{last}"' in answer
+
+    # The same moment once more, through a pipe.
+    line = [BOREALIS, "volume", "export", "-", "--at", report["lsn"], "--data", region.directory]
+    assert len(subprocess.run(line, capture_output=True, check=True, timeout=120).stdout) == report["bytes"]
+
+
+@pytest.mark.parametrize("name, more, said", [
+    ("format", [], "exists"), ("nowhere/new.tar", [], "No such file or directory"), ("new.tar", ["--cluster", "other"], "other"),
+    ("new.tar", ["--at", "FFFF/0"], "choose another LSN")])
+def test_what_cannot_be_done_leaves_nothing(region, name, more, said):
+    before = set(region.directory.iterdir())
+    result = region.command("volume", "export", region.directory / name, *more, check=False)
+    assert result.returncode != 0 and said in result.stderr and len(result.stderr.splitlines()) == 1
+    assert set(region.directory.iterdir()) == before
