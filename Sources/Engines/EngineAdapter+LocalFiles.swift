@@ -70,6 +70,19 @@ extension EngineAdapter {
         return own
     }
 
+    /// The certificate that a writer of another region is checked against.
+    var sourceAuthority: String { "\(settings.directory)/source.pem" }
+
+    /// Writes it down, if there is such a writer.
+    ///
+    /// - Returns: whether there is
+    @discardableResult
+    func copySourceAuthority() throws -> Bool {
+        guard let authority = settings.replication?.source?.authority else { return false }
+        try writeOwn(authority, to: sourceAuthority)
+        return true
+    }
+
     private func failure(_ what: String) -> EngineError {
         let code = errno
         return EngineError(

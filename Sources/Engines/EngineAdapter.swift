@@ -178,7 +178,9 @@ package protocol EngineAdapter: Sendable {
 }
 
 extension EngineAdapter {
-    package func prepareSecondary(root: String) throws {
-        throw EngineError("\(settings.engine.title) has no global clusters here", remedy: "use PostgreSQL")
+    /// As `restartReason`, of an engine that took writes and is to take none any more.
+    func demotion(from old: EngineSettings) -> String? {
+        let isDemoted = settings.replication?.isSecondary == true && old.replication?.isSecondary != true
+        return isDemoted ? "the primary cluster is in another region" : nil
     }
 }

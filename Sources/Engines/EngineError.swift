@@ -11,4 +11,7 @@ package struct EngineError: Error, CustomStringConvertible, Equatable {
     }
 
     package var description: String { "\(problem) (\(remedy))" }
+
+    static let sourceUnknown = EngineError(
+        "the primary cluster's region has not said where it is", remedy: "it is asked again")
 }

@@ -8,6 +8,8 @@ package struct GlobalPart: Codable, Hashable, Sendable {
     package var source: GlobalSource?
     /// The addresses from which other regions replicate.
     package var followers: [String]
+    /// How many members there are in other regions, whether or not their addresses are known yet; nil: an older version has not said.
+    package var otherMembers: Int?
     /// The number of the newest failover that may have lost writes. What a secondary cluster has from before may never have been so:
     /// it is filled anew.
     package var lossTerm: Int
@@ -18,6 +20,9 @@ package struct GlobalPart: Codable, Hashable, Sendable {
         self.followers = followers
         self.lossTerm = lossTerm
     }
+
+    /// Whether another region counts on getting all that is written here.
+    package var isShared: Bool { otherMembers ?? followers.count > 0 }
 }
 
 /// What another region has to know to replicate from a cluster. Has passwords in it.
@@ -33,6 +38,8 @@ package struct GlobalSource: Codable, Hashable, Sendable {
     package var password: String
     /// As in `ReplicationSettings`.
     package var minimums: [String: Int]
+    /// As in `ReplicationSource`. The region that asks knows how it reaches the other one.
+    package var volumeURL: String?
 
     package init(
         host: String, port: Int, authority: String, account: ReplicationAccount, superuser: String, password: String,

@@ -11,7 +11,7 @@ package struct ReplicationSettings: Codable, Hashable, Sendable {
     package var account: ReplicationAccount
     /// Whether the cluster has readers: an engine whose replication costs its writer something leaves it off without.
     package var hasReaders: Bool
-    /// A number from 1 that no other instance of the cluster has.
+    /// A number from 1 that nobody else has who replicates from the same writer, or takes its place.
     package var serverNumber: Int
     /// Values of the cluster's other instances that a reader must not be below, by name (`EngineKind.sharedMinimums`).
     package var minimums: [String: Int]
@@ -31,6 +31,11 @@ package struct ReplicationSettings: Codable, Hashable, Sendable {
         self.serverNumber = serverNumber
         self.minimums = minimums
     }
+
+    /// Whether it has the volume and takes no writes, because the primary cluster is in another region or is about to be.
+    package var isSecondary: Bool { isPrimary == false }
+    /// Whether it follows the instance that has the volume.
+    package var isReader: Bool { source != nil && isPrimary == nil }
 }
 
 package struct ReplicationSource: Codable, Hashable, Sendable {
@@ -40,12 +45,21 @@ package struct ReplicationSource: Codable, Hashable, Sendable {
     package var hasTLS: Bool?
     /// Whose certificate it shows, PEM; nil: the region's own authority's.
     package var authority: String?
+    /// What it is logged in at with; nil: the cluster's own account.
+    package var account: ReplicationAccount?
+    /// Where whoever has that account's password gets a tar archive of its volume; nil: it is in this region.
+    package var volumeURL: String?
 
-    package init(host: String, port: Int, hasTLS: Bool? = nil, authority: String? = nil) {
+    package init(host: String, port: Int, hasTLS: Bool? = nil) {
         self.host = host
         self.port = port
         self.hasTLS = hasTLS
-        self.authority = authority
+    }
+
+    /// The primary cluster, in another region.
+    package init(_ remote: GlobalSource) {
+        self.init(host: remote.host, port: remote.port, hasTLS: true)
+        (authority, account, volumeURL) = (remote.authority, remote.account, remote.volumeURL)
     }
 }
 
@@ -73,6 +87,8 @@ package struct ReplicaState: Sendable, Equatable {
     package var isAtEnd: Bool
     /// Why this mount can never follow the writer again, so that a fresh one is needed; nil: it can.
     package var dead: String?
+    /// In a secondary cluster: what the primary one has sent that does not fit, or has refused to send; nil: nothing.
+    package var divergence: String?
 
     package init(
         replayedMicroseconds: Int64?, isReceiving: Bool, position: UInt64? = nil, isAtEnd: Bool = false, dead: String?
@@ -83,6 +99,14 @@ package struct ReplicaState: Sendable, Equatable {
         self.position = position
         self.dead = dead
     }
+}
+
+/// How far an engine is with taking writes that has followed another region's.
+package enum Promotion: Sendable {
+    case pending
+    /// It has replayed all that it was sent, and takes writes once it has started again.
+    case needsRestart
+    case done
 }
 
 /// The instance's own session with its engine, over the local socket. One thread uses it and keeps it open.
@@ -99,10 +123,8 @@ package protocol EngineLink: AnyObject {
     func beat() throws -> UInt64?
     /// Writer: writes out what a shutdown would have to, while clients are served. May take seconds.
     func settle() throws
-    /// Writer: ends replication from another region, if there is any.
-    ///
-    /// - Returns: whether it takes writes
-    func lead() throws -> Bool
+    /// Writer: ends replication from another region, if there is any. Waits for a second at most.
+    func lead() throws -> Promotion
     /// Reader: replicates from the source that the settings name, from where its files are. Called once the engine accepts
     /// connections and whenever the source has changed; repeatable.
     func follow(_ replication: ReplicationSettings) throws
@@ -116,10 +138,6 @@ package protocol EngineLink: AnyObject {
     /// Those of clients, and of the engine's workers on tables, that are in a statement now.
     func activeSessions() throws -> [ActiveSession]
     func close()
-}
-
-extension EngineLink {
-    package func lead() throws -> Bool { true }
 }
 
 /// The engine does not answer: it may be frozen, or gone.
@@ -139,6 +157,9 @@ extension EngineKind {
         case .mariadb: MySQLServer.find(in: binaries)?.server.flavour != .mysql
         }
     }
+
+    /// Whether replicas get every change of its files, so that they can have no accounts of their own.
+    package var replicatesPages: Bool { self == .postgres }
 
     /// Whether clients of an engine with these settings can have TLS.
     ///

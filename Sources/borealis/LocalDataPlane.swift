@@ -192,6 +192,15 @@ struct LocalDataPlane: DataPlane {
         try await perform(ClusterOrder(.describeSource, cluster: cluster)).required(\.source, "source")
     }
 
+    func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error> {
+        let export = try await Blocking.run { [client] in
+            var order = VolumeOrder(nil, cluster: cluster)
+            order.isForReplica = true
+            return try VolumeExport(order, from: client)
+        }
+        return AsyncThrowingStream { try await Blocking.run { try export.next() } }
+    }
+
     func backups() async throws -> ObservedBackups {
         let report = try await send(AdminRequest(.backups)).required(\.backups, "backups")
         var windows: [String: RestoreWindow] = [:]

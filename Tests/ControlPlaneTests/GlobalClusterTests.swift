@@ -33,7 +33,8 @@ import Testing
             ("DeleteGlobalCluster", ["GlobalClusterIdentifier": "world"], "InvalidGlobalClusterStateFault"),
             ("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"], "GlobalClusterAlreadyExistsFault"),
             (
-                "CreateGlobalCluster", ["GlobalClusterIdentifier": "m", "Engine": "aurora-mysql"],
+                "CreateDBCluster",
+                ServiceFixture.cluster("m").with(["GlobalClusterIdentifier": "world", "Engine": "aurora-mysql"]),
                 "InvalidParameterCombination"
             ),
         ]

@@ -179,6 +179,7 @@ actor ScriptedPlane: DataPlane {
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws { globalParts[cluster] = part }
     func globalSource(of cluster: String) async throws -> GlobalSource { throw Refusal() }
+    func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error> { throw Refusal() }
 
     func backups() async throws -> ObservedBackups {
         var found = ObservedBackups(windows: windows, snapshots: Array(snapshots.values))

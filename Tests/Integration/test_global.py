@@ -1,89 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster in two regions, each of which is a data directory and a range of addresses of this machine.
+"""A PostgreSQL cluster in two regions.
 
 The tests build on each other: the primary cluster goes from one region to the other and comes back.
 """
 
 import json
-import os
 
-import boto3
 import psycopg
 import pytest
 
 from harness.commits import TABLE, Committer
-from harness.region import free_port, until
-
-HOME, AWAY = "us-east-1", "eu-west-1"
-CLUSTERS = {HOME: "demo", AWAY: "far"}
-
-
-class Regions:
-    def __init__(self, make_region):
-        self.by_name, self.rds = {}, {}
-        for number, name in enumerate([HOME, AWAY]):
-            network = f"10.214.{os.getpid() % 250}.{16 + 16 * number}/28"
-            self.by_name[name] = region = make_region(arguments=["--api-port", free_port()])
-            region.up("--network", network, "--region-name", name, *(["--no-demo"] if name == AWAY else []))
-            found = json.loads(region.command("env", "--json").stdout)
-            self.rds[name] = boto3.client(
-                "rds", endpoint_url=found["AWS_ENDPOINT_URL"], region_name=found["AWS_REGION"],
-                aws_access_key_id=found["AWS_ACCESS_KEY_ID"], aws_secret_access_key=found["AWS_SECRET_ACCESS_KEY"])
-
-    def arn(self, name):
-        return f"arn:aws:rds:{name}:123456789012:cluster:{CLUSTERS[name]}"
-
-    def status(self, name):
-        status = self.by_name[name].status()
-        return next((c for c in status["clusters"] if c["id"] == CLUSTERS[name]), None) if status else None
-
-    def url(self, name, kind="writer"):
-        return next(e["url"] for e in self.status(name)["endpoints"] if e["kind"] == kind)
-
-    def connect(self, name, kind="writer"):
-        return psycopg.connect(self.url(name, kind), autocommit=True, connect_timeout=60)
-
-    def describe(self, name):
-        [found] = self.rds[name].describe_global_clusters(GlobalClusterIdentifier="world")["GlobalClusters"]
-        return found
-
-    def wait_primary(self, name):
-        """Both regions say that the primary cluster is there, and the other one replicates."""
-        def is_done():
-            for place in CLUSTERS:
-                found = self.describe(place)
-                parts = {m["DBClusterArn"]: (m["IsWriter"], m["SynchronizationStatus"]) for m in found["GlobalClusterMembers"]}
-                if found["Status"] != "available" or parts != {self.arn(n): (n == name, "connected") for n in CLUSTERS}:
-                    return False
-            return True
-        until(f"the primary cluster is in {name}", is_done, 120, context=self.context)
-
-    def context(self):
-        return "\n".join([str(self.describe(n)) for n in CLUSTERS] + [r.describe() for r in self.by_name.values()])
-
-    def numbers(self, name):
-        """As readers have them."""
-        with self.connect(name, "reader") as connection:
-            return Committer.numbers(connection)
-
-    def wait_same(self):
-        """The secondary cluster has what the primary one has."""
-        until("both regions have the same", lambda: self.numbers(HOME) == self.numbers(AWAY), 60, context=self.context)
+from harness.region import until
+from harness.regions import AWAY, HOME, Regions
 
 
 @pytest.fixture(scope="module")
 def regions(make_region):
-    if os.geteuid() != 0:
-        pytest.skip("needs root to give this machine ranges of addresses")
-    return Regions(make_region)
+    return Regions(make_region, Committer)
 
 
 @pytest.fixture
 def committer(regions):
-    """Commits wherever the primary cluster is."""
-    committer = Committer([regions.url(name) for name in CLUSTERS], first=max(regions.numbers(HOME), default=0) + 1)
-    committer.start()
-    committer.wait(20)
+    committer = regions.commit()
     yield committer
     committer.stop()
 
@@ -104,19 +42,12 @@ def test_a_secondary_cluster_has_what_the_primary_one_has(regions):
         connection.execute(TABLE)
         connection.execute("INSERT INTO heard (n) SELECT generate_series(1, 1000)")
     regions.by_name[HOME].command("instance", "add", "--cluster", "demo")
-    regions.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier=regions.arn(HOME))
-    rds = regions.rds[AWAY]
-    until("the other region has heard of it", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
-    rds.create_db_cluster(DBClusterIdentifier="far", Engine="aurora-postgresql", GlobalClusterIdentifier="world")
-    rds.create_db_instance(
-        DBInstanceIdentifier="far-1", DBClusterIdentifier="far", Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")
-    rds.get_waiter("db_instance_available").wait(
-        DBInstanceIdentifier="far-1", WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
-    regions.wait_primary(HOME)
+    regions.spread("aurora-postgresql")
     regions.wait_same()
     with regions.connect(AWAY) as connection, pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
         connection.execute("INSERT INTO heard (n) VALUES (0)")
     assert regions.status(AWAY)["writer"]["lagMs"] is not None
+    rds = regions.rds[AWAY]
     with pytest.raises(rds.exceptions.InvalidDBClusterStateFault):
         rds.delete_db_cluster(DBClusterIdentifier="far", SkipFinalSnapshot=True)
     for region, cluster in [(HOME, "demo"), (AWAY, "far")]:
@@ -138,9 +69,7 @@ def test_tags_are_changed_in_any_region_for_all(regions):
 def test_a_switchover_loses_nothing(regions, committer):
     with regions.connect(HOME) as connection:
         known = Committer.numbers(connection)
-    regions.rds[AWAY].switchover_global_cluster(
-        GlobalClusterIdentifier="world", TargetDbClusterIdentifier=regions.arn(AWAY))
-    regions.wait_primary(AWAY)
+    regions.switch_over(AWAY)
     committer.wait(50)
     committer.stop()
     with regions.connect(AWAY) as connection:
@@ -153,8 +82,7 @@ def test_a_lost_region_is_replaced_and_comes_back_as_a_secondary(regions, commit
     away = regions.by_name[AWAY]
     late = Committer([regions.url(AWAY)], first=10**6)
     away.crash()
-    regions.rds[HOME].failover_global_cluster(
-        GlobalClusterIdentifier="world", TargetDbClusterIdentifier=regions.arn(HOME), AllowDataLoss=True)
+    regions.fail_over(HOME)
     committer.wait(50)
     committer.stop()
     late.start()

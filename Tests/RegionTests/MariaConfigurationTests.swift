@@ -121,6 +121,23 @@ import Testing
         #expect(!reader.file(local: []).contains("event_scheduler = 1"))
     }
 
+    @Test(arguments: [false, true])
+    func `a secondary cluster writes nothing and is as durable as a writer, also while it follows nobody`(follows: Bool)
+    {
+        var replication = settings(number: 3, follows: follows, hasReaders: false)
+        replication.isPrimary = false
+        let secondary = MariaConfiguration(overrides: ["server_id": "77"], replication: replication)
+        for argument in [
+            "--read-only=1", "--log-bin=binlog", "--log-slave-updates=1", "--sync-binlog=1", "--event-scheduler=0",
+            "--innodb-flush-log-at-trx-commit=2", "--server-id=1000003",
+        ] { #expect(secondary.pinnedArguments.contains(argument)) }
+    }
+
+    @Test(arguments: [("", 0), ("0-1-7", 7), ("0-2-7,1-1-5", 12), ("0-1-7,1000003-1000003-5", 7), ("0-1000003-8", 8)])
+    func `a position counts all transactions but a secondary cluster's own`(gtids: String, position: UInt64) {
+        #expect(MariaReplication.position(of: gtids) == position)
+    }
+
     @Test func `a reader believes a writer that its authority vouches for`() {
         let source = ReplicationSource(host: "127.67.0.1", port: 3306)
         let account = ReplicationAccount(user: "replicator", password: "secret")
@@ -153,6 +170,11 @@ import Testing
         #expect(
             progress("No", "Yes", ["Last_IO_Errno": "1236", "Last_IO_Error": "gone"]).failure?.contains("gone") == true)
         #expect(progress("No", "No").failure == nil)
+        // A secondary cluster is not given up while the primary one is away.
+        #expect(progress("No", "Yes", ["Last_IO_Errno": "2003"]).divergence == nil)
+        #expect(progress("Connecting", "No", ["Last_SQL_Errno": "1062"]).divergence == nil)
+        #expect(progress("Yes", "No", ["Last_SQL_Errno": "1062"]).divergence != nil)
+        #expect(progress("No", "Yes", ["Last_IO_Errno": "1236"]).divergence != nil)
     }
 
     @Test(

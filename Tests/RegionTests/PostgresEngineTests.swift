@@ -119,7 +119,8 @@ import Testing
         let own = "\(path)/own.pem"
         try Data("a certificate".utf8).write(to: URL(fileURLWithPath: own))
         settings.identity = EngineSettings.Identity(certificate: own, key: own, authority: own)
-        let source = ReplicationSource(host: "10.0.0.7", port: 5432, hasTLS: true, authority: "their certificate")
+        var source = ReplicationSource(host: "10.0.0.7", port: 5432, hasTLS: true)
+        source.authority = "their certificate"
         settings.replication = ReplicationSettings(
             source: source, account: ReplicationAccount(user: "replicator", password: "hidden"), hasReaders: false,
             serverNumber: 1, minimums: [:])

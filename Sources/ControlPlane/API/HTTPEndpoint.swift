@@ -98,6 +98,8 @@ struct HTTPEndpoint: Sendable {
             return await Self.metrics(of: plane, endpoint.audit)
         case .network(let regions) where request.method == .post && request.head.path == RegionMessage.path:
             return try await Self.tell(regions, request, from: source)
+        case .network(let regions) where request.method == .get && request.head.path == RegionMessage.volumePath:
+            return await volume(of: regions, request)
         case .vpcEndpoint(let id, let keeper):
             // A connection may outlast its endpoint for a moment.
             guard let record = keeper.state.vpcEndpoints[id] else { return Response(status: .gone) }
@@ -128,6 +130,21 @@ struct HTTPEndpoint: Sendable {
         return Response(
             status: .ok, headers: [.contentType: "application/json"],
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: answer)))
+    }
+
+    /// A failure on the way ends the connection before the body's end, by which the client knows.
+    private func volume(of regions: RegionLink, _ request: Request) async -> Response {
+        do {
+            guard let pieces = try await regions.volume(request.headers[.authorization] ?? "") else {
+                return Response(status: .forbidden)
+            }
+            return Response(
+                status: .ok, headers: [.contentType: "application/x-tar"],
+                body: ResponseBody(asyncSequence: pieces.map { ByteBuffer(bytes: $0) }))
+        } catch {
+            logger.warning("a cluster is not copied", metadata: ["error": "\(error)"])
+            return Response(status: .serviceUnavailable)
+        }
     }
 
     private func call(_ request: Request, from origin: CallOrigin) async -> Response {

@@ -83,7 +83,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
     }
 
     /// Takes as long wherever two keys differ.
-    private static func isSame(_ one: String, _ other: String) -> Bool {
+    static func isSame(_ one: String, _ other: String) -> Bool {
         guard one.utf8.count == other.utf8.count else { return false }
         return zip(one.utf8, other.utf8).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
     }

@@ -53,16 +53,15 @@ extension RDSService {
                 try join(&record, &global)
                 state.clusters[record.id] = record
             }
-            try Self.checkEngine(global.engine)
+            try checkReplicates(global.engine)
             state.globalClusters[global.id] = global
             return ["GlobalCluster": describe(global, in: state)]
         }
     }
 
-    private static func checkEngine(_ engine: String) throws(AWSError) {
-        guard engine == EngineKind.postgres.awsName else {
-            throw .invalidCombination("\(engine) has no global clusters in this region; aurora-postgresql has.")
-        }
+    private func checkReplicates(_ engine: String) throws {
+        guard try offer(engine, version: nil).isMySQL else { return }
+        throw AWSError.invalidCombination("MySQL's server has no global clusters in this region; MariaDB's has.")
     }
 
     private func join(_ record: inout ClusterRecord, _ global: inout GlobalClusterRecord) throws(AWSError) {
@@ -76,8 +75,10 @@ extension RDSService {
     func globalCluster(for record: ClusterRecord, _ input: Input) throws -> GlobalClusterRecord? {
         guard let name = input.string("GlobalClusterIdentifier"), !name.isEmpty else { return nil }
         let global = try globalCluster(name, in: state)
-        try Self.checkEngine(record.engine.awsName)
-        guard global.engineVersion.major == record.engineVersion.major else {
+        try checkReplicates(record.engine.awsName)
+        guard global.engine == record.engine.awsName,
+            record.engine.major(of: global.engineVersion) == record.engine.major(of: record.engineVersion)
+        else {
             throw AWSError.invalidCombination(
                 "Global cluster \(global.name) has the engine \(global.engine) \(global.engineVersion).")
         }
@@ -284,9 +285,4 @@ extension RDSService {
             "\(cluster.id) is a member of global cluster \(global.name): remove it there first."
         )
     }
-}
-
-extension String {
-    /// A version's first number.
-    fileprivate var major: Substring { prefix { $0 != "." } }
 }

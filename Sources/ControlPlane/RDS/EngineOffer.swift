@@ -20,12 +20,7 @@ package struct EngineOffer: Sendable {
     /// `aurora-postgresql` or `aurora-mysql`.
     package var name: String { kind.awsName }
 
-    /// `15`, `10.11`: what compatibility goes by.
-    package var majorVersion: String {
-        let parts = version.split(separator: ".")
-        return kind == .postgres ? String(parts.first ?? "") : parts.prefix(2).joined(separator: ".")
-    }
-
+    package var majorVersion: String { kind.major(of: version) }
     package var family: String { name + majorVersion }
     package var defaultGroup: String { "default.\(family)" }
 
@@ -61,6 +56,11 @@ extension EngineKind {
         case .postgres: "aurora-postgresql"
         case .mariadb: "aurora-mysql"
         }
+    }
+
+    /// `15`, `10.11`: what compatibility goes by.
+    func major(of version: String) -> String {
+        version.split(separator: ".").prefix(self == .postgres ? 1 : 2).joined(separator: ".")
     }
 
     var defaultAPIPort: Int {

@@ -54,6 +54,8 @@ package protocol DataPlane: KeyPlane {
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws
     /// How other regions replicate from a cluster.
     func globalSource(of cluster: String) async throws -> GlobalSource
+    /// A cluster's files as a tar archive, of a moment from which another region's can replicate. They are read as they are asked for.
+    func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error>
     /// What can be restored, as far as that is known without a question to the object store.
     func backups() async throws -> ObservedBackups
     /// Has a snapshot made of what a cluster has now, unless there is one of that name.

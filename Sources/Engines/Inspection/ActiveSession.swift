@@ -5,7 +5,7 @@ package struct ActiveSession: Codable, Hashable, Sendable {
     /// Stands for the wait event of a session that has none: it runs, or waits for a processor.
     package static let running = "CPU"
     /// Bytes of a statement that are kept.
-    private static let statementBytesMax = 4096
+    static let statementBytesMax = 4096
 
     /// Such as `Lock`.
     package var waitType: String

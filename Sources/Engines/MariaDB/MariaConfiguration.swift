@@ -23,8 +23,11 @@ package struct MariaConfiguration: Sendable {
 
     /// Whether the cluster writes a binary log: only readers need it, so it is off without them unless `--set log_bin=on` says
     /// otherwise.
-    package var hasBinlog: Bool { overrides["log_bin"] == "on" || replication?.settings.hasReaders == true || isReader }
-    private var isReader: Bool { replication?.isReader ?? false }
+    package var hasBinlog: Bool {
+        overrides["log_bin"] == "on" || replication?.settings.hasReaders == true || isReplica
+    }
+    private var isReader: Bool { replication?.settings.isReader ?? false }
+    private var isReplica: Bool { replication?.isReplica ?? false }
 
     /// A prefix `loose_` is for settings that only some versions of the server know.
     private static let sharedPinned = [
@@ -74,31 +77,31 @@ package struct MariaConfiguration: Sendable {
 
     private var pinnedSettings: [Setting] {
         Self.sharedPinned + (flavour == .mariadb ? Self.mariaPinned : Self.mysqlPinned)
-            + (isReader ? readerSettings : writerSettings)
+            + serverSettings + (isReader ? Self.readerSettings : writerSettings)
+            + (isReplica ? Self.replicaPinned : []) + (isReplica && !isReader ? [Self.passingOn] : [])
     }
 
     private var writerSettings: [Setting] {
-        serverSettings
-            + (hasBinlog
-                ? [
-                    Setting(
-                        name: "log_bin", value: "binlog",
-                        reason:
-                            "for readers, or asked for with --set log_bin=on; it is in the volume, as replicas' GTIDs rest on it"
-                    ),
-                    Setting(
-                        name: "sync_binlog", value: "1",
-                        reason: "a commit is acknowledged when the binlog's sync returns: a write quorum has it then"),
-                    redoSettingBesideBinlog,
-                ]
-                : [
-                    Setting(
-                        name: "skip_log_bin", value: "",
-                        reason: "backup and failover do not need a binlog here, and it costs every commit"),
-                    Setting(
-                        name: "innodb_flush_log_at_trx_commit", value: "1",
-                        reason: "without a binlog the redo log's sync is what acknowledges a commit"),
-                ])
+        hasBinlog
+            ? [
+                Setting(
+                    name: "log_bin", value: "binlog",
+                    reason:
+                        "for readers, or asked for with --set log_bin=on; it is in the volume, as replicas' GTIDs rest on it"
+                ),
+                Setting(
+                    name: "sync_binlog", value: "1",
+                    reason: "a commit is acknowledged when the binlog's sync returns: a write quorum has it then"),
+                redoSettingBesideBinlog,
+            ]
+            : [
+                Setting(
+                    name: "skip_log_bin", value: "",
+                    reason: "backup and failover do not need a binlog here, and it costs every commit"),
+                Setting(
+                    name: "innodb_flush_log_at_trx_commit", value: "1",
+                    reason: "without a binlog the redo log's sync is what acknowledges a commit"),
+            ]
     }
 
     /// MariaDB's 3 syncs at the prepare and at the commit, MySQL's 1 does.
@@ -115,7 +118,7 @@ package struct MariaConfiguration: Sendable {
     }
 
     private var serverSettings: [Setting] {
-        guard let replication, replication.isReader || overrides["server_id"] == nil else { return [] }
+        guard let replication, replication.isReplica || overrides["server_id"] == nil else { return [] }
         return [
             Setting(
                 name: "server_id", value: "\(replication.serverID)", reason: "no other instance of the cluster has it")
@@ -123,25 +126,32 @@ package struct MariaConfiguration: Sendable {
     }
 
     /// A reader's files are a mount that is thrown away when it ends, and it acknowledges nothing.
-    private var readerSettings: [Setting] {
-        serverSettings + [
-            Setting(name: "read_only", value: "1", reason: "what would be written here would be in no volume"),
-            Setting(
-                name: "log_bin", value: "binlog",
-                reason: "the mount's recovery needs the writer's: it holds which transactions are committed"),
-            Setting(
-                name: "log_slave_updates", value: "0",
-                reason: "a reader that becomes the writer attaches the volume, whose binlog has everything"),
-            Setting(
-                name: "skip_slave_start", value: "1",
-                reason: "the instance says from where it replicates, once it knows what the mount holds"),
-            Setting(name: "event_scheduler", value: "0", reason: "events run on the writer and are replicated"),
-            Setting(name: "sync_binlog", value: "0", reason: "nothing here has to be durable"),
-            Setting(name: "innodb_flush_log_at_trx_commit", value: "0", reason: "nothing here has to be durable"),
-        ]
-    }
+    private static let readerSettings = [
+        Setting(
+            name: "log_bin", value: "binlog",
+            reason: "the mount's recovery needs the writer's: it holds which transactions are committed"),
+        Setting(
+            name: "log_slave_updates", value: "0",
+            reason: "a reader that becomes the writer attaches the volume, whose binlog has everything"),
+        Setting(name: "sync_binlog", value: "0", reason: "nothing here has to be durable"),
+        Setting(name: "innodb_flush_log_at_trx_commit", value: "0", reason: "nothing here has to be durable"),
+    ]
 
-    /// For a reader only.
+    /// For a secondary cluster, which is as durable as a writer otherwise.
+    private static let passingOn = Setting(
+        name: "log_slave_updates", value: "1",
+        reason: "its binlog says how far it is, and feeds its readers, and other regions once it is the primary cluster"
+    )
+
+    /// For a reader and for a secondary cluster, as are the next ones.
+    private static let replicaPinned = [
+        Setting(name: "read_only", value: "1", reason: "the writer would not have what is written here"),
+        Setting(
+            name: "skip_slave_start", value: "1",
+            reason: "the instance says from where it replicates, once it knows what the files hold"),
+        Setting(name: "event_scheduler", value: "0", reason: "events run on the writer and are replicated"),
+    ]
+
     private static let replicaSettings = [
         Setting(
             name: "slave_parallel_threads", value: "4",
@@ -226,7 +236,7 @@ package struct MariaConfiguration: Sendable {
             + (isMaria && HugePages.areOffered ? [Self.hugePages] : [])
             + (hasBinlog
                 ? Self.sharedBinlogSettings + (isMaria ? Self.mariaBinlogSettings : Self.mysqlBinlogSettings) : [])
-            + (isReader ? Self.replicaSettings : [])
+            + (isReplica ? Self.replicaSettings : [])
     }
 
     /// Values of pinned settings that mean no less than what is pinned, so that a copied my.cnf is not refused for them.

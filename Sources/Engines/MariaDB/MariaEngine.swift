@@ -54,7 +54,8 @@ package struct MariaEngine: EngineAdapter {
     /// Nil: it was removed since `locateBinaries` found it.
     private var server: MySQLServer.Program? { MySQLServer.find(in: settings.binaries) }
     private var isMySQL: Bool { server?.server.flavour == .mysql }
-    private var isReader: Bool { settings.replication?.source != nil }
+    private var isReader: Bool { settings.replication?.isReader == true }
+    private var isSecondary: Bool { settings.replication?.isSecondary == true }
 
     package var demandsTLS: Bool {
         ["1", "on", "true"].contains(settings.overrides["require_secure_transport"]?.lowercased())
@@ -68,6 +69,7 @@ package struct MariaEngine: EngineAdapter {
         for directory in [settings.directory, runDirectory] + scratchDirectories { try makeOwnDirectory(directory) }
         // The last start's would be recovered from, and refused if it knew another number of engines.
         unlink(coordinatorLog)
+        try copySourceAuthority()
         if let replication = settings.replication, !isMySQL {
             let statements = MariaReplication(settings: replication, needsTLS: settings.machines != nil).statements
             try writeOwn(statements, to: initFile)
@@ -76,7 +78,7 @@ package struct MariaEngine: EngineAdapter {
             [
                 ("port", "\(settings.port)"), ("socket", socket), ("pid_file", pidFile), ("tmpdir", temporaryDirectory),
                 ("general_log_file", generalLog), ("slow_query_log_file", slowLog), ("log_tc", coordinatorLog),
-            ] + (isReader ? relayFiles : []) + (try authenticationPlugins()) + (try identityFiles())
+            ] + (isReader || isSecondary ? relayFiles : []) + (try authenticationPlugins()) + (try identityFiles())
         try writeOwn(configuration.file(local: local), to: optionFile)
     }
 
@@ -84,6 +86,9 @@ package struct MariaEngine: EngineAdapter {
     package func prepareReader(root: String) throws {
         EngineFile.emptyDirectory(relayDirectory, of: settings.account)
     }
+
+    /// The binlog says how far it is, and nothing else does.
+    package func prepareSecondary(root: String) throws { try prepareReader(root: root) }
 
     /// Clients that ask for TLS get it; others are not asked.
     private func identityFiles() throws -> [(name: String, value: String)] {
@@ -100,6 +105,7 @@ package struct MariaEngine: EngineAdapter {
 
     /// MariaDB's own script or MySQL's own server, and then a sync, so that its last words are durable as well.
     package func creation(_ mount: EngineMount) throws -> Launch {
+        if isSecondary { return try copying(from: settings.replication?.source, mount) }
         let accounts = "\(settings.directory)/accounts.sql"
         let data = "\(mount.root)/\(dataDirectory)"
         let found = server
@@ -145,6 +151,7 @@ package struct MariaEngine: EngineAdapter {
 
     package func launch(_ mount: EngineMount) -> Launch {
         for name in ["accounts.sql", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
+        unlink(copyHeaderFile)
         let audit = activity.map { MariaActivity.options(file: $0.path) } ?? []
         return launch(
             mount, more: audit + (settings.replication != nil && !isMySQL ? ["--init-file=\(initFile)"] : []))
@@ -212,7 +219,7 @@ package struct MariaEngine: EngineAdapter {
         exec "$@"
         """
 
-    private func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
+    func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
         var environment = mount.environment
         environment["PATH"] = "\(settings.binaries):/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         environment["LANG"] = "C.UTF-8"
@@ -292,13 +299,14 @@ package struct MariaEngine: EngineAdapter {
         let session = try MariaSession(
             .local(socket), user: MariaReplication.link, password: replication.account.password,
             timeoutMilliseconds: timeoutMilliseconds)
-        return MariaLink(session, replication, authority: ownIdentity?.authority)
+        return MariaLink(session, replication, authority: isSecondary ? sourceAuthority : ownIdentity?.authority)
     }
 
     /// A writer makes what readers need at its start, and turns its binlog on there. Off again it is with a restart that
     /// something else is the reason for.
     package func restartReason(from old: EngineSettings) -> String? {
-        guard let new = settings.replication, new.source == nil else { return nil }
+        if let reason = demotion(from: old) { return reason }
+        guard let new = settings.replication, !new.isReader else { return nil }
         if new.hasReaders && !MariaEngine(old).configuration.hasBinlog {
             return "its binlog is turned on, which readers need"
         }

@@ -23,30 +23,44 @@ package struct MariaReplication: Sendable {
     /// Whether readers are let in over TLS only.
     var needsTLS = false
 
-    var isReader: Bool { settings.source != nil }
+    /// Whether it applies another server's binlog: as a reader, or for a secondary cluster.
+    var isReplica: Bool { settings.isReader || settings.isSecondary }
 
     /// The writer's goes into GTIDs and differs from instance to instance, so that no two transactions can have the same.
-    var serverID: Int { isReader ? Self.readerServerIDs + settings.serverNumber : settings.serverNumber }
+    var serverID: Int { isReplica ? Self.readerServerIDs + settings.serverNumber : settings.serverNumber }
 
     /// For `init_file`.
-    var statements: String { isReader ? readerStatements : writerStatements }
+    var statements: String {
+        let parts: [String] =
+            if settings.isReader {
+                [replicaStatements]
+            } else if settings.isSecondary {
+                [readersAccount, replicaStatements, ownDomain]
+            } else {
+                [readersAccount, writerStatements] + (settings.hasReaders ? [start] : [])
+            }
+        return (["SET SESSION sql_log_bin = 0;"] + parts).joined(separator: "\n") + "\n"
+    }
 
     /// Readers log in over TCP: to be sent the binlog, and to have commits wait while they look where the log ends
     /// (`MariaHold`), which takes RELOAD.
-    private var writerStatements: String {
+    private var readersAccount: String {
         let account = "'\(settings.account.user)'@'%'"
         let requirement = needsTLS ? " REQUIRE SSL" : ""
         return """
-            SET SESSION sql_log_bin = 0;
-            CREATE TABLE IF NOT EXISTS \(Self.heartbeat) (id TINYINT PRIMARY KEY, at BIGINT NOT NULL) ENGINE=InnoDB;
-            INSERT IGNORE INTO \(Self.heartbeat) VALUES (\(Self.beatRow), 0);
             CREATE OR REPLACE USER \(account) IDENTIFIED VIA mysql_native_password USING '\(hash)'\(requirement);
             GRANT REPLICATION SLAVE, RELOAD ON *.* TO \(account);
-            CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)';
-            GRANT PROCESS ON *.* TO \(link);
-            GRANT SELECT, UPDATE ON \(Self.heartbeat) TO \(link);
+            """
+    }
 
-            """ + (settings.hasReaders ? start : "")
+    private var writerStatements: String {
+        """
+        CREATE TABLE IF NOT EXISTS \(Self.heartbeat) (id TINYINT PRIMARY KEY, at BIGINT NOT NULL) ENGINE=InnoDB;
+        INSERT IGNORE INTO \(Self.heartbeat) VALUES (\(Self.beatRow), 0);
+        CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)';
+        GRANT PROCESS ON *.* TO \(link);
+        GRANT SELECT, UPDATE ON \(Self.heartbeat) TO \(link);
+        """
     }
 
     /// Another server that replicates from a cluster without readers does not have the table.
@@ -54,20 +68,32 @@ package struct MariaReplication: Sendable {
         """
         SET SESSION sql_log_bin = 1;
         REPLACE INTO \(Self.heartbeat) VALUES (\(Self.startRow), \(Self.now));
-
         """
     }
 
     /// The position to replicate from is set here, because later the server is read-only (`MariaLink` says why it is this one).
-    private var readerStatements: String {
+    private var replicaStatements: String {
         """
-        SET SESSION sql_log_bin = 0;
         SET GLOBAL gtid_slave_pos = @@GLOBAL.gtid_binlog_pos;
         CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)';
         GRANT REPLICATION SLAVE ADMIN, SLAVE MONITOR, PROCESS ON *.* TO \(link);
         GRANT SELECT ON \(Self.heartbeat) TO \(link);
-
         """
+    }
+
+    /// A read-only server still logs a client's `FLUSH`, which would take the number of the primary cluster's next transaction. What
+    /// recovery has logged before is to do just that: then the primary cluster refuses it, and nothing is done twice.
+    private var ownDomain: String { "SET GLOBAL gtid_domain_id = \(serverID);" }
+
+    /// How far a server is, as one number: of two that have the same history, it is the same only if they have the same transactions.
+    /// What secondary clusters have logged by themselves does not count.
+    ///
+    /// - Parameter gtids: `domain-server-number` of each domain, with commas between them: mariadb.com/kb/en/gtid
+    package static func position(of gtids: String) -> UInt64 {
+        gtids.split(separator: ",").map { $0.split(separator: "-").compactMap { UInt64($0) } }.reduce(0) { sum, gtid in
+            guard gtid.count == 3, gtid[0] != gtid[1] || gtid[1] < readerServerIDs else { return sum }
+            return sum &+ gtid[2]
+        }
     }
 
     /// Names the writer to a reader.

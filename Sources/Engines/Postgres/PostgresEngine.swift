@@ -68,10 +68,7 @@ package struct PostgresEngine: EngineAdapter {
     package func prepare() throws {
         for directory in [settings.directory, socketDirectory] { try makeOwnDirectory(directory) }
         var identity = try copyIdentity()
-        if let authority = settings.replication?.source?.authority {
-            try writeOwn(authority, to: sourceAuthority)
-            identity?.authority = sourceAuthority
-        }
+        if try copySourceAuthority() { identity?.authority = sourceAuthority }
         try writeOwn(
             configuration.file(
                 hosts: settings.hosts, port: settings.port, socketDirectory: socketDirectory, identity: identity),
@@ -104,9 +101,7 @@ package struct PostgresEngine: EngineAdapter {
 
     /// A server that takes writes can only become a standby by a restart, and limits that a reader needs can only be raised by one.
     package func restartReason(from old: EngineSettings) -> String? {
-        if settings.replication?.isPrimary == false, old.replication?.isPrimary != false {
-            return "the primary cluster is in another region"
-        }
+        if let reason = demotion(from: old) { return reason }
         guard let new = settings.replication, new.source != nil,
             let raised = new.minimums.keys.sorted().first(where: {
                 new.minimums[$0] ?? 0 > old.replication?.minimums[$0] ?? 0
@@ -117,14 +112,9 @@ package struct PostgresEngine: EngineAdapter {
 
     private var socket: String { "\(socketDirectory)/.s.PGSQL.\(settings.port)" }
 
-    /// The certificate that a writer of another region is checked against.
-    private var sourceAuthority: String { "\(settings.directory)/source.pem" }
-
     /// A copy of the primary cluster, in the place of a new database.
     private func copying(_ replication: ReplicationSettings, _ mount: EngineMount) throws -> Launch {
-        guard let source = replication.source else {
-            throw EngineError("the primary cluster's region has not said where it is", remedy: "it is asked again")
-        }
+        guard let source = replication.source else { throw EngineError.sourceUnknown }
         let secret = "\(settings.directory)/source-password"
         try writeOwn("*:*:*:*:\(replication.account.password)\n", to: secret)
         let place = configuration.connection(
@@ -140,7 +130,7 @@ package struct PostgresEngine: EngineAdapter {
     }
 
     package func creation(_ mount: EngineMount) throws -> Launch {
-        if let replication = settings.replication, replication.isPrimary == false {
+        if let replication = settings.replication, replication.isSecondary {
             return try copying(replication, mount)
         }
         let secret = "\(settings.directory)/initial-password"

@@ -79,11 +79,10 @@ package final class PostgresLink: EngineLink {
 
     package func settle() throws { try query("CHECKPOINT") }
 
-    package func lead() throws -> Bool {
-        // Waits for a second at most.
+    package func lead() throws -> Promotion {
         let row = try query(
             "SELECT CASE WHEN pg_is_in_recovery() THEN pg_promote(true, 1) END, pg_is_in_recovery()")
-        return row.last == "f"
+        return row.last == "f" ? .done : .pending
     }
 
     package func follow(_ replication: ReplicationSettings) throws {

@@ -23,14 +23,13 @@ extension InstanceRunner {
 ///
 /// It is not the link of `Tending`, which waits with the commits, and those are the moments that somebody wants to see.
 final class SessionWatch: Sendable {
-    private static let linkMilliseconds = 2000
 
     private let open = Mutex<(link: any EngineLink, used: ContinuousClock.Instant)?>(nil)
 
     func look(at engine: any EngineAdapter) throws -> [ActiveSession] {
         try open.withLock { open in
             do {
-                let link = try open?.link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
+                let link = try open?.link ?? engine.openLink(timeoutMilliseconds: InstanceRunner.linkMilliseconds)
                 open = (link, .now)
                 return try link.activeSessions()
             } catch {

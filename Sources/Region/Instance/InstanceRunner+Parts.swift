@@ -15,7 +15,7 @@ extension InstanceRunner {
     /// The local copy of the volume.
     private var cache: String { "\(role.directory)/volume" }
     /// Whether it has the volume and takes no writes, because the primary cluster is in another region.
-    var isSecondary: Bool { role.part == .writer && engine.settings.replication?.isPrimary == false }
+    var isSecondary: Bool { role.part == .writer && engine.settings.replication?.isSecondary == true }
 
     /// Whether the caller is the first who wants it gone, and so the one to stop it.
     func beginRelease() -> Bool {

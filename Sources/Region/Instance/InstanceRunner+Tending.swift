@@ -97,7 +97,7 @@ extension InstanceRunner {
     /// The period of a writer's commits and of a reader's answers.
     static let beatInterval: Duration = .seconds(1)
     /// The engine's longest answer. One that takes longer counts as silent, and is asked again.
-    private static let linkMilliseconds = 2000
+    static let linkMilliseconds = 2000
     /// With the newest commit expected, a reader is asked this often.
     private static let pollMicroseconds: UInt32 = 5_000
     /// A reader's next question comes so long before the next commit is due.
@@ -132,7 +132,8 @@ extension InstanceRunner {
                 let open = try link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
                 link = open
                 switch role.part {
-                case .writer where isSecondary: try tendReader(open, process, mustTell: false)
+                // It is not mounted anew when its replication has stopped, so that is started again.
+                case .writer where isSecondary: try tendReader(open, process, mustTell: true)
                 case .writer: try tendWriter(open, mustTell: mustTell)
                 case .reader: try tendReader(open, process, mustTell: mustTell)
                 case .mount: return
@@ -187,9 +188,20 @@ extension InstanceRunner {
 
     // MARK: - Writer
 
+    /// Whether an engine that has followed another region's takes writes by now. Waits for a second at most.
+    private func lead(_ link: any EngineLink) throws -> Bool {
+        let promotion = try link.lead()
+        if promotion == .needsRestart { restartEngine("it is restarted: this is the primary cluster now") }
+        return promotion == .done
+    }
+
     private func tendWriter(_ link: any EngineLink, mustTell: Bool) throws {
         if mustTell, engine.settings.replication?.isPrimary == true {
-            while try !link.lead() { guard !isStopping else { return } }
+            while try !lead(link) {
+                guard !state.withLock({ $0.isStopping || $0.tending.isRestarting }) else { return }
+                // To replay what is left is no silence.
+                state.withLock { $0.tending.answered = .now }
+            }
             state.withLock { $0.tending.position = nil }
         }
         if mustTell, let account = engine.settings.replication?.account { try link.admitReaders(account) }
@@ -265,7 +277,7 @@ extension InstanceRunner {
 
     /// Ends the engine of a mount that cannot follow any more; the next one gets a fresh mount.
     private func judge(_ found: ReplicaState, _ process: ChildProcess) {
-        guard role.part == .reader else { return judgeSecondary(process) }
+        guard role.part == .reader else { return judgeSecondary(found, process) }
         let now = ContinuousClock.now
         let deafSince = state.withLock { state -> ContinuousClock.Instant? in
             if found.isReceiving {
@@ -286,11 +298,13 @@ extension InstanceRunner {
     }
 
     /// A secondary cluster cannot be mounted anew: if the primary one no longer has the log that it needs, it is copied again.
-    private func judgeSecondary(_ process: ChildProcess) {
+    private func judgeSecondary(_ found: ReplicaState, _ process: ChildProcess) {
         let (moved, logBytes) = state.withLock { ($0.tending.moved, $0.tending.logBytes) }
-        guard moved.duration(to: .now) > Self.deafPatience,
-            let said = tellingLine(of: engine.logFile, from: logBytes), Self.hopeless.contains(where: said.contains)
-        else { return }
+        guard moved.duration(to: .now) > Self.deafPatience else { return }
+        let logged = tellingLine(of: engine.logFile, from: logBytes).flatMap { line in
+            Self.hopeless.contains(where: line.contains) ? line : nil
+        }
+        guard let said = found.divergence ?? logged else { return }
         logger.notice(
             "a secondary cluster cannot follow any more", metadata: ["instance": "\(role.id)", "reason": "\(said)"])
         state.withLock { state in
@@ -319,7 +333,7 @@ extension InstanceRunner {
         guard let link = try? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds) else { return false }
         defer { link.close() }
         // It may have ended before it was promoted.
-        if isPrimary { return (try? link.lead()) == true }
+        if isPrimary { return (try? lead(link)) == true }
         guard let found = try? link.replicaState() else { return false }
         if let reason = found.dead { mountAnew(process, reason) }
         return found.dead == nil

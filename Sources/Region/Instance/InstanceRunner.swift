@@ -258,7 +258,7 @@ package final class InstanceRunner: Sendable {
     }
 
     /// The engine shuts down, and starts again with its settings.
-    private func restartEngine(_ reason: String) {
+    func restartEngine(_ reason: String) {
         let process = state.withLock { state in
             state.tending.isRestarting = true
             state.reason = reason

@@ -157,7 +157,7 @@ extension RegionSetup {
     }
 
     /// Its part in its cluster: whom it follows, and what the others have that it must not be below. The others of a secondary cluster
-    /// follow the instance that follows the primary one, which has the accounts that all of them have.
+    /// follow the instance that follows the primary one.
     private func replication(of record: InstanceRecord, in cluster: ClusterRecord) throws -> ReplicationSettings {
         let global = try globalPart(of: cluster)
         let members = try metadata.instances().filter { $0.cluster == cluster.id }
@@ -174,13 +174,14 @@ extension RegionSetup {
                 hasTLS: cluster.engine.hasTLS(try engineSettings(of: writer, in: cluster), isPublic: isPublic))
         }
         let isWriter = record.id == cluster.writer
-        let remote = global?.source.map {
-            ReplicationSource(host: $0.host, port: $0.port, hasTLS: true, authority: $0.authority)
-        }
+        let remote = global?.source.map(ReplicationSource.init)
+        // Instances of other regions have the same numbers, and follow the same writer.
+        let isSecondary = isWriter && global?.isPrimary == false
         var replication = ReplicationSettings(
             source: isWriter ? remote : source,
-            account: try global?.source?.account ?? replicationAccount(of: cluster),
-            hasReaders: members.count > 1 || global?.followers.isEmpty == false, serverNumber: record.number,
+            account: try (cluster.engine.replicatesPages ? remote?.account : nil) ?? replicationAccount(of: cluster),
+            hasReaders: members.count > 1 || global?.isShared == true,
+            serverNumber: isSecondary ? 1 << 30 + Int(cluster.volume.value % (1 << 30)) : record.number,
             minimums: minimums)
         replication.isPrimary = isWriter ? global?.isPrimary : nil
         replication.remotes = global.map(remotes)

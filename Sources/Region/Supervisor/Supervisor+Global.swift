@@ -145,7 +145,7 @@ extension RegionSetup {
     func awaitPeers() throws {
         guard options.api else { return }
         for cluster in try metadata.clusters() {
-            if let part = try globalPart(of: cluster), part.isPrimary, !part.followers.isEmpty {
+            if let part = try globalPart(of: cluster), part.isPrimary, part.isShared {
                 awaited.insert(cluster.id)
             }
         }

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Filling a secondary cluster's volume.
+///
+/// MariaDB cannot send its files, and a dump is no copy: it rounds a `FLOAT` to six digits, leaves out what is prepared, and is exact
+/// for InnoDB alone. So the primary cluster's region sends its volume, at an LSN at which a reader would be mounted.
+extension MariaEngine {
+    /// What `curl` logs in with.
+    var copyHeaderFile: String { "\(settings.directory)/source-header" }
+
+    /// `$0` is the volume's root, the rest are curl's arguments. A stream that stands still for five minutes is given up.
+    private static let copyScript = """
+        set -o pipefail
+        curl --disable --silent --show-error --fail --connect-timeout 30 --speed-limit 1 --speed-time 300 "$@" |
+            tar --extract --file - --blocking-factor 256 --preserve-permissions --directory "$0" &&
+            exec sync "$0/mydata/ibdata1"
+        """
+
+    /// The program that does it. Exit code 0 means that all of it is synced.
+    func copying(from source: ReplicationSource?, _ mount: EngineMount) throws -> Launch {
+        guard let url = source?.volumeURL, let account = source?.account else { throw EngineError.sourceUnknown }
+        try writeOwn("Authorization: Bearer \(account.password)\n", to: copyHeaderFile)
+        let arguments = ["--cacert", sourceAuthority, "--header", "@\(copyHeaderFile)", "--url", url]
+        return base(
+            "/bin/bash", mount, arguments: ["-c", Self.copyScript, mount.root] + arguments, output: creationLogFile)
+    }
+}

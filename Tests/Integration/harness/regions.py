@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Two regions for a global cluster, each of which is a data directory and a range of addresses of this machine."""
+
+import json
+import os
+
+import boto3
+import pytest
+
+from .region import free_port, until
+
+HOME, AWAY = "us-east-1", "eu-west-1"
+CLUSTERS = {HOME: "demo", AWAY: "far"}
+
+
+class Regions:
+    """`committer` is the class of the engine's `Committer`."""
+
+    def __init__(self, make_region, committer):
+        if os.geteuid() != 0:
+            pytest.skip("needs root to give this machine ranges of addresses")
+        self.by_name, self.rds, self.committer = {}, {}, committer
+        for number, name in enumerate([HOME, AWAY]):
+            network = f"10.{214 + os.getpid() // 250 % 8}.{os.getpid() % 250}.{16 + 16 * number}/28"
+            self.by_name[name] = region = make_region(arguments=["--api-port", free_port()])
+            region.up("--network", network, "--region-name", name, *(["--no-demo"] if name == AWAY else []))
+            found = json.loads(region.command("env", "--json").stdout)
+            self.rds[name] = boto3.client(
+                "rds", endpoint_url=found["AWS_ENDPOINT_URL"], region_name=found["AWS_REGION"],
+                aws_access_key_id=found["AWS_ACCESS_KEY_ID"], aws_secret_access_key=found["AWS_SECRET_ACCESS_KEY"])
+
+    def arn(self, name):
+        return f"arn:aws:rds:{name}:123456789012:cluster:{CLUSTERS[name]}"
+
+    def status(self, name):
+        status = self.by_name[name].status()
+        return next((c for c in status["clusters"] if c["id"] == CLUSTERS[name]), None) if status else None
+
+    def url(self, name, kind="writer"):
+        return next(e["url"] for e in self.status(name)["endpoints"] if e["kind"] == kind)
+
+    def connect(self, name, kind="writer"):
+        def attempt():
+            try:
+                return self.committer.connect(self.url(name, kind))
+            except self.committer.FAILURES:
+                return None
+        return until(f"the {kind} endpoint in {name} serves", attempt, 60, context=self.context)
+
+    def describe(self, name):
+        [found] = self.rds[name].describe_global_clusters(GlobalClusterIdentifier="world")["GlobalClusters"]
+        return found
+
+    def spread(self, engine):
+        """Makes the cluster at home the primary one of a global cluster, with a secondary one away."""
+        self.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier=self.arn(HOME))
+        rds = self.rds[AWAY]
+        until("the other region has heard of it", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
+        rds.create_db_cluster(DBClusterIdentifier="far", Engine=engine, GlobalClusterIdentifier="world")
+        self.add_instance("far-1", engine)
+        self.wait_primary(HOME)
+
+    def add_instance(self, name, engine):
+        """To the cluster away."""
+        rds = self.rds[AWAY]
+        rds.create_db_instance(DBInstanceIdentifier=name, DBClusterIdentifier="far", Engine=engine, DBInstanceClass="db.t4g.medium")
+        rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name, WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
+
+    def switch_over(self, name):
+        self.rds[name].switchover_global_cluster(GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name))
+        self.wait_primary(name)
+
+    def fail_over(self, name):
+        self.rds[name].failover_global_cluster(
+            GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name), AllowDataLoss=True)
+
+    def wait_primary(self, name):
+        """Both regions say that the primary cluster is there, and the other one replicates."""
+        def is_done():
+            for place in CLUSTERS:
+                found = self.describe(place)
+                parts = {m["DBClusterArn"]: (m["IsWriter"], m["SynchronizationStatus"]) for m in found["GlobalClusterMembers"]}
+                if found["Status"] != "available" or parts != {self.arn(n): (n == name, "connected") for n in CLUSTERS}:
+                    return False
+            return True
+        until(f"the primary cluster is in {name}", is_done, 120, context=self.context)
+
+    def context(self):
+        return "\n".join(region.describe() for region in self.by_name.values())
+
+    def numbers(self, name):
+        """As readers have them."""
+        with self.connect(name, "reader") as connection:
+            return self.committer.numbers(connection)
+
+    def wait_same(self):
+        """The secondary cluster has what the primary one has."""
+        def is_same():
+            try:
+                return self.numbers(HOME) == self.numbers(AWAY)
+            except self.committer.FAILURES:
+                return False
+        until("both regions have the same", is_same, 60, context=self.context)
+
+    def commit(self):
+        """A client that commits wherever the primary cluster is, and has done so."""
+        committer = self.committer([self.url(name) for name in CLUSTERS], first=max(self.numbers(HOME), default=0) + 1)
+        committer.start()
+        committer.wait(20)
+        return committer

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A MariaDB cluster in two regions. The tests build on each other, as those of `test_global.py` do."""
+
+import json
+import subprocess
+
+import pytest
+
+from harness.region import until
+from harness.regions import AWAY, HOME, Regions
+from maria_bank import Bank, create
+from maria_commits import SCHEMA, MariaCommitter
+from maria_compare import compare, covers
+from maria_wire import ServerError
+
+# Columns of SHOW SLAVE STATUS.
+SLAVE_IO_RUNNING, GTID_IO_POS = 10, 43
+
+
+@pytest.fixture(scope="module")
+def regions(make_maria):
+    regions = Regions(make_maria, MariaCommitter)
+    invitation = regions.by_name[HOME].directory / "invitation.json"
+    regions.by_name[HOME].command("peer", "invite", invitation)
+    regions.by_name[AWAY].command("peer", "join", invitation)
+    return regions
+
+
+@pytest.fixture
+def committer(regions):
+    committer = regions.commit()
+    yield committer
+    committer.stop()
+
+
+def agree(regions, primary, secondary, kind="writer"):
+    """Row by row, with definitions, accounts and what is prepared."""
+    regions.wait_same()
+    assert compare(regions.url(primary), regions.url(secondary, kind)) == []
+
+
+def volumes(regions):
+    return [regions.status(name)["volume"] for name in (HOME, AWAY)]
+
+
+def test_a_secondary_cluster_is_an_exact_copy_of_one_under_load(regions, seed):
+    with regions.connect(HOME) as connection:
+        create(connection)
+        for statement in SCHEMA:
+            connection.execute(statement)
+        # A dump would round the one and leave out the other.
+        connection.execute("CREATE TABLE commits.exact AS SELECT CAST(1.2345678 AS FLOAT) AS f")
+        stored = connection.value("SELECT f + 0e0 FROM commits.exact")
+        for statement in ["XA START 'c99-0'", "INSERT INTO commits.heard (n) VALUES (0)", "XA END 'c99-0'", "XA PREPARE 'c99-0'"]:
+            connection.execute(statement)
+    bank = Bank(regions.by_name[HOME], seed, plain=2, xa=1)
+    bank.start()
+    try:
+        regions.spread("aurora-mysql")
+        bank.wait_for_commits(100)
+    finally:
+        bank.stop()
+    agree(regions, HOME, AWAY)
+    with regions.connect(AWAY) as connection:
+        assert connection.value("SELECT f + 0e0 FROM commits.exact") == stored != "1.23457"
+        assert "c99-0" in [row[3] for row in connection.execute("XA RECOVER")]
+        with pytest.raises(ServerError, match="read-only"):
+            connection.execute("INSERT INTO commits.heard (n) VALUES (0)")
+    with regions.connect(HOME) as connection:
+        bank.settle(connection)
+    assert regions.status(AWAY)["writer"]["lagMs"] is not None
+
+
+def test_nobody_gets_the_files_without_the_password(regions):
+    endpoint = json.loads(regions.by_name[HOME].command("env", "--json", "--network").stdout)["AWS_ENDPOINT_URL"]
+    for header in ["Accept: */*", "Authorization: Bearer ", f"Authorization: Bearer {'0' * 48}"]:
+        line = ["curl", "-ks", "--noproxy", "*", "-H", header, "-w", "%{http_code}", f"{endpoint}/regions/volume"]
+        assert subprocess.run(line, capture_output=True, text=True, timeout=60).stdout == "403"
+
+
+def test_a_secondary_cluster_goes_on_from_its_own_volume_and_feeds_its_readers(regions, committer):
+    away, before = regions.by_name[AWAY], volumes(regions)
+    with regions.connect(AWAY) as connection:
+        # It is logged, although the server is read-only.
+        connection.execute("FLUSH TABLES")
+    killed = away.writer_pid()
+    away.fault("crash-writer")
+    away.wait_engine(other_than=killed)
+    away.command("volume", "detach-cache")
+    regions.add_instance("far-2", "aurora-mysql")
+    committer.wait(50)
+    committer.stop()
+    until("the reader serves", lambda: regions.status(AWAY)["readers"][0].get("lagMs") is not None, 60, context=regions.context)
+    agree(regions, HOME, AWAY, "reader")
+    assert volumes(regions) == before
+
+
+@pytest.mark.parametrize("target, other", [(AWAY, HOME), (HOME, AWAY)])
+def test_a_switchover_loses_nothing(regions, committer, target, other):
+    before = volumes(regions)
+    regions.switch_over(target)
+    committer.wait(50)
+    committer.stop()
+    with regions.connect(target) as connection:
+        committer.check(connection, known=range(committer.acknowledged[0]))
+    agree(regions, target, other)
+    assert volumes(regions) == before, "nobody is filled anew"
+
+
+def test_a_lost_region_is_replaced_with_all_that_has_arrived_and_comes_back_as_a_secondary(regions):
+    home, (volume, _) = regions.by_name[HOME], volumes(regions)
+    with regions.connect(AWAY) as holder:
+        # What arrives meanwhile is not applied.
+        holder.execute("LOCK TABLES commits.heard READ")
+        committer = regions.commit()
+        committer.stop()
+        with regions.connect(HOME) as connection:
+            sent = connection.value("SELECT @@gtid_binlog_pos")
+        until("all has arrived", lambda: covers(holder.execute("SHOW SLAVE STATUS")[0][GTID_IO_POS], sent), 60)
+        home.crash()
+        regions.fail_over(AWAY)
+        until("it is being promoted", lambda: holder.execute("SHOW SLAVE STATUS")[0][SLAVE_IO_RUNNING] == "No", 60)
+    later = MariaCommitter([regions.url(AWAY)], first=committer.number + 1)
+    later.start()
+    later.wait(20)
+    later.stop()
+    with regions.connect(AWAY) as connection:
+        assert set(committer.acknowledged) <= set(MariaCommitter.numbers(connection))
+    home.up()
+    regions.wait_primary(AWAY)
+    assert regions.status(HOME)["volume"] != volume, "it is filled anew"
+    agree(regions, AWAY, HOME)
+
+
+@pytest.mark.long
+def test_a_secondary_that_is_killed_again_and_again_does_nothing_twice(regions, seed, rng):
+    """In the middle of a statement that is no transaction it may have to be filled anew."""
+    home = regions.by_name[HOME]
+    with regions.connect(AWAY) as connection:
+        for schema in ("bank", "shapes", "loose"):
+            connection.execute(f"DROP DATABASE {schema}")
+        create(connection)
+    bank = Bank(regions.by_name[AWAY], seed, plain=2, xa=1)
+    bank.start()
+    try:
+        for _ in range(10):
+            bank.wait_for_commits(rng.randrange(300, 1500))
+            home.wait_available()
+            if rng.random() < 0.3:
+                home.crash(rng)
+                home.up()
+            else:
+                home.fault("crash-writer")
+    finally:
+        bank.stop()
+    with regions.connect(AWAY) as connection:
+        connection.execute("INSERT INTO commits.heard (n) SELECT MAX(n) + 1 FROM commits.heard")
+    regions.wait_same()
+    assert compare(regions.url(AWAY), regions.url(HOME), has_loose=False) == []
+
+
+@pytest.mark.long
+def test_a_secondary_that_was_away_for_too_long_is_filled_anew(regions):
+    home, (volume, _) = regions.by_name[HOME], volumes(regions)
+    home.down()
+    with regions.connect(AWAY) as connection:
+        regions.rds[AWAY].delete_db_instance(DBInstanceIdentifier="far-2")
+        until("the reader is gone", lambda: not regions.status(AWAY)["readers"], 60)
+        connection.execute("INSERT INTO commits.heard (n) SELECT MAX(n) + 1 FROM commits.heard")
+        connection.execute("RESET MASTER")
+    home.up()
+    until("it is filled anew", lambda: regions.status(HOME)["volume"] != volume, 120, context=regions.context)
+    regions.wait_primary(AWAY)
+    agree(regions, AWAY, HOME)
+
+
+def test_a_removed_cluster_goes_on_by_itself(regions):
+    regions.rds[HOME].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(HOME))
+    alone = MariaCommitter([regions.url(HOME)], first=10**6)
+    alone.start()
+    alone.wait(5)
+    alone.stop()
+    assert not set(alone.acknowledged) & set(regions.numbers(AWAY))
