@@ -38,8 +38,8 @@ package struct GlobalSource: Codable, Hashable, Sendable {
     package var password: String
     /// As in `ReplicationSettings`.
     package var minimums: [String: Int]
-    /// As in `ReplicationSource`. The region that asks knows how it reaches the other one.
-    package var volumeURL: String?
+    /// Put in by the region that has asked, which knows how it reaches the other one.
+    package var volume: RemoteVolume?
 
     package init(
         host: String, port: Int, authority: String, account: ReplicationAccount, superuser: String, password: String,
@@ -52,5 +52,17 @@ package struct GlobalSource: Codable, Hashable, Sendable {
         self.superuser = superuser
         self.password = password
         self.minimums = minimums
+    }
+}
+
+/// Where another region gives a cluster's volume as a tar archive.
+package struct RemoteVolume: Codable, Hashable, Sendable {
+    package var url: String
+    /// The value of the header of that name.
+    package var authorization: String
+
+    package init(url: String, authorization: String) {
+        self.url = url
+        self.authorization = authorization
     }
 }

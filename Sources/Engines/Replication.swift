@@ -36,6 +36,7 @@ package struct ReplicationSettings: Codable, Hashable, Sendable {
     package var isSecondary: Bool { isPrimary == false }
     /// Whether it follows the instance that has the volume.
     package var isReader: Bool { source != nil && isPrimary == nil }
+    package var isReplica: Bool { isReader || isSecondary }
 }
 
 package struct ReplicationSource: Codable, Hashable, Sendable {
@@ -47,8 +48,8 @@ package struct ReplicationSource: Codable, Hashable, Sendable {
     package var authority: String?
     /// What it is logged in at with; nil: the cluster's own account.
     package var account: ReplicationAccount?
-    /// Where whoever has that account's password gets a tar archive of its volume; nil: it is in this region.
-    package var volumeURL: String?
+    /// Nil: it is in this region.
+    package var volume: RemoteVolume?
 
     package init(host: String, port: Int, hasTLS: Bool? = nil) {
         self.host = host
@@ -59,7 +60,7 @@ package struct ReplicationSource: Codable, Hashable, Sendable {
     /// The primary cluster, in another region.
     package init(_ remote: GlobalSource) {
         self.init(host: remote.host, port: remote.port, hasTLS: true)
-        (authority, account, volumeURL) = (remote.authority, remote.account, remote.volumeURL)
+        (authority, account, volume) = (remote.authority, remote.account, remote.volume)
     }
 }
 
@@ -87,7 +88,7 @@ package struct ReplicaState: Sendable, Equatable {
     package var isAtEnd: Bool
     /// Why this mount can never follow the writer again, so that a fresh one is needed; nil: it can.
     package var dead: String?
-    /// In a secondary cluster: what the primary one has sent that does not fit, or has refused to send; nil: nothing.
+    /// In a secondary cluster: what does not fit to the primary one; nil: nothing.
     package var divergence: String?
 
     package init(

@@ -116,4 +116,26 @@ import Testing
         #expect(verdicts == [false, true, false])
         #expect(known.peers.map(\.region) == [Self.there] && known.invitations.isEmpty)
     }
+
+    @Test func `a cluster that is still being copied does not take over`() async throws {
+        let fixture = try await ServiceFixture()
+        var global = try await global(Self.there)
+        global.takeOver(in: Self.there)
+        global.transition = nil
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
+        try await fixture.keeper.update { [global] state in
+            state.learn([global])
+            state.clusters["c"]?.status = .available
+        }
+        let failover: AWSValue = [
+            "GlobalClusterIdentifier": "world", "TargetDbClusterIdentifier": "c", "AllowDataLoss": true,
+        ]
+        await #expect { try await fixture.perform("FailoverGlobalCluster", failover) } throws: {
+            ($0 as? AWSError)?.message.contains("no complete copy") == true
+        }
+        try await fixture.keeper.update { $0.clusters["c"]?.isUnfilled = nil }
+        _ = try await fixture.perform("FailoverGlobalCluster", failover)
+        #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.here)
+    }
 }

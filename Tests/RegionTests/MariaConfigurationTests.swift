@@ -133,9 +133,21 @@ import Testing
         ] { #expect(secondary.pinnedArguments.contains(argument)) }
     }
 
-    @Test(arguments: [("", 0), ("0-1-7", 7), ("0-2-7,1-1-5", 12), ("0-1-7,1000003-1000003-5", 7), ("0-1000003-8", 8)])
-    func `a position counts all transactions but a secondary cluster's own`(gtids: String, position: UInt64) {
-        #expect(MariaReplication.position(of: gtids) == position)
+    @Test(arguments: [("", 0), ("0-1-7", 7), ("0-2-7,1-1-5", 12), ("0-1-7,4000000003-9-5", 7)])
+    func `a position counts all transactions but a secondary cluster's own`(gtids: String, sum: UInt64) {
+        #expect(GTIDPosition(gtids).sum == sum)
+    }
+
+    @Test func `a secondary cluster skips what others have logged by themselves, and nothing else`() {
+        let source = GTIDPosition("0-1-9,1-1-4,4000000001-8-2,4000000002-8-1")
+        #expect(
+            "\(GTIDPosition("0-1-7,4000000001-8-1,4000000003-9-5").skippingIdle(of: source))"
+                == "0-1-7,4000000001-8-2,4000000002-8-1,4000000003-9-5")
+    }
+
+    @Test(arguments: ["replicate_ignore_db=shop", "replicate-wild-do-table=a.%", "gtid_domain_id=4000000000"])
+    func `what would hide commits from a replica is refused`(text: String) {
+        #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }
     }
 
     @Test func `a reader believes a writer that its authority vouches for`() {

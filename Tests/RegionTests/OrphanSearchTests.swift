@@ -10,7 +10,7 @@ import Testing
         for position: UInt64 in 0..<100 {
             search.step(at: position, own: { own(position) }, ask: { theirs.map { ($0, position + lag) } })
         }
-        return search.orphan
+        return search.isSure ? search.suspect : nil
     }
 
     @Test func `what stays prepared here alone is an orphan`() {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import AWSProtocol
+internal import Crypto
 internal import Foundation
 internal import Glibc
 internal import Keyring
@@ -24,6 +26,13 @@ package struct KnownRegions: Codable, Sendable, Equatable {
             self.authority = authority
             self.key = key
             self.hasAnswered = hasAnswered
+        }
+
+        /// What gets one of the two regions the other's files of a global cluster, and nothing else: engines' accounts have it.
+        func volumeAuthorization(for global: String) -> String {
+            let code = HMAC<SHA256>.authenticationCode(
+                for: Array(global.utf8), using: SymmetricKey(data: Array(key.utf8)))
+            return RegionMessage.scheme + Array(code).hexadecimal
         }
     }
 

@@ -60,8 +60,9 @@ extension RDSService {
     }
 
     private func checkReplicates(_ engine: String) throws {
-        guard try offer(engine, version: nil).isMySQL else { return }
-        throw AWSError.invalidCombination("MySQL's server has no global clusters in this region; MariaDB's has.")
+        guard try !offer(engine, version: nil).isMySQL else {
+            throw AWSError.invalidCombination("MySQL's server has no global clusters in this region; MariaDB's has.")
+        }
     }
 
     private func join(_ record: inout ClusterRecord, _ global: inout GlobalClusterRecord) throws(AWSError) {
@@ -263,6 +264,11 @@ extension RDSService {
             else {
                 throw fault(
                     "InvalidDBClusterStateFault", "DB cluster \(target.cluster) has no instance that is available.")
+            }
+            guard state.clusters[target.cluster]?.isUnfilled != true else {
+                throw fault(
+                    "InvalidDBClusterStateFault",
+                    "DB cluster \(target.cluster) has no complete copy of the primary one.")
             }
             current.takeOver(in: account.region)
             state.globalClusters[current.id] = current

@@ -35,8 +35,6 @@ package actor RegionLink {
     private var troubles: [String: String] = [:]
     /// Where primary clusters of other regions are, by global cluster.
     private var sources: [String: (region: String, source: GlobalSource)] = [:]
-    /// The passwords that other regions were told for this one's, by global cluster.
-    private var passwords: [String: String] = [:]
     /// How other regions' members follow, by global cluster and region.
     private var followers: [String: [String: Heard]] = [:]
     /// How this region's members follow, by global cluster.
@@ -158,7 +156,8 @@ package actor RegionLink {
         }
         let found = try JSONDecoder().decode(RegionAnswer.self, from: answer.body)
         for (global, var source) in found.sources {
-            source.volumeURL = peer.endpoint + RegionMessage.volumePath
+            source.volume = RemoteVolume(
+                url: peer.endpoint + RegionMessage.volumePath, authorization: peer.volumeAuthorization(for: global))
             sources[global] = (peer.region, source)
         }
         try await keeper.update { $0.learn(found.globalClusters) }
@@ -213,10 +212,7 @@ package actor RegionLink {
             guard let global = state.globalCluster(of: cluster), global.primary == self.region,
                 global.member(in: region) != nil
             else { continue }
-            do {
-                let source = try await plane.globalSource(of: cluster.planeID)
-                (found[global.id], passwords[global.id]) = (source, source.account.password)
-            } catch {
+            do { found[global.id] = try await plane.globalSource(of: cluster.planeID) } catch {
                 logger.info(
                     "other regions cannot replicate yet", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
             }
@@ -224,14 +220,15 @@ package actor RegionLink {
         return found
     }
 
-    /// The files of the primary cluster whose replication account has the password in the header; nil: there is none that others follow.
+    /// The files of a primary cluster, for a region that has a member; nil: the header is not that of one.
     func volume(_ authorization: String) async throws -> AsyncThrowingStream<[UInt8], any Error>? {
-        let state = keeper.state
+        let (state, peers) = (keeper.state, known.current.peers)
         let cluster = state.clusters.values.first { cluster in
-            guard let global = state.globalCluster(of: cluster), global.primary == region, global.members.count > 1,
-                let password = passwords[global.id]
-            else { return false }
-            return KnownRegions.isSame(RegionMessage.scheme + password, authorization)
+            guard let global = state.globalCluster(of: cluster), global.primary == region else { return false }
+            return peers.contains { peer in
+                global.member(in: peer.region) != nil
+                    && KnownRegions.isSame(peer.volumeAuthorization(for: global.id), authorization)
+            }
         }
         guard let cluster else { return nil }
         logger.notice("another region copies a cluster", metadata: ["cluster": "\(cluster.id)"])

@@ -5,7 +5,7 @@ internal import Engines
 /// What one region says to another: JSON in a POST over TLS, with the key that the two have in common.
 struct RegionMessage: Codable, Sendable {
     static let path = "/regions"
-    /// Where a primary cluster's files are got, with the password of its replication account in the place of the key.
+    /// Where a primary cluster's files are got: see `KnownRegions.Peer.volumeAuthorization`.
     static let volumePath = "/regions/volume"
     static let scheme = "Bearer "
 

@@ -27,7 +27,7 @@ package struct MariaConfiguration: Sendable {
         overrides["log_bin"] == "on" || replication?.settings.hasReaders == true || isReplica
     }
     private var isReader: Bool { replication?.settings.isReader ?? false }
-    private var isReplica: Bool { replication?.isReplica ?? false }
+    private var isReplica: Bool { replication?.settings.isReplica ?? false }
 
     /// A prefix `loose_` is for settings that only some versions of the server know.
     private static let sharedPinned = [
@@ -78,7 +78,8 @@ package struct MariaConfiguration: Sendable {
     private var pinnedSettings: [Setting] {
         Self.sharedPinned + (flavour == .mariadb ? Self.mariaPinned : Self.mysqlPinned)
             + serverSettings + (isReader ? Self.readerSettings : writerSettings)
-            + (isReplica ? Self.replicaPinned : []) + (isReplica && !isReader ? [Self.passingOn] : [])
+            + (isReplica ? Self.replicaPinned : [])
+            + (replication?.settings.isSecondary == true ? Self.secondaryPinned : [])
     }
 
     private var writerSettings: [Setting] {
@@ -118,7 +119,7 @@ package struct MariaConfiguration: Sendable {
     }
 
     private var serverSettings: [Setting] {
-        guard let replication, replication.isReplica || overrides["server_id"] == nil else { return [] }
+        guard let replication, isReplica || overrides["server_id"] == nil else { return [] }
         return [
             Setting(
                 name: "server_id", value: "\(replication.serverID)", reason: "no other instance of the cluster has it")
@@ -138,10 +139,12 @@ package struct MariaConfiguration: Sendable {
     ]
 
     /// For a secondary cluster, which is as durable as a writer otherwise.
-    private static let passingOn = Setting(
-        name: "log_slave_updates", value: "1",
-        reason: "its binlog says how far it is, and feeds its readers, and other regions once it is the primary cluster"
-    )
+    private static let secondaryPinned = [
+        Setting(
+            name: "log_slave_updates", value: "1",
+            reason: "its binlog says how far it is, and feeds its readers and, one day, other regions"),
+        Setting(name: "gtid_strict_mode", value: "1", reason: "it is filled anew rather than go on from a wrong place"),
+    ]
 
     /// For a reader and for a secondary cluster, as are the next ones.
     private static let replicaPinned = [
@@ -285,7 +288,7 @@ package struct MariaConfiguration: Sendable {
         "read_only": "an instance's part in its cluster decides", "skip_slave_start": "the instance starts replication",
         "tx_read_only": "what the instance writes at the server's start would be refused",
         "transaction_read_only": "what the instance writes at the server's start would be refused",
-        "slave_skip_errors": "a reader would differ from the writer", "relay_log": "a reader keeps it local",
+        "relay_log": "a reader keeps it local",
         "relay_log_index": "a reader keeps it local", "relay_log_info_file": "a reader keeps it local",
         "master_info_file": "a reader keeps it local",
         "innodb_force_recovery": "it starts by leaving committed changes out",
@@ -293,6 +296,13 @@ package struct MariaConfiguration: Sendable {
         "chroot": "the volume would not be found",
         "debug_no_sync": "commits would be acknowledged before a write quorum has them",
         ActivityIdentity.setting: ActivityIdentity.reason,
+    ].merging(filters.map { ($0, "a replica would differ from the writer") }) { $1 }
+
+    /// By which a replica leaves something out, or does it otherwise.
+    private static let filters = [
+        "slave_skip_errors", "slave_exec_mode", "replicate_do_db", "replicate_do_table", "replicate_wild_do_table",
+        "replicate_ignore_db", "replicate_ignore_table", "replicate_wild_ignore_table", "replicate_rewrite_db",
+        "replicate_events_marked_for_skip",
     ]
 
     /// Whose values `weakness` judges, in this order.
@@ -333,6 +343,10 @@ package struct MariaConfiguration: Sendable {
                 throw EngineError("log_bin is on or off", remedy: "write log_bin=on; the instance names the files")
             }
             return (name, value.lowercased())
+        }
+        if name == "gtid_domain_id", UInt64(value) ?? .max >= GTIDPosition.firstIdleDomain {
+            throw EngineError(
+                "\(name) cannot be \(value)", remedy: "choose a number below \(GTIDPosition.firstIdleDomain)")
         }
         if let allowed = harmless[name] {
             if written == name, allowed.contains(value.lowercased()) { return (name, value) }

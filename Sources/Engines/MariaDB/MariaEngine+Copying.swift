@@ -18,9 +18,9 @@ extension MariaEngine {
 
     /// The program that does it. Exit code 0 means that all of it is synced.
     func copying(from source: ReplicationSource?, _ mount: EngineMount) throws -> Launch {
-        guard let url = source?.volumeURL, let account = source?.account else { throw EngineError.sourceUnknown }
-        try writeOwn("Authorization: Bearer \(account.password)\n", to: copyHeaderFile)
-        let arguments = ["--cacert", sourceAuthority, "--header", "@\(copyHeaderFile)", "--url", url]
+        guard let volume = source?.volume else { throw EngineError.sourceUnknown }
+        try writeOwn("Authorization: \(volume.authorization)\n", to: copyHeaderFile)
+        let arguments = ["--cacert", sourceAuthority, "--header", "@\(copyHeaderFile)", "--url", volume.url]
         return base(
             "/bin/bash", mount, arguments: ["-c", Self.copyScript, mount.root] + arguments, output: creationLogFile)
     }

@@ -78,7 +78,8 @@ package struct MariaEngine: EngineAdapter {
             [
                 ("port", "\(settings.port)"), ("socket", socket), ("pid_file", pidFile), ("tmpdir", temporaryDirectory),
                 ("general_log_file", generalLog), ("slow_query_log_file", slowLog), ("log_tc", coordinatorLog),
-            ] + (isReader || isSecondary ? relayFiles : []) + (try authenticationPlugins()) + (try identityFiles())
+            ] + (settings.replication?.isReplica == true ? relayFiles : []) + (try authenticationPlugins())
+            + (try identityFiles())
         try writeOwn(configuration.file(local: local), to: optionFile)
     }
 

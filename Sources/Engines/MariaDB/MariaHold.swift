@@ -40,7 +40,7 @@ struct MariaHold {
                 let session = try MariaSession(
                     .remote(source.host, port: source.port, authority: authority), user: account.user,
                     password: account.password, timeoutMilliseconds: (Self.restSeconds + 3) * 1000)
-                if try session.run("SELECT @@GLOBAL.log_bin AS is_on").first?["is_on"] == "1" { return session }
+                if try session.variable("log_bin") == "1" { return session }
                 session.leave()
                 throw EngineError("the writer has no binlog yet", remedy: "it is restarted with one by itself")
             } catch {

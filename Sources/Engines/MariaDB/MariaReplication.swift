@@ -16,18 +16,15 @@ package struct MariaReplication: Sendable {
     /// Microseconds since 1970. Not by way of the server's time zone: for the hour that clocks repeat in autumn, readers would seem to
     /// be an hour behind.
     static let now = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))"
-    /// Readers' server ids start here: an id that no writer has tells what a reader's own recovery put into its binlog.
-    static let readerServerIDs = 1_000_000
+    /// Replicas' server ids start here: an id that no writer has tells what a reader's own recovery put into its binlog.
+    static let replicaServerIDs = 1_000_000
 
     let settings: ReplicationSettings
     /// Whether readers are let in over TLS only.
     var needsTLS = false
 
-    /// Whether it applies another server's binlog: as a reader, or for a secondary cluster.
-    var isReplica: Bool { settings.isReader || settings.isSecondary }
-
     /// The writer's goes into GTIDs and differs from instance to instance, so that no two transactions can have the same.
-    var serverID: Int { isReplica ? Self.readerServerIDs + settings.serverNumber : settings.serverNumber }
+    var serverID: Int { settings.isReplica ? Self.replicaServerIDs + settings.serverNumber : settings.serverNumber }
 
     /// For `init_file`.
     var statements: String {
@@ -35,7 +32,7 @@ package struct MariaReplication: Sendable {
             if settings.isReader {
                 [replicaStatements]
             } else if settings.isSecondary {
-                [readersAccount, replicaStatements, ownDomain]
+                [readersAccount, replicaStatements, secondaryStatements]
             } else {
                 [readersAccount, writerStatements] + (settings.hasReaders ? [start] : [])
             }
@@ -81,19 +78,13 @@ package struct MariaReplication: Sendable {
         """
     }
 
-    /// A read-only server still logs a client's `FLUSH`, which would take the number of the primary cluster's next transaction. What
-    /// recovery has logged before is to do just that: then the primary cluster refuses it, and nothing is done twice.
-    private var ownDomain: String { "SET GLOBAL gtid_domain_id = \(serverID);" }
-
-    /// How far a server is, as one number: of two that have the same history, it is the same only if they have the same transactions.
-    /// What secondary clusters have logged by themselves does not count.
-    ///
-    /// - Parameter gtids: `domain-server-number` of each domain, with commas between them: mariadb.com/kb/en/gtid
-    package static func position(of gtids: String) -> UInt64 {
-        gtids.split(separator: ",").map { $0.split(separator: "-").compactMap { UInt64($0) } }.reduce(0) { sum, gtid in
-            guard gtid.count == 3, gtid[0] != gtid[1] || gtid[1] < readerServerIDs else { return sum }
-            return sum &+ gtid[2]
-        }
+    /// The domain is for what clients make it log (`GTIDPosition`). What recovery has logged before stays in the primary cluster's, which
+    /// then refuses it: so no statement is done twice. The privilege is for `gtid_slave_pos`; the account may write no table.
+    private var secondaryStatements: String {
+        """
+        SET GLOBAL gtid_domain_id = \(GTIDPosition.firstIdleDomain) + CAST(RAND() * 250000000 AS UNSIGNED);
+        GRANT READ_ONLY ADMIN ON *.* TO \(link);
+        """
     }
 
     /// Names the writer to a reader.

@@ -18,8 +18,10 @@ package struct OrphanSearch: Sendable {
 
     package init() {}
 
-    /// One of them, once that is sure.
-    package var orphan: String? { round == Self.rounds ? suspects?.first : nil }
+    /// One that may be an orphan; nil: there is none.
+    package var suspect: String? { suspects?.min() }
+    /// Whether what is still suspected is one.
+    package var isSure: Bool { round == Self.rounds }
 
     /// Asks nobody once it is sure, or nothing is suspected any more.
     ///
@@ -29,7 +31,7 @@ package struct OrphanSearch: Sendable {
     ///   - ask: nil: the primary cluster does not answer
     package mutating func step(at position: UInt64, own: () throws -> Set<String>, ask: () -> Answer?) rethrows {
         if suspects == nil { suspects = try own() }
-        guard round < Self.rounds, suspects?.isEmpty == false else { return }
+        guard !isSure, suspects?.isEmpty == false else { return }
         if let awaited {
             guard position >= awaited else { return }
             suspects?.formIntersection(try own())

@@ -67,10 +67,10 @@ extension Supervisor {
         guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
             throw RegionError("the cluster \(cluster.id) has no writer", remedy: "make an instance of it")
         }
-        var reader = try setup.instance(writer).engine
-        let source = ReplicationSource(host: reader.host, port: reader.port)
-        reader.replication?.source = source
-        let point = try reader.adapter.startPoint {
+        var replica = try setup.instance(writer).engine
+        let source = ReplicationSource(host: replica.host, port: replica.port)
+        replica.replication?.source = source
+        let point = try replica.adapter.startPoint {
             let found = try client(forWriterOf: cluster.id).send(AdminRequest(.instances), timeoutSeconds: 2).process
             guard let vdl = found?.instances.first(where: { $0.id == writer.id })?.driver?.vdl else {
                 throw RegionError("\(writer.id) does not say where its log ends", remedy: "it is asked again")

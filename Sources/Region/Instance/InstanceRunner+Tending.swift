@@ -31,6 +31,8 @@ struct Tending {
     var moved = ContinuousClock.now
     /// How long the engine's log was before this engine wrote to it.
     var logBytes: UInt64 = 0
+    /// Secondary cluster: where it did not fit to the primary one the last time: a position, or without one the reason.
+    var divergedAt: String?
     /// Since when it gets no stream.
     var deafSince: ContinuousClock.Instant?
     /// Writer: the newest; reader: the one that it is to reach before its read point may move.
@@ -141,7 +143,9 @@ extension InstanceRunner {
                 mustTell = false
             } catch {
                 if !(error is EngineSilence) { state.withLock { $0.tending.answered = .now } }
-                logger.debug("look after the engine", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                logger.log(
+                    level: isSecondary ? .info : .debug, "look after the engine",
+                    metadata: ["instance": "\(role.id)", "error": "\(error)"])
                 link?.close()
                 link = nil
                 countAnsweringNodes()
@@ -297,14 +301,27 @@ extension InstanceRunner {
         if let reason { mountAnew(process, reason) }
     }
 
-    /// A secondary cluster cannot be mounted anew: if the primary one no longer has the log that it needs, it is copied again.
+    /// A secondary cluster cannot be mounted anew: if it does not fit to the primary one, or that no longer has the log that it needs, it
+    /// is copied again. But first the engine is restarted, which ends what its own clients hold and what was a mishap.
     private func judgeSecondary(_ found: ReplicaState, _ process: ChildProcess) {
-        let (moved, logBytes) = state.withLock { ($0.tending.moved, $0.tending.logBytes) }
-        guard moved.duration(to: .now) > Self.deafPatience else { return }
-        let logged = tellingLine(of: engine.logFile, from: logBytes).flatMap { line in
-            Self.hopeless.contains(where: line.contains) ? line : nil
+        let tending = state.withLock { $0.tending }
+        guard !tending.isRestarting else { return }
+        if let divergence = found.divergence {
+            let place = found.position.map { "\($0)" } ?? divergence
+            guard place != tending.divergedAt else { return fillAnew(process, divergence) }
+            logger.notice(
+                "a secondary cluster is restarted", metadata: ["instance": "\(role.id)", "reason": "\(divergence)"])
+            state.withLock { $0.tending.divergedAt = place }
+            restartEngine("it is restarted: \(divergence)")
+        } else if tending.moved.duration(to: .now) > Self.deafPatience,
+            let said = tellingLine(of: engine.logFile, from: tending.logBytes),
+            Self.hopeless.contains(where: said.contains)
+        {
+            fillAnew(process, said)
         }
-        guard let said = found.divergence ?? logged else { return }
+    }
+
+    private func fillAnew(_ process: ChildProcess, _ said: String) {
         logger.notice(
             "a secondary cluster cannot follow any more", metadata: ["instance": "\(role.id)", "reason": "\(said)"])
         state.withLock { state in

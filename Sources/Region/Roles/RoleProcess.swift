@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Keyring
@@ -203,7 +204,9 @@ package final class RoleProcess: Sendable {
         let isSame =
             current.role.part == role.part && current.role.volume == role.volume
             && current.role.generation ?? 0 >= role.generation ?? 0
-        if isSame && !current.isStopping { return try current.reconfigure(role.engine) }
+        // One that has given its volume up, and is to be the primary cluster with it after all, has ended.
+        let isCalledBack = current.isIncomplete && !role.mayCreate && role.engine.replication?.isPrimary == true
+        if isSame && !current.isStopping && !isCalledBack { return try current.reconfigure(role.engine) }
         successors.withLock { $0[role.id] = role }
         // A reader's files are thrown away, and a writer that is to be a reader has a successor already.
         let isKilled = current.role.part != .writer || role.part != .writer

@@ -175,14 +175,13 @@ extension RegionSetup {
         }
         let isWriter = record.id == cluster.writer
         let remote = global?.source.map(ReplicationSource.init)
-        // Instances of other regions have the same numbers, and follow the same writer.
-        let isSecondary = isWriter && global?.isPrimary == false
+        // Instances of other regions have the same numbers.
+        let offset = isWriter && global != nil ? (1 << 30) + Int(cluster.volume.value % (1 << 30)) : 0
         var replication = ReplicationSettings(
             source: isWriter ? remote : source,
             account: try (cluster.engine.replicatesPages ? remote?.account : nil) ?? replicationAccount(of: cluster),
             hasReaders: members.count > 1 || global?.isShared == true,
-            serverNumber: isSecondary ? 1 << 30 + Int(cluster.volume.value % (1 << 30)) : record.number,
-            minimums: minimums)
+            serverNumber: offset + record.number, minimums: minimums)
         replication.isPrimary = isWriter ? global?.isPrimary : nil
         replication.remotes = global.map(remotes)
         return replication

@@ -47,7 +47,7 @@ extension Supervisor {
         }
         try awaken(id)
         let cluster = try cluster(id)
-        if let part = try setup.globalPart(of: cluster), !part.isPrimary || !part.followers.isEmpty {
+        if let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared {
             throw RegionError(
                 "\(id) is in a global cluster, and the copies in other regions would not go back with it",
                 remedy: "take it out of that first: `aws rds remove-from-global-cluster`")

@@ -49,6 +49,11 @@ extension Supervisor {
             throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
         }
         let known = try setup.globalPart(of: cluster)
+        if part.isPrimary, known?.isPrimary == false, cluster.state != .available {
+            // It would begin with an empty database, and the other regions would copy that.
+            throw RegionError(
+                "\(id) has no complete copy of the primary cluster", remedy: "let another region take over")
+        }
         let wasAwaited = setup.awaited.remove(id)
         if let known, !part.isPrimary {
             if part.source != nil, known.lossTerm < part.lossTerm, cluster.state == .available {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two regions for a global cluster, each of which is a data directory and a range of addresses of this machine."""
+"""Regions for a global cluster, each of which is a data directory and a range of addresses of this machine."""
 
+import itertools
 import json
 import os
 
@@ -9,25 +10,31 @@ import pytest
 
 from .region import free_port, until
 
-HOME, AWAY = "us-east-1", "eu-west-1"
-CLUSTERS = {HOME: "demo", AWAY: "far"}
+HOME, AWAY, THIRD = "us-east-1", "eu-west-1", "ap-south-1"
+CLUSTERS = {HOME: "demo", AWAY: "far", THIRD: "farther"}
 
 
 class Regions:
     """`committer` is the class of the engine's `Committer`."""
 
-    def __init__(self, make_region, committer):
+    def __init__(self, make_region, committer, names=(HOME, AWAY)):
         if os.geteuid() != 0:
             pytest.skip("needs root to give this machine ranges of addresses")
         self.by_name, self.rds, self.committer = {}, {}, committer
-        for number, name in enumerate([HOME, AWAY]):
+        for number, name in enumerate(names):
             network = f"10.{214 + os.getpid() // 250 % 8}.{os.getpid() % 250}.{16 + 16 * number}/28"
             self.by_name[name] = region = make_region(arguments=["--api-port", free_port()])
-            region.up("--network", network, "--region-name", name, *(["--no-demo"] if name == AWAY else []))
+            region.up("--network", network, "--region-name", name, *(["--no-demo"] if name != HOME else []))
             found = json.loads(region.command("env", "--json").stdout)
             self.rds[name] = boto3.client(
                 "rds", endpoint_url=found["AWS_ENDPOINT_URL"], region_name=found["AWS_REGION"],
                 aws_access_key_id=found["AWS_ACCESS_KEY_ID"], aws_secret_access_key=found["AWS_SECRET_ACCESS_KEY"])
+
+    def introduce(self):
+        for one, other in itertools.combinations(self.by_name.values(), 2):
+            invitation = one.directory / f"for-{other.directory.name}.json"
+            one.command("peer", "invite", invitation)
+            other.command("peer", "join", invitation)
 
     def arn(self, name):
         return f"arn:aws:rds:{name}:123456789012:cluster:{CLUSTERS[name]}"
@@ -52,18 +59,18 @@ class Regions:
         return found
 
     def spread(self, engine):
-        """Makes the cluster at home the primary one of a global cluster, with a secondary one away."""
+        """Makes the cluster at home the primary one of a global cluster, with a secondary one in each other region."""
         self.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier=self.arn(HOME))
-        rds = self.rds[AWAY]
-        until("the other region has heard of it", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
-        rds.create_db_cluster(DBClusterIdentifier="far", Engine=engine, GlobalClusterIdentifier="world")
-        self.add_instance("far-1", engine)
+        for name, rds in list(self.rds.items())[1:]:
+            until(f"{name} has heard of it", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
+            rds.create_db_cluster(DBClusterIdentifier=CLUSTERS[name], Engine=engine, GlobalClusterIdentifier="world")
+            self.add_instance(name, 1, engine)
         self.wait_primary(HOME)
 
-    def add_instance(self, name, engine):
-        """To the cluster away."""
-        rds = self.rds[AWAY]
-        rds.create_db_instance(DBInstanceIdentifier=name, DBClusterIdentifier="far", Engine=engine, DBInstanceClass="db.t4g.medium")
+    def add_instance(self, region, number, engine):
+        rds, cluster = self.rds[region], CLUSTERS[region]
+        name = f"{cluster}-{number}"
+        rds.create_db_instance(DBInstanceIdentifier=name, DBClusterIdentifier=cluster, Engine=engine, DBInstanceClass="db.t4g.medium")
         rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name, WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
 
     def switch_over(self, name):
@@ -75,12 +82,12 @@ class Regions:
             GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name), AllowDataLoss=True)
 
     def wait_primary(self, name):
-        """Both regions say that the primary cluster is there, and the other one replicates."""
+        """All regions say that the primary cluster is there, and the others replicate."""
         def is_done():
-            for place in CLUSTERS:
+            for place in self.rds:
                 found = self.describe(place)
                 parts = {m["DBClusterArn"]: (m["IsWriter"], m["SynchronizationStatus"]) for m in found["GlobalClusterMembers"]}
-                if found["Status"] != "available" or parts != {self.arn(n): (n == name, "connected") for n in CLUSTERS}:
+                if found["Status"] != "available" or parts != {self.arn(n): (n == name, "connected") for n in self.rds}:
                     return False
             return True
         until(f"the primary cluster is in {name}", is_done, 120, context=self.context)
@@ -94,17 +101,17 @@ class Regions:
             return self.committer.numbers(connection)
 
     def wait_same(self):
-        """The secondary cluster has what the primary one has."""
+        """The secondary clusters have what the primary one has."""
         def is_same():
             try:
-                return self.numbers(HOME) == self.numbers(AWAY)
+                return len({tuple(self.numbers(name)) for name in self.rds}) == 1
             except self.committer.FAILURES:
                 return False
-        until("both regions have the same", is_same, 60, context=self.context)
+        until("all regions have the same", is_same, 60, context=self.context)
 
     def commit(self):
         """A client that commits wherever the primary cluster is, and has done so."""
-        committer = self.committer([self.url(name) for name in CLUSTERS], first=max(self.numbers(HOME), default=0) + 1)
+        committer = self.committer([self.url(name) for name in self.rds], first=max(self.numbers(HOME), default=0) + 1)
         committer.start()
         committer.wait(20)
         return committer

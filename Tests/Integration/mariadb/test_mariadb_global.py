@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness.region import until
-from harness.regions import AWAY, HOME, Regions
+from harness.regions import AWAY, HOME, THIRD, Regions
 from maria_bank import Bank, create
 from maria_commits import SCHEMA, MariaCommitter
 from maria_compare import compare, covers
@@ -20,9 +20,7 @@ SLAVE_IO_RUNNING, GTID_IO_POS = 10, 43
 @pytest.fixture(scope="module")
 def regions(make_maria):
     regions = Regions(make_maria, MariaCommitter)
-    invitation = regions.by_name[HOME].directory / "invitation.json"
-    regions.by_name[HOME].command("peer", "invite", invitation)
-    regions.by_name[AWAY].command("peer", "join", invitation)
+    regions.introduce()
     return regions
 
 
@@ -40,7 +38,7 @@ def agree(regions, primary, secondary, kind="writer"):
 
 
 def volumes(regions):
-    return [regions.status(name)["volume"] for name in (HOME, AWAY)]
+    return [regions.status(name)["volume"] for name in regions.rds]
 
 
 def test_a_secondary_cluster_is_an_exact_copy_of_one_under_load(regions, seed):
@@ -71,9 +69,9 @@ def test_a_secondary_cluster_is_an_exact_copy_of_one_under_load(regions, seed):
     assert regions.status(AWAY)["writer"]["lagMs"] is not None
 
 
-def test_nobody_gets_the_files_without_the_password(regions):
+def test_strangers_do_not_get_the_files(regions):
     endpoint = json.loads(regions.by_name[HOME].command("env", "--json", "--network").stdout)["AWS_ENDPOINT_URL"]
-    for header in ["Accept: */*", "Authorization: Bearer ", f"Authorization: Bearer {'0' * 48}"]:
+    for header in ["Accept: */*", "Authorization: Bearer ", f"Authorization: Bearer {'0' * 64}"]:
         line = ["curl", "-ks", "--noproxy", "*", "-H", header, "-w", "%{http_code}", f"{endpoint}/regions/volume"]
         assert subprocess.run(line, capture_output=True, text=True, timeout=60).stdout == "403"
 
@@ -87,7 +85,7 @@ def test_a_secondary_cluster_goes_on_from_its_own_volume_and_feeds_its_readers(r
     away.fault("crash-writer")
     away.wait_engine(other_than=killed)
     away.command("volume", "detach-cache")
-    regions.add_instance("far-2", "aurora-mysql")
+    regions.add_instance(AWAY, 2, "aurora-mysql")
     committer.wait(50)
     committer.stop()
     until("the reader serves", lambda: regions.status(AWAY)["readers"][0].get("lagMs") is not None, 60, context=regions.context)
@@ -105,6 +103,20 @@ def test_a_switchover_loses_nothing(regions, committer, target, other):
         committer.check(connection, known=range(committer.acknowledged[0]))
     agree(regions, target, other)
     assert volumes(regions) == before, "nobody is filled anew"
+    with regions.connect(HOME) as connection:
+        assert "," not in connection.value("SELECT @@gtid_binlog_pos"), "the FLUSH is not asked for: it may be gone"
+
+
+def test_what_a_client_has_prepared_in_a_secondary_cluster_costs_a_restart_and_no_copy(regions):
+    home, away, before = regions.by_name[HOME], regions.by_name[AWAY], volumes(regions)
+    with regions.connect(AWAY) as connection:
+        for statement in ["XA START 'r'", "SELECT COUNT(*) FROM commits.heard", "XA END 'r'", "XA PREPARE 'r'"]:
+            connection.execute(statement)
+    engine = away.writer_pid()
+    home.fault("crash-writer")
+    away.wait_engine(other_than=engine)
+    agree(regions, HOME, AWAY)
+    assert volumes(regions) == before
 
 
 def test_a_lost_region_is_replaced_with_all_that_has_arrived_and_comes_back_as_a_secondary(regions):
@@ -181,3 +193,27 @@ def test_a_removed_cluster_goes_on_by_itself(regions):
     alone.wait(5)
     alone.stop()
     assert not set(alone.acknowledged) & set(regions.numbers(AWAY))
+
+
+@pytest.mark.long
+def test_three_regions_hand_over_in_a_circle(make_maria, regions):
+    # They have the addresses.
+    for region in regions.by_name.values():
+        region.down()
+    three = Regions(make_maria, MariaCommitter, [HOME, AWAY, THIRD])
+    three.introduce()
+    with three.connect(HOME) as connection:
+        for statement in SCHEMA:
+            connection.execute(statement)
+    three.spread("aurora-mysql")
+    committer, before = three.commit(), volumes(three)
+    try:
+        for name in (AWAY, THIRD, HOME):
+            three.switch_over(name)
+            committer.wait(50)
+    finally:
+        committer.stop()
+    three.wait_same()
+    with three.connect(THIRD) as connection:
+        committer.check(connection)
+    assert volumes(three) == before, "nobody is filled anew"
