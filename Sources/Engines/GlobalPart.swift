@@ -22,7 +22,7 @@ package struct GlobalPart: Codable, Hashable, Sendable {
     }
 
     /// Whether another region counts on getting all that is written here.
-    package var isShared: Bool { otherMembers ?? followers.count > 0 }
+    package var isShared: Bool { (otherMembers ?? followers.count) > 0 }
 }
 
 /// What another region has to know to replicate from a cluster. Has passwords in it.

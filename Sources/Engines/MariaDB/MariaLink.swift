@@ -15,9 +15,11 @@
 /// between the two leaves a transaction that only its readers know. Nobody will ever finish it there, and replay would wait for
 /// its locks. So a reader that holds anything prepared when it comes to the start of a writer is mounted anew.
 final class MariaLink: EngineLink {
-    /// Of a row of the process list: whether it is one of the instance's own sessions.
-    private static let isOwn =
-        "(user IN ('\(MariaAccounts.watcher)', '\(MariaReplication.link)') AND host = 'localhost')"
+    /// Of a row of the process list: whether it is neither the server's own nor the instance's.
+    static let isClient = """
+        command <> 'Daemon' AND user <> 'system user' \
+        AND NOT (user IN ('\(MariaAccounts.watcher)', '\(MariaReplication.link)') AND host = 'localhost')
+        """
 
     private let session: MariaSession
     private let replication: MariaReplication
@@ -86,8 +88,7 @@ final class MariaLink: EngineLink {
         let row = try session.run(
             """
             SELECT COUNT(*) AS users FROM information_schema.processlist
-            WHERE command <> 'Daemon' AND user NOT IN ('system user', \(MariaAccounts.literal(readers.user)))
-                AND NOT \(Self.isOwn)
+            WHERE \(Self.isClient) AND user <> \(MariaAccounts.literal(readers.user))
             """
         ).first
         guard let count = row?["users"].flatMap({ Int($0) }) else {
@@ -105,7 +106,7 @@ final class MariaLink: EngineLink {
                 LEFT(info, \(ActiveSession.statementBytesMax)) AS statement,
                 IF(trx_state = 'LOCK WAIT', 'Waiting for row lock', state) AS doing
             FROM information_schema.processlist LEFT JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id
-            WHERE command IN ('Query', 'Execute') AND user <> 'system user' AND NOT \(Self.isOwn)
+            WHERE command IN ('Query', 'Execute') AND \(Self.isClient)
             """
         ).map { row in
             let state = row["doing"] ?? ""

@@ -79,11 +79,11 @@ package struct MariaReplication: Sendable {
     }
 
     /// The domain is for what clients make it log (`GTIDPosition`). What recovery has logged before stays in the primary cluster's, which
-    /// then refuses it: so no statement is done twice. The privilege is for `gtid_slave_pos`; the account may write no table.
+    /// then refuses it: so no statement is done twice. The privileges are for `MariaSecondary`, which may write no table.
     private var secondaryStatements: String {
         """
         SET GLOBAL gtid_domain_id = \(GTIDPosition.firstIdleDomain) + CAST(RAND() * 250000000 AS UNSIGNED);
-        GRANT READ_ONLY ADMIN ON *.* TO \(link);
+        GRANT READ_ONLY ADMIN, CONNECTION ADMIN ON *.* TO \(link);
         """
     }
 

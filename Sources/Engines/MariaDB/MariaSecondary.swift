@@ -17,6 +17,7 @@ struct MariaSecondary {
     /// Since this session began, or the primary cluster's writer that started then.
     private var search = OrphanSearch()
     private var writerStart: String?
+    private var moved = (to: UInt64(0), at: ContinuousClock.now)
 
     init(_ session: MariaSession, authority: String?) {
         self.session = session
@@ -46,9 +47,12 @@ struct MariaSecondary {
     mutating func judge(_ state: inout ReplicaState, _ now: MariaProgress?, start: String?) throws {
         // Unlike the binlog's, this one moves once a transaction is durable.
         let position = try session.position("gtid_slave_pos").sum
-        (state.position, state.isAtEnd) = (position, now == nil)
+        // One that is yet to be restarted as a secondary cluster's still takes writes.
+        (state.position, state.isAtEnd) = (position, try now == nil && isReadOnly())
         guard source != nil else { return }
         state.divergence = now?.divergence
+        if position != moved.to { moved = (position, .now) }
+        if state.isReceiving, moved.at.duration(to: .now) > .seconds(Self.lockSecondsMax) { try endHopelessWait() }
         if start != writerStart { (writerStart, search) = (start, OrphanSearch()) }
         var next = search
         try next.step(at: position, own: session.prepared) {
@@ -58,19 +62,25 @@ struct MariaSecondary {
         guard let suspect = search.suspect else { return }
         // It is not to take over before that is cleared up.
         state.position = nil
-        guard state.isReceiving, try search.isSure || waitsForPrepared() else { return }
+        guard state.isReceiving, search.isSure else { return }
         state.divergence = "the XA transaction \(suspect) is prepared here, and not in the primary cluster"
     }
 
     /// The server's part is in its settings, so all that is left to do here is to apply what has arrived.
     func lead() throws -> Promotion {
-        if ["0", "OFF"].contains(try session.variable("read_only")) { return .done }
+        guard try isReadOnly() else { return .done }
         guard try session.progress() != nil else { return .needsRestart }
         try session.run("STOP SLAVE IO_THREAD")
         guard let now = try session.progress(), now.isApplying else { return .needsRestart }
         let wait = "SELECT MASTER_GTID_WAIT('\(now.received)', 1) AS result"
-        return try session.run(wait).first?["result"] == "0" ? .needsRestart : .pending
+        if try session.run(wait).first?["result"] == "0" { return .needsRestart }
+        // Clients may hold what it waits for, and the restart ends them anyway.
+        try endSessions(MariaLink.isClient)
+        try endHopelessWait()
+        return .pending
     }
+
+    private func isReadOnly() throws -> Bool { try !["0", "OFF"].contains(session.variable("read_only")) }
 
     /// What is prepared at the primary cluster, and how far that is afterwards; nil: it does not answer.
     private func askSource() -> (prepared: Set<String>, position: GTIDPosition)? {
@@ -83,16 +93,23 @@ struct MariaSecondary {
         return try? (remote.prepared(), remote.position("gtid_binlog_pos"))
     }
 
-    /// What is prepared has no session.
-    private func waitsForPrepared() throws -> Bool {
-        try !session.run(
+    /// Makes replay fail that has long been waiting for a prepared transaction, which has no session. A shutdown would wait with it.
+    private func endHopelessWait() throws {
+        try endSessions(
             """
-            SELECT 1 AS found FROM information_schema.innodb_lock_waits
-                JOIN information_schema.innodb_trx AS holder ON holder.trx_id = blocking_trx_id
-                JOIN information_schema.innodb_trx AS waiter ON waiter.trx_id = requesting_trx_id
-                JOIN information_schema.processlist ON id = waiter.trx_mysql_thread_id
-            WHERE holder.trx_mysql_thread_id = 0 AND user = 'system user' AND time > \(Self.lockSecondsMax)
-            """
-        ).isEmpty
+            user = 'system user' AND time > \(Self.lockSecondsMax) AND id IN (
+                SELECT waiter.trx_mysql_thread_id FROM information_schema.innodb_lock_waits
+                    JOIN information_schema.innodb_trx AS holder ON holder.trx_id = blocking_trx_id
+                    JOIN information_schema.innodb_trx AS waiter ON waiter.trx_id = requesting_trx_id
+                WHERE holder.trx_mysql_thread_id = 0)
+            """)
+    }
+
+    /// - Parameter condition: of a row of the process list
+    private func endSessions(_ condition: String) throws {
+        for row in try session.run("SELECT id FROM information_schema.processlist WHERE \(condition)") {
+            // It may have ended by itself.
+            _ = try? session.run("KILL \(row["id"] ?? "")")
+        }
     }
 }

@@ -23,7 +23,6 @@ extension InstanceRunner {
 ///
 /// It is not the link of `Tending`, which waits with the commits, and those are the moments that somebody wants to see.
 final class SessionWatch: Sendable {
-
     private let open = Mutex<(link: any EngineLink, used: ContinuousClock.Instant)?>(nil)
 
     func look(at engine: any EngineAdapter) throws -> [ActiveSession] {

@@ -388,7 +388,8 @@ extension InstanceRunner {
     /// Notes that an engine that clients were let into is gone, though nobody asked for it.
     func lose(_ reason: String) {
         state.withLock { state in
-            guard !state.isStopping, state.tending.answered != nil else { return }
+            // A volume that is given up is of no use to a successor either.
+            guard !state.isStopping, !state.isIncomplete, state.tending.answered != nil else { return }
             state.tending.lost = state.tending.lost ?? reason
         }
         onChange()

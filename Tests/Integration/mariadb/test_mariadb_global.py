@@ -13,8 +13,8 @@ from maria_commits import SCHEMA, MariaCommitter
 from maria_compare import compare, covers
 from maria_wire import ServerError
 
-# Columns of SHOW SLAVE STATUS.
-SLAVE_IO_RUNNING, GTID_IO_POS = 10, 43
+# A column of SHOW SLAVE STATUS.
+GTID_IO_POS = 43
 
 
 @pytest.fixture(scope="module")
@@ -119,10 +119,28 @@ def test_what_a_client_has_prepared_in_a_secondary_cluster_costs_a_restart_and_n
     assert volumes(regions) == before
 
 
+@pytest.mark.long
+def test_replay_that_waits_for_a_prepared_transaction_does_not_wait_for_ever(regions):
+    """Without a key a replica looks at every row, also at one that the writer has passed by."""
+    volume = regions.status(AWAY)["volume"]
+    committed = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"
+    with regions.connect(HOME) as connection:
+        for statement in [
+                "CREATE TABLE commits.keyless AS SELECT seq AS n FROM commits.seq_1_to_2", committed, "XA START 'k'",
+                "UPDATE commits.keyless SET n = 10 WHERE n = 1", "XA END 'k'", "XA PREPARE 'k'"]:
+            connection.execute(statement)
+    with regions.connect(HOME) as connection:
+        for statement in [committed, "UPDATE commits.keyless SET n = 20 WHERE n = 2", "XA COMMIT 'k'"]:
+            connection.execute(statement)
+    until("it is filled anew", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
+    regions.wait_primary(HOME)
+    agree(regions, HOME, AWAY)
+
+
 def test_a_lost_region_is_replaced_with_all_that_has_arrived_and_comes_back_as_a_secondary(regions):
     home, (volume, _) = regions.by_name[HOME], volumes(regions)
     with regions.connect(AWAY) as holder:
-        # What arrives meanwhile is not applied.
+        # What arrives meanwhile is not applied, until the promotion ends this session.
         holder.execute("LOCK TABLES commits.heard READ")
         committer = regions.commit()
         committer.stop()
@@ -131,11 +149,10 @@ def test_a_lost_region_is_replaced_with_all_that_has_arrived_and_comes_back_as_a
         until("all has arrived", lambda: covers(holder.execute("SHOW SLAVE STATUS")[0][GTID_IO_POS], sent), 60)
         home.crash()
         regions.fail_over(AWAY)
-        until("it is being promoted", lambda: holder.execute("SHOW SLAVE STATUS")[0][SLAVE_IO_RUNNING] == "No", 60)
-    later = MariaCommitter([regions.url(AWAY)], first=committer.number + 1)
-    later.start()
-    later.wait(20)
-    later.stop()
+        later = MariaCommitter([regions.url(AWAY)], first=committer.number + 1)
+        later.start()
+        later.wait(20)
+        later.stop()
     with regions.connect(AWAY) as connection:
         assert set(committer.acknowledged) <= set(MariaCommitter.numbers(connection))
     home.up()
