@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import AWSProtocol
-internal import Crypto
 internal import Foundation
 internal import Glibc
 internal import Keyring
+internal import PostgresWire
 
 /// The regions that this one exchanges global clusters with, in a file that only its owner can read.
 ///
@@ -30,9 +29,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
 
         /// What gets one of the two regions the other's files of a global cluster, and nothing else: engines' accounts have it.
         func volumeAuthorization(for global: String) -> String {
-            let code = HMAC<SHA256>.authenticationCode(
-                for: Array(global.utf8), using: SymmetricKey(data: Array(key.utf8)))
-            return RegionMessage.scheme + Array(code).hexadecimal
+            RegionMessage.scheme + PasswordDigests.hex(PasswordDigests.hmac(Array(key.utf8), global.utf8))
         }
     }
 
@@ -93,8 +90,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
 
     /// Takes as long wherever two keys differ.
     static func isSame(_ one: String, _ other: String) -> Bool {
-        guard one.utf8.count == other.utf8.count else { return false }
-        return zip(one.utf8, other.utf8).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
+        PasswordDigests.equal(Array(one.utf8), Array(other.utf8))
     }
 }
 
