@@ -34,7 +34,8 @@ int listen(int fd, int backlog) {
         // In use: this is a program that the engine runs, and listens for something else.
         if ((mailbox = bx_open_mailbox(path)) >= 0) pthread_atfork(NULL, NULL, leave_mailbox);
         else if (errno != EADDRINUSE) bx_complain("cannot open %s: %s", path, strerror(errno));
-        if (mailbox >= 0) bx_enlarge_program_pages();
+        bx.is_engine = mailbox >= 0;
+        if (bx.is_engine) bx_enlarge_program_pages();
         errno = saved;
     }
     return bx_real.listen(fd, backlog);

@@ -29,6 +29,7 @@ static int track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t 
     file->id = id;
     if (kind == BX_KIND_FILE && (bx_load(&bx.files[slot].flags) & BX_FILE_HOLES)) file->flags |= BX_FD_HOLES;
     __atomic_store_n(&file->kind, (uint8_t)kind, __ATOMIC_RELEASE);
+    if (BX_UNLIKELY(fd <= STDERR_FILENO) && kind == BX_KIND_FILE) bx_replace_standard_stream(fd);
     return 0;
 }
 
@@ -39,7 +40,7 @@ static void drop_private(struct bx_fd *file) {
     bx_real.close(fd);
 }
 
-static void forget(int fd) {
+void bx_forget_descriptor(int fd) {
     struct bx_fd *file = bx_tracked(fd);
     if (!file || file->kind == BX_KIND_PRIVATE) return;
     drop_private(file);
@@ -192,7 +193,7 @@ static int open_volume(int dir, const char *path, const char *relative, int flag
                     status = bx_set_size(fd, bx_file_at(fd), 0);
                 if (status == 0) return fd;
                 int error = errno;
-                forget(fd);
+                bx_forget_descriptor(fd);
                 bx_real.close(fd);
                 errno = error;
                 if (status < 0) return -1;
@@ -211,7 +212,7 @@ static int adopt(int fd, int flags) {
     uint32_t slot;
     uint64_t id;
     if (fd < 0) return fd;
-    forget(fd); // closedir and the like close a number without our seeing it
+    bx_forget_descriptor(fd); // closedir and the like close a number without our seeing it
     if (fstat(fd, &st) != 0 || st.st_dev != bx.root_device || !S_ISREG(st.st_mode)) return fd;
     if (!(id = bx_table_find(st.st_ino, &slot))) return fd;
     if (track(fd, BX_KIND_FILE, fd_flags(flags), st.st_ino, id, slot) == 0) return fd;
@@ -251,7 +252,7 @@ int bx_open_any(int dir, const char *path, int flags, mode_t mode) {
     }
     fd = bx_real.openat(dir, path, flags, mode);
     if (place.where == BX_OUTSIDE) fd = adopt(fd, flags);
-    else if (fd >= 0) forget(fd);
+    else if (fd >= 0) bx_forget_descriptor(fd);
     if (fd >= 0) errno = saved;
     return fd;
 }
@@ -364,7 +365,7 @@ int bx_close_descriptor(int fd) {
     struct bx_fd *file = bx_tracked(fd);
     if (BX_LIKELY(!file)) return bx_real.close(fd);
     if (file->kind == BX_KIND_PRIVATE) return 0; // ours: the program believes it closed it
-    forget(fd);
+    bx_forget_descriptor(fd);
     return bx_real.close(fd);
 }
 
@@ -372,7 +373,7 @@ int close(int fd) { return bx_close_descriptor(fd); }
 
 static void forget_span(unsigned first, unsigned last) {
     unsigned end = last < BX_DESCRIPTORS ? last : BX_DESCRIPTORS - 1;
-    for (unsigned fd = first; fd <= end; fd++) forget((int)fd);
+    for (unsigned fd = first; fd <= end; fd++) bx_forget_descriptor((int)fd);
 }
 
 int close_range(unsigned int first, unsigned int last, int flags) {
@@ -401,7 +402,7 @@ static int copied(int fd, int to) {
 static void vacate(int to) {
     struct bx_fd *there = bx_tracked(to);
     if (there->kind != BX_KIND_PRIVATE) {
-        forget(to);
+        bx_forget_descriptor(to);
         return;
     }
     struct bx_fd *owner = &bx_fds[there->private_fd - 1];

@@ -83,6 +83,22 @@ static int wait_for_space(uint64_t total) {
     return status;
 }
 
+// A process that ends within an entry keeps all later ones from being read, so the engine has to start again. Its own processes have handlers.
+// But a program that it runs gets the SIGINT of a query that is cancelled: there signals wait until the entry is finished.
+static BX_THREAD sigset_t former_signals;
+static BX_THREAD unsigned holds;
+
+static void hold_signals(void) {
+    if (BX_LIKELY(bx.is_engine) || holds++ > 0) return;
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &former_signals);
+}
+
+static void release_signals(void) {
+    if (BX_UNLIKELY(holds > 0) && --holds == 0) pthread_sigmask(SIG_SETMASK, &former_signals, NULL);
+}
+
 bx_entry *bx_reserve(uint16_t op, uint32_t body) {
     bx_ring *ring = bx.ring;
     const uint64_t size = (sizeof(bx_entry) + body + BX_ALIGN - 1) & ~(uint64_t)(BX_ALIGN - 1);
@@ -100,7 +116,9 @@ bx_entry *bx_reserve(uint16_t op, uint32_t body) {
             tail = bx_load(&ring->tail);
             continue;
         }
+        hold_signals();
         if (__atomic_compare_exchange_n(&ring->tail, &tail, tail + pad + size, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) break;
+        release_signals();
     }
     if (pad) {
         bx_entry *filler = (bx_entry *)(bx.log + (tail & mask));
@@ -127,8 +145,9 @@ void bx_finish(bx_entry *entry, uint32_t state) {
     // The exchange is a full barrier: either the consumer sees the entry before it sleeps, or we see it asleep.
     __atomic_exchange_n(&entry->state, state, __ATOMIC_SEQ_CST);
     uint32_t asleep = bx_load(&ring->consumer_asleep);
-    if (BX_LIKELY(asleep == 0)) return;
-    if (asleep == 2 || bx_load(&ring->tail) - bx_load(&ring->head) > ring->log_bytes / 4) bx_ring_doorbell_if_asleep();
+    if (BX_UNLIKELY(asleep != 0) && (asleep == 2 || bx_load(&ring->tail) - bx_load(&ring->head) > ring->log_bytes / 4))
+        bx_ring_doorbell_if_asleep();
+    release_signals();
 }
 
 int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, const char *path, const char *other) {

@@ -9,6 +9,7 @@
 #endif
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -57,6 +58,7 @@ struct bx_state {
     int ready;   // 0 not yet, 1 being initialised, 2 done
     bool active; // BOREALIS_RING was set
     bool no_openat2;
+    bool is_engine; // it has listened for clients, or was forked by one that has
     uint32_t pid;
     bx_ring *ring;
     bx_file *files;
@@ -157,6 +159,10 @@ static inline struct bx_client *bx_client_at(int fd) {
     return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_CLIENT ? &bx_fds[fd].client : NULL;
 }
 void bx_classify_inherited(void);
+// It is closed, or about to be another file.
+void bx_forget_descriptor(int fd);
+// Has stdin, stdout or stderr go through the shim (stream.c).
+void bx_replace_standard_stream(int fd);
 int bx_private_descriptor(int fd, struct bx_fd *file);
 // The file's size, or -1 with errno.
 off_t bx_size(int fd);

@@ -70,6 +70,30 @@ static FILE *stream_on(int fd, const char *mode) {
     return cookie->stream;
 }
 
+// As for `zstd < %p` in PostgreSQL's archive_command. It stays when the descriptor becomes another file, which costs little.
+static FILE *originals[3];
+static FILE **standard_stream(int fd) { return fd == STDIN_FILENO ? &stdin : fd == STDOUT_FILENO ? &stdout : &stderr; }
+
+void bx_replace_standard_stream(int fd) {
+    FILE *stream = originals[fd] ? NULL : stream_on(fd, fd == STDIN_FILENO ? "r" : "w");
+    if (!stream) return;
+    if (fd == STDERR_FILENO) setvbuf(stream, NULL, _IONBF, 0);
+    originals[fd] = *standard_stream(fd);
+    *standard_stream(fd) = stream;
+}
+
+// libc cannot open a cookie stream anew, so its own takes its place again.
+static FILE *reopenable(FILE *stream) {
+    for (int fd = 0; fd < 3; fd++) {
+        if (!originals[fd] || stream != *standard_stream(fd)) continue;
+        fflush(stream);
+        stream = *standard_stream(fd) = originals[fd];
+        originals[fd] = NULL;
+        bx_forget_descriptor(fd);
+    }
+    return stream;
+}
+
 static int open_flags(const char *mode) {
     int flags;
     switch (mode[0]) {
@@ -122,11 +146,10 @@ static bool refused(const char *path) {
     return true;
 }
 FILE *freopen(const char *path, const char *mode, FILE *stream) {
-    return refused(path) ? NULL : bx_real.freopen(path, mode, stream);
+    if (!path && bx_file_at(fileno(stream))) return stream; // only its mode is to change, as to binary
+    return refused(path) ? NULL : bx_real.freopen(path, mode, reopenable(stream));
 }
-FILE *freopen64(const char *path, const char *mode, FILE *stream) {
-    return refused(path) ? NULL : bx_real.freopen64(path, mode, stream);
-}
+FILE *freopen64(const char *path, const char *mode, FILE *stream) { return freopen(path, mode, stream); }
 
 static int descriptor_of(FILE *stream) {
     int fd = -1;

@@ -128,9 +128,14 @@ static void compare(struct piece *piece) {
         return;
     }
     int own = bx_private_descriptor(piece->fd, piece->file);
+    if (own < 0) { // nobody can tell which of the old zeros are absent blocks
+        ranges[piece->count++] = (bx_range){0, (uint32_t)piece->length};
+        piece->forced = true;
+        return;
+    }
     size_t at = 0;
     while (at < piece->length) {
-        off_t hole = at < piece->old && own >= 0 ? lseek(own, piece->offset + (off_t)at, SEEK_HOLE) : -1;
+        off_t hole = at < piece->old ? lseek(own, piece->offset + (off_t)at, SEEK_HOLE) : -1;
         size_t begin = hole < 0 ? piece->length : (size_t)(hole - piece->offset);
         if (begin >= piece->old) begin = piece->length; // the hole that every file has at its end
         piece->count = bx_diff(copy, old, at, begin, ranges, piece->count);
@@ -390,6 +395,26 @@ int bx_ship_content(int fd, uint64_t id, uint64_t size) {
 
 // ---- Size.
 
+static bool write_zeros(int fd, off_t from, off_t to) {
+    static const char zeros[65536];
+    while (from < to) {
+        size_t n = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
+        if (bx_pwrite_all(fd, zeros, n, from) != (ssize_t)n) return false;
+        from += (off_t)n;
+    }
+    return true;
+}
+
+// As ftruncate, without a hole. The caller has the lock of the old end.
+static int grow_by_zeros(int fd, struct bx_fd *file, off_t old, off_t size) {
+    if (bx_make_present(fd, file, old & ~(off_t)(BX_HOLE - 1), old & (BX_HOLE - 1), true) != 0) return -1;
+    if (write_zeros(fd, old, size)) return 0;
+    int error = errno;
+    bx_real.ftruncate(fd, old);
+    errno = error;
+    return -1;
+}
+
 int bx_set_size(int fd, struct bx_fd *file, off_t size) {
     struct bx_lock_set set;
     bx_entry *entry = NULL;
@@ -419,7 +444,9 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
             entry->offset = (uint64_t)size;
             bx_publish(entry);
         }
-        status = bx_real.ftruncate(fd, size);
+        // A mount's volume does not hear that the file was cut off, and would fill a new hole with what was there before.
+        bool fills = size > old && guarded && !bx_shipping() && bx_may_have_holes(file);
+        status = fills ? grow_by_zeros(fd, file, old, size) : bx_real.ftruncate(fd, size);
         int error = errno;
         bx_finish(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
         errno = error;
@@ -456,16 +483,6 @@ int truncate(const char *path, off_t length) { return truncate_path(path, length
 int truncate64(const char *path, off64_t length) { return truncate_path(path, length); }
 
 // ---- Allocation.
-
-static bool write_zeros(int fd, off_t from, off_t to) {
-    static const char zeros[65536];
-    while (from < to) {
-        size_t n = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
-        if (bx_pwrite_all(fd, zeros, n, from) != (ssize_t)n) return false;
-        from += (off_t)n;
-    }
-    return true;
-}
 
 // Zeroes [offset, offset + length). Locally: a punched hole where nothing can be absent, else real zeros.
 static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bool keep_size) {

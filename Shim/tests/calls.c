@@ -10,6 +10,7 @@
 #include <linux/fs.h>
 #include <pthread.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -238,15 +239,68 @@ static void check_clients(void) {
     MUST(close(server) == 0 && close(door) == 0 && unsetenv("BOREALIS_CLIENTS") == 0 && unlink(mailbox) == 0);
 }
 
+// What libc's own streams read and write, where they have become files of the volume: by inheritance, or by dup2.
+static int copy_standard_streams(const char *to) {
+    if (to) MUST(dup2(open(to, O_WRONLY | O_CREAT, 0600), STDOUT_FILENO) == STDOUT_FILENO);
+    for (size_t n; (n = fread(other, 1, 5000, stdin));) MUST(fwrite(other, 1, n, stdout) == n);
+    MUST(fileno(stdin) == STDIN_FILENO && freopen(NULL, "rb", stdin) == stdin);
+    MUST(freopen("/dev/null", "w", stdout) && write(STDOUT_FILENO, "elsewhere", 9) == 9);
+    return 0;
+}
+
+// A program that is interrupted while it writes leaves no entry unfinished: the sync behind it would wait for ever.
+static void check_interruptions(void) {
+    int fd = open("interrupted", O_WRONLY | O_CREAT, 0600);
+    for (int round = 0; round < 20; round++) {
+        int begun[2], status;
+        MUST(pipe(begun) == 0);
+        pid_t pid = fork();
+        if (pid == 0) {
+            for (int i = 1;; i++) {
+                memset(other, i, 100000);
+                MUST(pwrite(fd, other, 100000, 0) == 100000 && (i > 1 || write(begun[1], "", 1) == 1));
+            }
+        }
+        MUST(read(begun[0], &status, 1) == 1 && usleep(round * 37) == 0 && kill(pid, SIGTERM) == 0);
+        MUST(waitpid(pid, &status, 0) == pid && WIFSIGNALED(status) && fsync(fd) == 0);
+        close(begun[0]);
+        close(begun[1]);
+    }
+    close(fd);
+}
+
+// With no descriptor left to look for holes with, zeros that are written over an absent block are shipped all the same.
+static void check_shortage(void) {
+    static const char zeros[8192];
+    int fd = open("mapped", O_RDWR);
+    MUST(fd >= 0);
+    while (open("/dev/null", O_RDONLY) >= 0) MUST(setrlimit(RLIMIT_NOFILE, &(struct rlimit){32, 32}) == 0);
+    MUST(pwrite(fd, zeros, sizeof zeros, 8192) == sizeof zeros && fsync(fd) == 0);
+}
+
+// What is cut off a file does not come back when it grows again.
+static void check_regrowth(void) {
+    int fd = open("mapped", O_RDWR);
+    MUST(fd >= 0 && ftruncate(fd, 5000) == 0 && posix_fallocate(fd, 0, 1 << 20) == 0);
+    MUST(pread(fd, other, 1 << 20, 0) == 1 << 20);
+    for (size_t i = 0; i < 1 << 20; i++) MUST(other[i] == (i < 5000 ? mapped_at(i) : 0));
+}
+
 int main(int count, char **arguments) {
     if (count > 1 && !strcmp(arguments[1], "--mapped")) {
         check_mapping(true);
         return 0;
     }
-    if (count > 1 && !strcmp(arguments[1], "--hinted")) {
-        check_hints();
+    static const struct {
+        const char *option;
+        void (*check)(void);
+    } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth}};
+    for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
+        if (strcmp(arguments[1], alone[i].option)) continue;
+        alone[i].check();
         return 0;
     }
+    if (count > 1 && !strcmp(arguments[1], "--streams")) return copy_standard_streams(arguments[2]);
     if (count > 2 && !strcmp(arguments[1], "--child")) {
         // After exec: the inherited descriptor is known, its offset shared.
         int fd = atoi(arguments[2]);

@@ -130,14 +130,24 @@ test_mapped() { # what the run before left, laid out without a block of it
         fresh nobody mapped
         (cd "$work/mapped" && mirror nobody mapped --attach holes $options --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls" --mapped) || return 1
     done
-    fresh nobody mapped
-    (cd "$work/mapped" && mirror nobody mapped --attach holes --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls" --hinted) || return 1
+    on_holes -- "$out/calls" --hinted || return 1
     grep -q 'fetches 1, hints 4,' "$work/mapped.log" || return 1
-    # A program that leaves holes out copies absent blocks.
+    # A program that leaves holes out copies absent blocks, and so does one that has them as its standard input.
+    local tree=$work/calls.mirror/tree copy
+    for copy in "cp mapped copied" "$out/calls --streams <mapped >copied" "$out/calls --streams copied <mapped"; do
+        on_holes -- sh -c "rm -f copied; $copy" && cmp "$tree/mapped" "$tree/copied" || return 1
+    done
+    on_holes --local-mode -- "$out/calls" --regrown || return 1
+    on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero
+}
+on_holes() { # options ... -- command ...
     fresh nobody mapped
-    (cd "$work/mapped" &&
-        mirror nobody mapped --attach holes --mirror "$work/calls.mirror" --local '*.tmp' -- cp mapped copied) &&
-        cmp "$work/calls.mirror/tree/mapped" "$work/calls.mirror/tree/copied"
+    (cd "$work/mapped" && mirror nobody mapped --attach holes --mirror "$work/calls.mirror" --local '*.tmp' "$@")
+}
+
+test_interrupted() {
+    fresh nobody interrupted
+    (cd "$work/interrupted" && mirror nobody interrupted --mirror "$work/interrupted.mirror" -- "$out/calls" --interrupted)
 }
 
 test_postgres() {
@@ -208,7 +218,7 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked watch requests mapped"
+    tests="unit symbols imports calls linked watch requests mapped interrupted"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else
