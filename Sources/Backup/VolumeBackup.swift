@@ -40,10 +40,16 @@ package final class VolumeBackup: Sendable {
     private let catalog: BackupCatalog
     private let dataKey: DataKey
     private let staging: String
+    private let historyBytes: UInt64
     private let state = Mutex(State())
 
-    /// - Parameter staging: a directory for layers on their way; made when it is needed, and removed
-    package init(_ volume: VolumeID, dataKey: DataKey, to catalog: BackupCatalog, staging: String) {
+    /// - Parameters:
+    ///   - staging: a directory for layers on their way; made when it is needed, and removed
+    ///   - historyBytes: of the log, that storage nodes retain
+    package init(
+        _ volume: VolumeID, dataKey: DataKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64 = 1 << 30
+    ) {
+        self.historyBytes = historyBytes
         self.volume = volume
         self.catalog = catalog
         self.dataKey = dataKey
@@ -127,7 +133,7 @@ package final class VolumeBackup: Sendable {
         if let last, last.from == oldest.value {
             begin = TimelinePoint(microseconds: last.fromTime, lsn: oldest)
         } else if oldest < tail.lsn,
-            let found = RestorePoint.beginning(of: oldest, in: reader.timeline(reaching: oldest)), found.lsn < tail.lsn
+            let found = RestorePoint.beginning(of: oldest, in: reader.timeline(around: oldest)), found.lsn < tail.lsn
         {
             begin = found
         }
@@ -153,7 +159,9 @@ package final class VolumeBackup: Sendable {
         var groups: [RestorePoint.Group] = []
         for (group, end) in tail.ends.sorted(by: { $0.key < $1.key }) {
             let before = known[group]
-            if let before, before.end == end.value, before.manifest <= tail.lsn.value {
+            if let before, before.end == end.value, before.manifest <= tail.lsn.value,
+                !isLookedAtAgain(before, at: tail.lsn)
+            {
                 groups.append(before)
                 continue
             }
@@ -179,6 +187,13 @@ package final class VolumeBackup: Sendable {
             groups.append(archived)
         }
         return groups
+    }
+
+    /// Storage nodes collect what was dropped in a group at rest some time after it has left their history. So such a group is copied
+    /// again whenever it has rested twice as long, which sends no more than its manifest if nothing has changed.
+    private func isLookedAtAgain(_ group: RestorePoint.Group, at lsn: LSN) -> Bool {
+        let rest = (then: group.manifest - min(group.manifest, group.end), now: lsn.value - min(lsn.value, group.end))
+        return rest.now / 2 >= max(rest.then, historyBytes)
     }
 
     private func save(_ segment: ArchivedSegment, of group: GroupID, at lsn: LSN) throws {

@@ -8,6 +8,7 @@
 #include <linux/close_range.h>
 #include <linux/futex.h>
 #include <malloc.h>
+#include <poll.h>
 #include <pwd.h>
 #include <sched.h>
 #include <signal.h>
@@ -56,6 +57,8 @@ pid_t bx_spawn_process(const bx_spawn *what) {
         if (what->kept_fd >= 0) fcntl(what->kept_fd, F_SETFD, 0);
         if (what->gid >= 0 && (setgroups(0, NULL) != 0 || setgid((gid_t)what->gid) != 0)) error = errno;
         if (!error && what->uid >= 0 && setuid((uid_t)what->uid) != 0) error = errno;
+        /* No set-user-id program gives it back what it has just lost. */
+        if (what->uid >= 0) prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
         if (!error && what->directory && chdir(what->directory) != 0) error = errno;
         if (!error && what->die_with_parent) {
             prctl(PR_SET_PDEATHSIG, SIGKILL); /* after setuid, which clears it */
@@ -89,6 +92,14 @@ pid_t bx_spawn_process(const bx_spawn *what) {
     return child;
 }
 
+_Bool bx_has_ended(pid_t process) {
+    struct pollfd handle = {(int)syscall(SYS_pidfd_open, process, 0), POLLIN, 0};
+    if (handle.fd < 0) return kill(process, 0) != 0 && errno == ESRCH;
+    _Bool has_ended = poll(&handle, 1, 0) > 0;
+    close(handle.fd);
+    return has_ended;
+}
+
 int bx_user_ids(const char *name, int *uid, int *gid) {
     struct passwd entry, *found = NULL;
     char buffer[4096];
@@ -108,6 +119,19 @@ void bx_files_as(int uid, int gid) {
     /* Linux forgets it with each change of these. The parent may have ended in between. */
     prctl(PR_SET_PDEATHSIG, death_signal);
     if (getppid() != parent) raise(death_signal);
+}
+
+int bx_open_place(const char *path) {
+    const char *name = strrchr(path, '/');
+    char *parent = name ? strndup(path, name - path) : NULL;
+    if (!parent) return -1;
+    int directory = open(parent, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int place = directory < 0 ? -1 : openat(directory, name + 1, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    int error = errno;
+    if (directory >= 0) close(directory);
+    free(parent);
+    errno = error;
+    return place;
 }
 
 _Bool bx_contains(const void *bytes, size_t count, const char *text) {

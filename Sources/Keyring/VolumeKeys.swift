@@ -16,8 +16,14 @@ package final class VolumeKeys: VolumeKeySource {
     private let provider: any KeyProvider
     private let wrapped: Mutex<[VolumeID: WrappedKey]>
     private let plain = Mutex<[VolumeID: SymmetricKey]>([:])
+    private let later: @Sendable (VolumeID) -> WrappedKey?
 
-    package init(provider: any KeyProvider, wrapped: [VolumeID: WrappedKey]) {
+    /// - Parameter later: looks for one that has come since, and that nobody has added
+    package init(
+        provider: any KeyProvider, wrapped: [VolumeID: WrappedKey],
+        later: @escaping @Sendable (VolumeID) -> WrappedKey? = { _ in nil }
+    ) {
+        self.later = later
         self.provider = provider
         self.wrapped = Mutex(wrapped)
     }
@@ -30,7 +36,7 @@ package final class VolumeKeys: VolumeKeySource {
     package func dataKey(volume: VolumeID) throws -> SymmetricKey {
         try plain.withLock { cache in
             if let key = cache[volume] { return key }
-            guard let sealed = wrapped.withLock({ $0[volume] }) else {
+            guard let sealed = wrapped.withLock({ $0[volume] }) ?? later(volume) else {
                 throw KeyringError(
                     "there is no data key for \(volume)",
                     remedy: "the process was started without it: restart the region")

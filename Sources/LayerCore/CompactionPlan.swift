@@ -16,6 +16,8 @@ public struct CompactionLimits: Hashable, Sendable {
     public var mergeWidth = 5
     /// This many bytes of deltas, and half as many as there are of images, make a new round of images.
     public var roundBytes: UInt64 = 256 << 20
+    /// This many bytes of records of the namespace make a snapshot of it, and of times a round.
+    public var recordBytes: UInt64 = 8 << 20
 
     public init() {}
 }
@@ -25,7 +27,8 @@ public struct CompactionLimits: Hashable, Sendable {
 /// Images are made anew in *rounds*. A round has a target, the end of a delta at or below the horizon; each step brings a
 /// run of neighbouring images up to it (those that deltas say nothing new about are just noted to reach it); when all have
 /// arrived, the deltas up to the target are dropped. Between rounds, small deltas are put together so that a read has few
-/// to look through. A round that was interrupted goes on by itself: it is seen from the images' `through`.
+/// to look through. A round is due when deltas have become many or long, or have said that much is gone, as of a table that was
+/// dropped. One that was interrupted goes on by itself: it is seen from the images' `through`.
 public struct CompactionPlan: Sendable {
     public enum Step: Hashable, Sendable {
         case none
@@ -49,16 +52,19 @@ public struct CompactionPlan: Sendable {
     ///   - pins: older LSNs that must stay readable too
     ///   - force: start a round even if the deltas are few
     ///   - isWriterBusy: leave alone what can wait
+    ///   - goneBytes: about how many bytes of the layers are of files that deltas up to an LSN remove or cut off
     ///   - isTouched: whether deltas hold anything for an image's keys in (after, through]
     public static func next(
         layers: [LayerDescriptor], horizon: LSN, pins: [LSN], limits: CompactionLimits, force: Bool = false,
-        isWriterBusy: Bool = false, isTouched: (LayerDescriptor, _ after: LSN, _ through: LSN) throws -> Bool
+        isWriterBusy: Bool = false, goneBytes: (_ through: LSN) throws -> UInt64,
+        isTouched: (LayerDescriptor, _ after: LSN, _ through: LSN) throws -> Bool
     ) rethrows -> CompactionPlan {
         let deltas = layers.filter { $0.kind == .delta }.sorted { $0.end < $1.end }
         if isWriterBusy, deltas.count <= limits.deltasWhileBusy { return CompactionPlan(step: .none) }
         var images = layers.filter { $0.kind == .image }.sorted { $0.first < $1.first }
         if images.isEmpty { images = [.nothing] }
-        guard let target = roundTarget(images, deltas, horizon, limits, force) else {
+        let due = try roundTarget(images, deltas, horizon, limits, force) { isWriterBusy ? 0 : try goneBytes($0) }
+        guard let target = due else {
             return CompactionPlan(step: merge(deltas, horizon, pins, limits))
         }
         let points = readPoints(pins, below: target) + [target]
@@ -90,8 +96,8 @@ public struct CompactionPlan: Sendable {
     /// The target of the round that is under way or due; nil if none.
     private static func roundTarget(
         _ images: [LayerDescriptor], _ deltas: [LayerDescriptor], _ horizon: LSN, _ limits: CompactionLimits,
-        _ force: Bool
-    ) -> LSN? {
+        _ force: Bool, goneBytes: (LSN) throws -> UInt64
+    ) rethrows -> LSN? {
         let reached = images.map(\.through)
         if let high = reached.max(), let low = reached.min(), low < high { return high <= horizon ? high : nil }
         let done = reached.first ?? .zero
@@ -104,7 +110,11 @@ public struct CompactionPlan: Sendable {
         let isDue =
             force || deltaBytes > max(limits.roundBytes, imageBytes / 2)
             || (ready.count > limits.deltas && deltaBytes >= imageBytes / 8)
-        return isDue ? target : nil
+        if isDue { return target }
+        // An engine removes its log all the time: that alone is not to make rounds more frequent, unless they cost next to nothing.
+        let gone = try goneBytes(target)
+        return gone > max(limits.roundBytes / 2, imageBytes / 4) || gone > (imageBytes + deltaBytes) / 8 * 7
+            ? target : nil
     }
 
     /// The run of neighbouring deltas to put together, if there are too many.

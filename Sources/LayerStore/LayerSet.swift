@@ -15,6 +15,13 @@ struct LiveLayer: Sendable {
     }
 }
 
+extension [LiveLayer] {
+    /// What their chunks of a kind take on disk.
+    func bytes(of kind: ChunkKind) -> UInt64 {
+        reduce(0) { sum, live in live.file.rows[live.file.chunks(of: kind)].reduce(sum) { $0 + UInt64($1.length) } }
+    }
+}
+
 /// The layers of a segment at one moment. A value: whoever reads keeps the one it began with.
 struct LayerSet: Sendable {
     /// Ascending by end; consecutive.

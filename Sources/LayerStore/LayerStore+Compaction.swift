@@ -15,6 +15,8 @@ package enum CompactionWork: Hashable, Sendable {
     case retire
     /// Deltas were put together.
     case merge
+    /// The namespace was written down.
+    case snapshot
     /// Somebody has begun to read at an LSN that the step was planned without: its result was thrown away.
     case overtaken
 
@@ -51,13 +53,16 @@ extension LayerStore {
         let end = commonEnd(set, idle)
         // Compared once there is something to do: while a writer is busy, each of its groups is looked at several times a second.
         func twins() -> LayerTwins { LayerTwins(self, set, idle, through: end, pins: pins) }
+        // Times go with a round alone, and group 0 may have long ceased to get anything else that would call for one.
+        let times = set.deltas.filter { $0.layer.end <= min(horizon, end) }.bytes(of: .timeline)
         let plan = try CompactionPlan.next(
             layers: set.all(through: end).map(\.layer), horizon: min(horizon, end), pins: pins(), limits: limits,
-            force: force, isWriterBusy: isWriterBusy
-        ) { try isTouched($0, by: set.deltas, after: $1, through: $2) }
+            force: force || times > limits.recordBytes, isWriterBusy: isWriterBusy,
+            goneBytes: { try goneBytes(of: set, through: $0) },
+            isTouched: { try isTouched($0, by: set.deltas, after: $1, through: $2) })
         do {
             switch plan.step {
-            case .none: return .none
+            case .none: return try snapshotIfDue(set, twins, through: end)
             case .image(let run, let points): return try makeImages(set, twins(), run, points, advanced: plan.advanced)
             case .retire(let target, let points):
                 return try retire(set, twins(), target, points, advanced: plan.advanced)
@@ -76,6 +81,24 @@ extension LayerStore {
     }
 
     // MARK: - Images
+
+    /// Bytes of the chunks that begin in what deltas up to an LSN remove or cut off. By the indexes: only tombstones are read.
+    private func goneBytes(of set: LayerSet, through lsn: LSN) throws -> UInt64 {
+        let deltas = set.deltas.filter { $0.layer.end <= lsn }
+        // Of each file the one that leaves least.
+        let cuts = try tombstones(deltas).sorted.filter { $0.to == Tombstone.endless }.map { ($0.file, $0) }
+        var bytes: UInt64 = 0
+        for cut in Dictionary(cuts, uniquingKeysWith: { $0.from < $1.from ? $0 : $1 }).values {
+            let first = BlockKey(file: cut.file, block: cut.from / UInt64(BlockKey.blockBytes))
+            let keys = first...BlockKey(file: cut.file, block: .max)
+            for live in set.images + deltas where live.layer.start < cut.lsn {
+                for row in live.file.rows[live.file.entryChunks(keys)] where keys.contains(row.first) {
+                    bytes += UInt64(row.length)
+                }
+            }
+        }
+        return bytes
+    }
 
     /// Whether deltas may hold anything for an image's keys. Opens at most one chunk a delta.
     private func isTouched(
@@ -185,6 +208,24 @@ extension LayerStore {
             set.sort()
         }
         return .retire
+    }
+
+    /// Each attach replays the records after the newest snapshot, and every commit that makes a file longer has one. Rounds may be weeks apart.
+    private func snapshotIfDue(_ set: LayerSet, _ twins: () -> LayerTwins, through end: LSN) throws -> CompactionWork {
+        let newest = set.namespaces.last?.layer
+        let later = set.deltas.filter { $0.layer.end > newest?.end ?? .zero && $0.layer.end <= end }
+        guard later.bytes(of: .records) > max(limits.recordBytes, newest?.bytes ?? 0), let lsn = later.last?.layer.end
+        else { return .none }
+        let twins = twins()
+        let made = try writeNamespace(try namespace(in: set, at: lsn).1, at: lsn, twins)
+        // Those of the last round stand for deltas that are gone.
+        let former = set.namespaces.filter { $0.layer.end > set.retiredLSN }.map(\.layer.number)
+        try twins.commit([made]) { set, made, own in
+            set.remove(own(former))
+            set.namespaces += made
+            set.sort()
+        }
+        return .snapshot
     }
 
     // MARK: - Deltas

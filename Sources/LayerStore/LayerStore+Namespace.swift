@@ -79,15 +79,24 @@ extension LayerStore {
 
     /// Wall-clock times and their LSNs, in the order of the log; the first at or below the retired LSN.
     ///
-    /// From the layers; the tail's timestamps follow. O(points).
-    package func timeline(tail: TailIndex) throws -> [TimelinePoint] {
+    /// From the layers; the tail's timestamps follow. O(points), and there is one for each second in which something was written.
+    ///
+    /// - Parameter lsn: only a stretch that has the first point from there on, and the one before it; nil: all
+    package func timeline(tail: TailIndex, around lsn: LSN? = nil) throws -> [TimelinePoint] {
         let batches = tail.batches(after: .zero, through: LSN(.max))
         let set = self.current
-        var points = set.timelineBase.map { [$0] } ?? []
-        for live in set.deltas {
-            let last = points.last?.lsn
-            points += try timeline(live).filter { point in last.map { point.lsn > $0 } ?? true }
+        let chunks = set.deltas.flatMap { live in live.file.chunks(of: .timeline).map { (live, $0) } }
+        var stretch = chunks.indices
+        if let lsn {
+            let next = try chunks.partitioningIndex { try times($0, $1).last?.lsn ?? .zero >= lsn }
+            stretch = (next - 1..<next + 1).clamped(to: stretch)
         }
+        var points = set.timelineBase.flatMap { stretch.lowerBound == 0 ? [$0] : nil } ?? []
+        for (live, index) in chunks[stretch] {
+            let last = points.last?.lsn
+            points += try times(live, index).filter { point in last.map { point.lsn > $0 } ?? true }
+        }
+        guard stretch.upperBound == chunks.count else { return points }
         for (header, payload) in batches where header.end > set.layeredLSN {
             var decoder = RecordDecoder(payload)
             do {
@@ -106,14 +115,14 @@ extension LayerStore {
     }
 
     func timeline(_ live: LiveLayer) throws -> [TimelinePoint] {
-        var points: [TimelinePoint] = []
-        for index in live.file.chunks(of: .timeline) {
-            do {
-                points += try TimelinePoint.decode(try chunk(live.file, index))
-            } catch is LayerCoreError {
-                throw LayerStoreError.damaged(layer: live.layer.number, chunk: UInt32(index), what: "malformed")
-            }
+        try live.file.chunks(of: .timeline).flatMap { try times(live, $0) }
+    }
+
+    private func times(_ live: LiveLayer, _ index: Int) throws -> [TimelinePoint] {
+        do {
+            return try TimelinePoint.decode(try chunk(live.file, index))
+        } catch is LayerCoreError {
+            throw LayerStoreError.damaged(layer: live.layer.number, chunk: UInt32(index), what: "malformed")
         }
-        return points
     }
 }

@@ -53,8 +53,8 @@ extension StorageHost {
             return try blaming(id) { try beginCopy(id, atLeast: atLeast) }
         case .layerContent(let copy, let layer, let offset, let count):
             return try readCopy(copy, layer: layer, offset: offset, count: count)
-        case .timeline(let volume, let node):
-            return try timeline(SegmentID(volume: volume, group: .namespace, node: node))
+        case .timeline(let volume, let node, let around):
+            return try timeline(SegmentID(volume: volume, group: .namespace, node: node), around: around)
         case .audit(let volume, let node):
             return try answerAudit { $0.volume == volume && $0.node == node }
         case .scrub(let volume, let group, let node, let layer, let chunk):
@@ -108,6 +108,7 @@ extension StorageHost {
         _ id: SegmentID, _ file: FileID, _ first: UInt64, _ count: UInt32, at: LSN, complete: LSN
     ) throws -> [ByteBuffer?] {
         guard count <= 1024 else { throw CallFailure("at most 1024 blocks a call") }
+        guard first <= .max - UInt64(count) else { throw CallFailure("no file has block \(first)") }
         let (layers, tail) = try view(id, at: at, complete: complete)
         do {
             return try layers.blocks(
@@ -119,11 +120,11 @@ extension StorageHost {
     }
 
     /// Times and their LSNs: for each a u64 in microseconds and a u64.
-    private func timeline(_ id: SegmentID) throws -> ByteBuffer {
+    private func timeline(_ id: SegmentID, around lsn: LSN?) throws -> ByteBuffer {
         let complete = state.withLock { $0.segments[id]?.machine.complete } ?? .zero
         let (layers, tail) = try view(id, at: complete, complete: .zero)
         var answer = ByteBuffer()
-        for point in try layers.timeline(tail: tail) {
+        for point in try layers.timeline(tail: tail, around: lsn) {
             answer.writeMultipleIntegers(point.microseconds, point.lsn.value, endianness: .little)
         }
         return answer

@@ -38,17 +38,14 @@ extension StorageHost {
                 tailBytes.store(total, ordering: .relaxed)
                 guard bytes >= due || old.contains(key) || (isCrowded && bytes > 0) else { continue }
                 awaitMerging(of: key)
-                if cutLayers(key) {
-                    worked = true
-                    state.withLock { _ = $0.uncompacted.insert(key) }
-                }
+                if cutLayers(key) { worked = true }
             }
             // Also of groups that have got their first log meanwhile.
             tailBytes.store(bytesHeld, ordering: .relaxed)
-            if worked {
+            // Under a light load it is backups that cut them, before any is due here.
+            if hasNewLayers.exchange(false, ordering: .relaxed) {
                 settle()
                 recycleJournal()
-                merging.signal()
             }
             // What is not known to be durable cannot become a layer; only more appends bring news of the VDL.
             isLayeringStuck.store(isCrowded && !worked, ordering: .relaxed)
@@ -105,6 +102,11 @@ extension StorageHost {
         }
         settle()
         dropTail(key)
+        if worked {
+            hasNewLayers.store(true, ordering: .relaxed)
+            state.withLock { _ = $0.uncompacted.insert(key) }
+            merging.signal()
+        }
         return worked
     }
 

@@ -70,7 +70,7 @@ extension StorageHost {
     /// One journal entry at start-up, or when a stopped node comes back.
     func replay(_ entry: JournalEntry) {
         let id = entry.segment
-        let isNew = state.withLock { $0.replays(id) && $0.segments[id] == nil }
+        let isNew = state.withLock { $0.replays(id) && $0.segments[id] == nil && !$0.locked.contains(id.volume) }
         // Others commit while the disk is read: nobody else makes a segment of a node that reads its journal.
         let layers: Result<LayerStore, any Error>? = isNew ? Result { try openLayers(id) } : nil
         state.withLock { state in
@@ -83,6 +83,8 @@ extension StorageHost {
                     let path = segmentDirectory(id, state.directories[id.node])
                     if let failure = StorageFailure(error) ?? (error is LayerStoreError ? .damagedLayers(path) : nil) {
                         takeOut(id.node, failure.isLoss ? .lostLayers(path) : failure, in: &state)
+                    } else {
+                        state.locked.insert(id.volume)
                     }
                     return
                 }
@@ -129,10 +131,8 @@ extension StorageHost {
         withMachine(id, in: &state) { machine, actions in _ = machine.layered(upTo: lsn, last: last, into: &actions) }
     }
 
-    /// Ticks in which each segment gossips at least once: five minutes' worth.
-    private static let roundTicks = 3000
-
     private func runTicks() {
+        let roundTicks = configuration.roundTicks
         var ticks = 0
         // The segments of this round, each of which has its turn.
         var round: [SegmentID] = []
@@ -146,11 +146,15 @@ extension StorageHost {
                 // If it cannot be made, the next rotation says so.
                 try? device.withLock { $0.failure == nil ? $0.journal.preparation : nil }?()
             }
-            let turn = ticks % Self.roundTicks
+            let turn = ticks % roundTicks
             state.withLock { state in
                 if turn == 0 { round = Array(state.segments.keys) }
-                let due = round.count * turn / Self.roundTicks..<round.count * (turn + 1) / Self.roundTicks
-                for id in round[due] { if let segment = state.segments[id] { state.rouse(segment) } }
+                let due = round.count * turn / roundTicks..<round.count * (turn + 1) / roundTicks
+                for id in round[due] {
+                    guard let segment = state.segments[id] else { continue }
+                    state.rouse(segment)
+                    state.uncompacted.insert(GroupKey(volume: id.volume, group: id.group))
+                }
                 gossip(in: &state)
             }
             settle()

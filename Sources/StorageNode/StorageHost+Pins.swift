@@ -44,7 +44,9 @@ extension StorageHost {
         let now = bx_monotonic_ns()
         return state.withLock { state in
             guard now - created >= Self.graceNanoseconds || configuration.startsWithoutPins else { return (.zero, []) }
-            let floor = state.segments[id]?.machine.floor.lsn ?? .zero
+            // The history of a group at rest grows old as well. Group 0 has a part of every batch.
+            let floors = [id, SegmentID(volume: id.volume, group: .namespace, node: id.node)]
+            let floor = floors.compactMap { state.segments[$0]?.machine.floor.lsn }.max() ?? .zero
             let history = configuration.historyBytes
             return (
                 LSN(floor.value > history ? floor.value - history : 0), state.pins.points(of: id.volume, now: now)

@@ -29,7 +29,7 @@ extension StorageHost {
                 let (out, released) = state.withLock { state in
                     let isSettled = !state.queue.contains(where: \.record.isFloor)
                     return (
-                        state.nodes.filter { !state.isReady($0) },
+                        state.absentees,
                         // A floor counts only once it is on disk.
                         isSettled ? state.segments.mapValues(\.machine.released) : nil
                     )
@@ -42,14 +42,11 @@ extension StorageHost {
 
     // MARK: - Nodes that are out
 
-    private func carryOver(_ carried: inout [NodeID: UInt64]) throws(StorageFailure) {
+    private func carryOver(_ carried: inout [Absentee: UInt64]) throws(StorageFailure) {
         let most = configuration.journalFilesMax
         let extents = device.withLock { $0.journal.files > most ? $0.journal.extents.dropLast() : [] }
         guard let last = extents.last?.sequence else { return }
-        // One that reads its journal is out still: its disk may hang.
-        let due = state.withLock { state in
-            state.nodes.filter { !state.isReady($0) && (carried[$0] ?? 0) + UInt64(most) <= last + 1 }
-        }
+        let due = state.withLock { $0.absentees }.filter { (carried[$0] ?? 0) + UInt64(most) <= last + 1 }
         guard !due.isEmpty else { return }
         let first = due.map { carried[$0] ?? 0 }.min() ?? 0
         var remains: [SegmentID: Remains] = [:]
@@ -57,13 +54,16 @@ extension StorageHost {
             // The file is given back afterwards, and nothing else has what the node has promised. Disks may fail for a moment only; a
             // block that is lost must not keep files until there is no room.
             try Journal.read(extent, skipsUnreadable: extents.count > 4 * most) { entry in
-                if due.contains(entry.segment.node) { remains[entry.segment, default: Remains()].note(entry) }
+                guard due.contains(.node(entry.segment.node)) || due.contains(.volume(entry.segment.volume)) else {
+                    return
+                }
+                remains[entry.segment, default: Remains()].note(entry)
             }
         }
         guard repeatAtEnd(remains.filter { !isRemoved($0.key.volume) }.flatMap(\.value.entries)) else { return }
-        for node in due { carried[node] = last + 1 }
+        for absentee in due { carried[absentee] = last + 1 }
         logger.notice(
-            "what nodes that are out have in the journal is repeated at its end", metadata: ["nodes": "\(due)"])
+            "what absentees have in the journal is repeated at its end", metadata: ["of": "\(due)"])
     }
 
     // MARK: - Groups at rest
@@ -119,6 +119,19 @@ extension StorageHost {
             entries = entries.dropFirst(some.count)
         }
         return true
+    }
+}
+
+/// Who has entries in the journal, and no segments in memory that could put them into layers.
+enum Absentee: Hashable {
+    case node(NodeID)
+    case volume(VolumeID)
+}
+
+extension StorageHost.State {
+    /// A node that reads its journal is one still: its disk may hang.
+    fileprivate var absentees: [Absentee] {
+        nodes.filter { !isReady($0) }.map { .node($0) } + locked.map { .volume($0) }
     }
 }
 

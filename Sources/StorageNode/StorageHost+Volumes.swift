@@ -43,6 +43,7 @@ extension StorageHost {
             for (copy, export) in state.exports where export.id.volume == volume { state.exports[copy] = nil }
             state.queue.removeAll { $0.segment.volume == volume }
             state.pins.release(volume)
+            state.locked.remove(volume)
         }
         recycleJournal()
         for node in nodes {

@@ -39,6 +39,9 @@ package final class StorageHost: Sendable {
         var unlayered: Set<GroupKey> = []
         /// Groups that have got layers since they were last compacted.
         var uncompacted: Set<GroupKey> = []
+        /// Volumes that the journal has something of, and whose data key did not open, as with an older key ring. That is kept for the next
+        /// start, and other volumes go on.
+        var locked: Set<VolumeID> = []
         /// Segments that threads are making for drivers.
         var making: Set<SegmentID> = []
         /// What is to be written to the journal next, and whose it is.
@@ -129,9 +132,9 @@ package final class StorageHost: Sendable {
     let creating = Mutex<Void>(())
     /// Held while a node reads its journal again: one at a time.
     let rejoining = Mutex<Void>(())
-    /// Held while journal files are given back. Of each node that is out, the first file that it needs: what it has in those before is
+    /// Held while journal files are given back. Of each absentee, the first file that it needs: what it has in those before is
     /// repeated in later ones.
-    let recycling = Mutex<[NodeID: UInt64]>([:])
+    let recycling = Mutex<[Absentee: UInt64]>([:])
     /// Held during each step of merging, for who has to wait for one.
     let mergeStep = Mutex<Void>(())
     let cache: ChunkCache
@@ -149,6 +152,8 @@ package final class StorageHost: Sendable {
     let tailBytes = Atomic<Int>(0)
     /// The memory is crowded and no layer can be cut: waiting for one would be for ever. The writer's allocation limit bounds it.
     let isLayeringStuck = Atomic<Bool>(false)
+    /// Since the journal was last recycled; a start cannot tell.
+    let hasNewLayers = Atomic<Bool>(true)
 
     /// Opens the host's directory; `start` replays it.
     package init(_ configuration: StorageHostConfiguration, keys: any VolumeKeySource, logger: Logger) throws {

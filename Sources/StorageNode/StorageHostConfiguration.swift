@@ -65,6 +65,8 @@ package struct StorageHostConfiguration: Sendable {
     package var historyBytes: UInt64 = 1 << 30
     /// Collect from the start on, without waiting for mounts of an earlier run: for tests.
     package var startsWithoutPins = false
+    /// Tenths of a second in which each segment gossips at least once, and is looked at for what can be collected.
+    package var roundTicks = 3000
     /// Size of one journal file.
     package var journalFileBytes = Journal.fileBytes
     /// More journal files than this are not kept for nodes that are out, nor for groups at rest.

@@ -26,8 +26,8 @@ public enum ServiceCall: Hashable, Sendable {
     case layers(volume: VolumeID, group: GroupID, node: NodeID, atLeast: LSN)
     /// Opened content of a layer of a copy that was begun.
     case layerContent(copy: UInt64, layer: UInt32, offset: UInt64, count: UInt32)
-    /// (microseconds, LSN) pairs of the volume's timestamps, u64s.
-    case timeline(volume: VolumeID, node: NodeID)
+    /// (microseconds, LSN) pairs of the volume's timestamps, u64s: all, or some on both sides of an LSN.
+    case timeline(volume: VolumeID, node: NodeID, around: LSN? = nil)
     /// A mount's lease on an LSN that it reads at; 0 seconds give it up. Answered with nothing.
     case pin(volume: VolumeID, node: NodeID, holder: UInt64, at: LSN, seconds: UInt32)
     /// Reads what the node's journal has to have of a volume because no layer has it yet: answered with a u32 number of parts
@@ -80,7 +80,10 @@ public enum ServiceCall: Hashable, Sendable {
             buffer.writeMultipleIntegers(volume.value, group.value, node.value, atLeast.value, endianness: .little)
         case .layerContent(let copy, let layer, let offset, let count):
             buffer.writeMultipleIntegers(copy, layer, offset, count, endianness: .little)
-        case .timeline(let volume, let node), .audit(let volume, let node), .tail(let volume, let node):
+        case .timeline(let volume, let node, let around):
+            buffer.writeMultipleIntegers(volume.value, node.value, endianness: .little)
+            if let around { buffer.writeInteger(around.value, endianness: .little) }
+        case .audit(let volume, let node), .tail(let volume, let node):
             buffer.writeMultipleIntegers(volume.value, node.value, endianness: .little)
         case .scrub(let volume, let group, let node, let layer, let chunk):
             buffer.writeMultipleIntegers(volume.value, group.value, node.value, layer, chunk, endianness: .little)
@@ -146,7 +149,7 @@ public enum ServiceCall: Hashable, Sendable {
             let v = VolumeID(volume)
             let n = NodeID(node)
             switch code {
-            case 8: self = .timeline(volume: v, node: n)
+            case 8: self = .timeline(volume: v, node: n, around: buffer.readInteger(endianness: .little).map(LSN.init))
             case 10: self = .audit(volume: v, node: n)
             default: self = .tail(volume: v, node: n)
             }

@@ -154,7 +154,8 @@ extension VolumeDriver {
         return take()
     }
 
-    /// Claims the volume and finds the end of its log. Repeats with higher epochs while others claim too.
+    /// Claims the volume and finds the end of its log. Repeats with higher epochs while others claim too, unless it has had
+    /// the volume: then the other one is its successor.
     private func recover(progress: (String) -> Void) throws -> RecoveredVolume {
         core.withLock { core in
             core.phase = .recovering
@@ -162,7 +163,8 @@ extension VolumeDriver {
             // Under the old epoch nothing gets on any more: what the recovery does not find is annulled.
             core.inFlight = []
         }
-        var epoch = core.withLock { $0.epoch }.next
+        let held = core.withLock { $0.epoch }
+        var epoch = held.next
         let hints = [GroupPlacement(group: .namespace, nodes: transport.nodes)]
         let started = bx_monotonic_ns()
         var lastProgress = started
@@ -182,6 +184,9 @@ extension VolumeDriver {
                     case .blocked(let obstacle):
                         progress("waiting: \(obstacle) is on no node that has answered")
                     case .ready(let recovered): return recovered
+                    case .lost where held != .none:
+                        core.withLock { $0.isOutbid = true }
+                        throw DriverError("another writer has taken the volume")
                     case .lost(let higher):
                         epoch = max(higher, epoch).next
                         break claiming

@@ -35,6 +35,7 @@ final class FetchPool: Sendable {
 
     func submit(_ urgency: Urgency, _ work: @escaping @Sendable () -> Void) {
         queue.withLock { queue in
+            guard !stopping.load(ordering: .acquiring) else { return }
             switch urgency {
             case .asked: queue.asked.append(work)
             case .ahead: queue.ahead.append(work)
@@ -43,8 +44,10 @@ final class FetchPool: Sendable {
         arrived.signal(waking: 1)
     }
 
+    /// What has not begun is dropped: it would keep its driver and its ring for ever.
     func stop() {
         stopping.store(true, ordering: .releasing)
+        _ = queue.withLock { exchange(&$0, with: Queue()) }
         arrived.signal()
     }
 

@@ -142,6 +142,9 @@ extension VolumeDriver {
         return UInt64(hole)..<(data < 0 ? to : min(UInt64(data), to))
     }
 
+    /// What a file system has data or a hole of.
+    private static let holeBytes = 4096
+
     /// Fills the holes of a chunk whose lock is held.
     /// - Returns: bytes filled; nil if the blocks or the room for them cannot be had
     func fill(_ fd: Int32, _ file: FileID, _ offset: UInt64, _ ring: Ring) -> UInt64? {
@@ -162,9 +165,11 @@ extension VolumeDriver {
         while let hole = nextHole(fd, at, limit) {
             let part = UnsafeRawBufferPointer(
                 rebasing: buffer[Int(hole.lowerBound - offset)..<Int(hole.upperBound - offset)])
-            guard pwrite(fd, part.baseAddress, part.count, off_t(hole.lowerBound)) == part.count else {
-                // A block that is there in part would be taken for a whole one.
-                _ = bx_punch_hole(fd, Int64(hole.lowerBound), Int64(hole.count))
+            let written = pwrite(fd, part.baseAddress, part.count, off_t(hole.lowerBound))
+            guard written == part.count else {
+                // A block that is there in part would be taken for a whole one. Whole ones stay: somebody may be about to read them.
+                let whole = max(0, written) / Self.holeBytes * Self.holeBytes
+                _ = bx_punch_hole(fd, Int64(hole.lowerBound) + Int64(whole), Int64(part.count - whole))
                 return nil
             }
             bytes += UInt64(part.count)

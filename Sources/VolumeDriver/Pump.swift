@@ -80,7 +80,7 @@ extension VolumeDriver {
     /// run further ahead. Then any entry rings, and the wait is short.
     private func sleep(isIdle: Bool) {
         let (ring, isHeldBack) = core.withLock { core in
-            (core.ring, !(core.writer?.canAppend(bytes: 2 * Self.batchBytesMax) ?? true))
+            (core.ring, !Self.hasRoom(core))
         }
         guard let ring else {
             usleep(UInt32(Self.lingerMilliseconds) * 1000)
@@ -97,6 +97,11 @@ extension VolumeDriver {
         }
     }
 
+    /// Whether the next batch stays below the allocation limit. What a dead engine has left, up to a whole ring, is gathered already.
+    private static func hasRoom(_ core: borrowing Core) -> Bool {
+        core.writer?.canAppend(bytes: (core.builder?.bytes ?? 0) + 2 * batchBytesMax) ?? true
+    }
+
     /// Reads what is in the ring and sends it as one batch. False if there was nothing, or no room below the allocation
     /// limit.
     func pumpOnce() -> Bool {
@@ -108,7 +113,7 @@ extension VolumeDriver {
 
     private func gather(_ core: inout Core) -> (parts: [StorageHost.AppendedPart], vdl: LSN)? {
         guard core.phase == .attached, let ring = core.ring, core.writer != nil, core.builder != nil else { return nil }
-        guard core.writer!.canAppend(bytes: 2 * Self.batchBytesMax) else { return nil }
+        guard Self.hasRoom(core) else { return nil }
         let before = ring.head
         reading: while core.builder!.bytes < Self.batchBytesMax {
             switch ring.next() {

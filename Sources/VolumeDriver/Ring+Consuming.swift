@@ -54,6 +54,15 @@ extension Ring {
         }
     }
 
+    /// The process that has begun the entry at the consumer's position and will never finish it; nil if there is none.
+    var deadProducer: Int32? {
+        guard head < tail, !isHeadFinished else { return nil }
+        let entry = (log + Int(head & mask)).assumingMemoryBound(to: bx_entry.self)
+        let process = Int32(clamping: bx_load32(&entry.pointee.pid))
+        // Its last deed may have been to finish it.
+        return process > 0 && bx_has_ended(process) && !isHeadFinished ? process : nil
+    }
+
     /// Watches the entry at the consumer's position until its producer has finished it.
     /// - Returns: false if that takes longer
     func isHeadFinished(within nanoseconds: Int64) -> Bool {

@@ -37,6 +37,8 @@ package final class VolumeDriver: Sendable {
         var required: [GroupID: LSN] = [:]
         var vdl = LSN.zero
         var epoch = VolumeEpoch.none
+        /// Whether it has had the volume, and has found another's claim when it came for it again.
+        var isOutbid = false
         var failure: String?
         var namespace: Namespace?
         var counters = Counters()
@@ -266,7 +268,10 @@ package final class VolumeDriver: Sendable {
     }
 
     /// Whether another writer has taken the volume.
-    package var isFenced: Bool { core.withLock { $0.writer?.isFenced ?? false } }
+    package var isFenced: Bool { core.withLock { $0.isOutbid || $0.writer?.isFenced == true } }
+
+    /// A process that has died within a write: nothing after that becomes durable until the engine has ended. Nil: there is none.
+    package var deadProducer: Int32? { core.withLock { $0.ring?.deadProducer } }
 
     /// Blocks until the driver has failed; the reason.
     package func waitUntilFailed() -> String {

@@ -1,11 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Glibc
+internal import LayerStore
 internal import NamespaceCore
 internal import SegmentCore
 internal import StorageNode
 internal import StorageWire
 package import VolumeModel
+
+/// The storage nodes cannot tell any more what a volume was at a moment.
+package struct MergedAway: Error, CustomStringConvertible {
+    package let description = "the storage nodes have merged that moment away"
+    package init() {}
+}
 
 /// Making a volume that begins with what this one has. Every node shares its own layers with it, so all six of each
 /// protection group take part, as when a volume is made.
@@ -43,6 +50,7 @@ extension VolumeReader {
     ///   - tail: up to where it has this one's log
     ///   - nodes: see `obstacle`
     ///   - progress: told whom it waits for
+    /// - Throws: `MergedAway`; or who has not done its part within a minute
     package func clone(
         to clone: VolumeID, upTo tail: VolumeTail, on nodes: [NodeID], progress: (String) -> Void
     ) throws {
@@ -53,7 +61,7 @@ extension VolumeReader {
                     membership: Membership(epoch: MembershipEpoch(1), sets: [nodes]),
                     groups: group == .namespace ? map : [])
                 let end = tail.ends[group] ?? .zero
-                try askEach(of: nodes, progress) { node in
+                try askEach(of: nodes, at: tail.lsn, progress) { node in
                     .clone(
                         volume: volume, group: group, node: node, end: end, at: tail.lsn, clone: clone, tenure: tenure)
                 }
@@ -71,7 +79,7 @@ extension VolumeReader {
 
     /// Asks nodes to do something until each has done it.
     private func askEach(
-        of nodes: [NodeID], _ progress: (String) -> Void, to question: (NodeID) -> ServiceCall
+        of nodes: [NodeID], at lsn: LSN, _ progress: (String) -> Void, to question: (NodeID) -> ServiceCall
     ) throws {
         var left = nodes
         let began = ContinuousClock.now
@@ -80,6 +88,8 @@ extension VolumeReader {
                 from: left, enough: left.count, beside: left.count, to: question, read: { node, _ in node })
             left.removeAll { found.good.contains($0) }
             guard let trouble = found.failures.first else { continue }
+            // A pin keeps it readable within images of a later LSN, which no clone can share.
+            if trouble.contains(LayerStoreError.notRetained(lsn).description) { throw MergedAway() }
             let time = began.duration(to: .now)
             guard time < Self.cloneLimit else { throw DriverError(trouble) }
             if time > Self.cloneDelay { progress(trouble) }

@@ -52,8 +52,8 @@ extension VolumeReader {
         throw trouble
     }
 
-    /// The volume's times, from the first node that knows one at or after an LSN; none if no node does.
-    package func timeline(reaching lsn: LSN) -> [TimelinePoint] {
+    /// The volume's times around an LSN, from the first node that knows one at or after it; none if no node does.
+    package func timeline(around lsn: LSN) -> [TimelinePoint] {
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> [TimelinePoint] {
             let timeline = try TimelinePoint.decode(answer)
             guard timeline.contains(where: { $0.lsn >= lsn }) else {
@@ -62,9 +62,12 @@ extension VolumeReader {
             return timeline
         }
         let found = transport.answers(
-            from: transport.nodes, to: { .timeline(volume: volume, node: $0) }, read: read)
+            from: transport.nodes, to: { .timeline(volume: volume, node: $0, around: lsn) }, read: read)
         return found.good.first ?? []
     }
+
+    /// The oldest time that a node knows, microseconds since 1970.
+    package func earliestTime() -> UInt64? { timeline(around: .zero).first?.microseconds }
 
     /// Up to where the log is known, at or after an LSN, and all of its times up to there.
     package func history(reaching lsn: LSN) throws -> (tail: VolumeTail, timeline: [TimelinePoint]) {
@@ -72,9 +75,9 @@ extension VolumeReader {
         for node in transport.nodes {
             // First: of a log that it has not got it does not know the times either.
             guard (try? transport.ends(of: volume, at: tail.lsn, from: [node])) != nil,
-                let times = try? timeline(node: node)
+                let times = try? TimelinePoint.decode(transport.call(.timeline(volume: volume, node: node), node: node))
             else { continue }
-            return (tail, times.map { TimelinePoint(microseconds: $0.microseconds, lsn: $0.lsn) })
+            return (tail, times)
         }
         throw DriverError("no storage node that answers has the log up to \(tail.lsn)")
     }

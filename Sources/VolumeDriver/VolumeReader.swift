@@ -145,16 +145,6 @@ package final class VolumeReader: Sendable {
         }
         return (records, end)
     }
-
-    /// (microseconds since 1970, LSN) pairs, ascending: which time an LSN stands for.
-    package func timeline(node: NodeID) throws -> [(microseconds: UInt64, lsn: LSN)] {
-        var body = try transport.call(.timeline(volume: volume, node: node), node: node)
-        var points: [(microseconds: UInt64, lsn: LSN)] = []
-        while let (time, lsn) = body.readMultipleIntegers(endianness: .little, as: (UInt64, UInt64).self) {
-            points.append((time, LSN(lsn)))
-        }
-        return points
-    }
 }
 
 extension Namespace {

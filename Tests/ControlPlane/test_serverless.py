@@ -2,6 +2,7 @@
 """Clusters that nobody uses have no engine, and are back for whoever comes."""
 
 import contextlib
+import json
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -56,6 +57,9 @@ def test_a_cluster_is_back_for_whoever_comes(lazy):
     with ThreadPoolExecutor(10) as clients:
         assert list(clients.map(money, [endpoints["writer"], endpoints["reader"]] * 5)) == [100] * 10
     assert "failover" not in find(region.status(), "demo")
+
+    wait_paused(region, "demo")
+    assert money(json.loads(region.command("clone", "spare", "--cluster", "demo", "--json").stdout)["url"]) == 100
 
 
 def test_a_serverless_instance_is_paused(lazy):

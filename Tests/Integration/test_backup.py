@@ -119,28 +119,6 @@ class TestPostgres:
             until("it has ended", lambda: not is_alive(filling), 30)
             amcheck(restored.result())
 
-    @pytest.mark.long
-    def test_going_back_by_a_backup(self, region):
-        """What the storage nodes do not have any more, a cluster gets from its backups, in its place."""
-        region.command("backup", "create", "before")
-        with region.connect() as connection:
-            connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
-            time.sleep(1.1)
-            then = timestamp(time.time())
-            connection.execute("DROP TABLE kept")
-        region.command("backup", "create", "after")
-        region.command("backtrack", "--cluster", "demo", "--to", then)
-        # What a cluster had gets no other nodes.
-        region.command("volume", "replace", "b2")
-        with region.connect() as connection:
-            connection.execute("INSERT INTO kept VALUES (2)")
-        region.command("backtrack", "--cluster", "demo", "--to", then)
-        assert query(region.url, "SELECT count(*) FROM kept") == (1,)
-        assert (region.directory / "instances/demo-1/restore.log").exists()
-        amcheck(region.url)
-        # And so does a new one.
-        assert query(restore(region, "then", "--cluster", "demo", "--time", then), "SELECT n FROM kept") == (1,)
-
     def test_refusals(self, region):
         for line, says in [
             (["create", "first"], "there is a snapshot first already"),
@@ -296,3 +274,29 @@ def connect(url):
     return pymysql.connect(
         host=parts.hostname, port=parts.port, user=parts.username, password=urllib.parse.unquote(parts.password),
         autocommit=True, connect_timeout=10)
+
+
+@pytest.mark.long("compact")
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_going_back_by_a_backup(make_region, layout):
+    """What the storage nodes do not have any more, a cluster gets from its backups, in its place."""
+    region = make_region(layout=layout, arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "before")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+        time.sleep(1.1)
+        then = timestamp(time.time())
+        connection.execute("DROP TABLE kept")
+    region.command("backup", "create", "after")
+    region.command("backtrack", "--cluster", "demo", "--to", then)
+    # What a cluster had gets no other nodes.
+    region.command("volume", "replace", "b2")
+    with region.connect() as connection:
+        connection.execute("INSERT INTO kept VALUES (2)")
+    region.command("backtrack", "--cluster", "demo", "--to", then)
+    assert query(region.url, "SELECT count(*) FROM kept") == (1,)
+    assert (region.directory / "instances/demo-1/restore.log").exists()
+    amcheck(region.url)
+    # And so does a new one.
+    assert query(restore(region, "then", "--cluster", "demo", "--time", then), "SELECT n FROM kept") == (1,)

@@ -20,12 +20,12 @@ import VolumeModel
 
     private func plan(
         _ layers: [LayerDescriptor], horizon: UInt64 = 1000, pins: [UInt64] = [], force: Bool = false,
-        isWriterBusy: Bool = false, touched: Set<UInt32> = [1, 2, 3]
+        isWriterBusy: Bool = false, gone: UInt64 = 0, touched: Set<UInt32> = [1, 2, 3]
     ) -> CompactionPlan {
         CompactionPlan.next(
             layers: layers, horizon: LSN(horizon), pins: pins.map(LSN.init), limits: CompactionLimits(), force: force,
-            isWriterBusy: isWriterBusy
-        ) { image, _, _ in touched.contains(image.number) }
+            isWriterBusy: isWriterBusy, goneBytes: { _ in gone },
+            isTouched: { image, _, _ in touched.contains(image.number) })
     }
 
     @Test func `few deltas are left alone`() {
@@ -41,6 +41,16 @@ import VolumeModel
         #expect(
             plan(layers, horizon: 85, pins: [85, 20, 20, 81, 7], force: true).step
                 == .image(run: [.nothing], points: [LSN(7), LSN(20), LSN(80)]))
+    }
+
+    @Test func `a round is due when much is gone, or nearly all, and the writer is not busy`() {
+        for (bytes, enough) in [(UInt64(8 << 30), UInt64(3 << 30)), (64 << 20, 60 << 20)] {
+            let layers = [image(1, 0, 0...(.max), bytes: bytes), delta(10, 10, 1000)]
+            #expect(plan(layers, gone: enough).step == .image(run: [layers[0]], points: [LSN(10)]))
+            #expect(plan(layers, gone: enough / 2).step == .none)
+            #expect(plan(layers, horizon: 9, gone: enough).step == .none)
+            #expect(plan(layers, isWriterBusy: true, gone: enough).step == .none)
+        }
     }
 
     @Test func `small deltas under large images are put together, the smallest neighbours first`() {
@@ -111,10 +121,10 @@ import VolumeModel
             // The last GiB stays readable at every LSN.
             let horizon = LSN(number > 64 ? (number - 64) * span : 0)
             while true {
-                let step = CompactionPlan.next(layers: layers, horizon: horizon, pins: [], limits: limits) { _, _, _ in
-                    true
-                }
-                .step
+                let step = CompactionPlan.next(
+                    layers: layers, horizon: horizon, pins: [], limits: limits, goneBytes: { _ in 0 },
+                    isTouched: { _, _, _ in true }
+                ).step
                 guard case .merge(let run, _) = step, let head = run.first, let tail = run.last else {
                     // A round of images would drop what is older.
                     if step != .none { layers.removeAll { $0.end <= horizon } }

@@ -14,7 +14,10 @@ import VolumeModel
         print("seed \(seed)")
         var random = Random(seed)
         let scratch = Scratch()
-        var store = try openStore(scratch.path)
+        var limits = CompactionLimits.tiny
+        limits.recordBytes = 500
+        var store = try openStore(scratch.path, limits: limits)
+        var works: Set<CompactionWork> = []
         let tail = TailIndex()
         var log = TestLog()
         var pins: [LSN] = []
@@ -52,15 +55,39 @@ import VolumeModel
                 pins.append(horizon)
                 if pins.count > 3 { pins.removeFirst() }
                 horizon = log.recordEnds.filter { $0 >= horizon }.randomElement(using: &random) ?? horizon
-                for _ in 0..<3 { _ = try store.compact(horizon: horizon, pins: pins, force: random.below(2) == 0) }
+                for _ in 0..<3 {
+                    works.insert(try store.compact(horizon: horizon, pins: pins, force: random.below(2) == 0))
+                }
             }
-            if random.below(8) == 0 { store = try openStore(scratch.path) }
+            if random.below(8) == 0 { store = try openStore(scratch.path, limits: limits) }
             let readable = log.recordEnds.filter { $0 >= horizon } + pins
             for _ in 0..<3 {
                 let lsn = readable[random.below(readable.count)]
                 #expect(try store.namespace(at: lsn, tail: tail) == (try expected(lsn)))
             }
         }
+        #expect(works.isSuperset(of: [.retire, .snapshot]))
+    }
+
+    /// Group 0 of a large volume gets no content any more: an engine's log, which grows with each commit, is elsewhere.
+    @Test func `sizes and times do not pile up where nothing else calls for a round`() throws {
+        let scratch = Scratch()
+        var limits = CompactionLimits()
+        limits.recordBytes = 1000
+        let store = try openStore(scratch.path, limits: limits)
+        var log = TestLog()
+        log.name(.create, 1, mode: 0o600, "binlog")
+        for second in UInt64(1)...200 {
+            log.timestamp(second * 1_000_000)
+            log.setSize(1, second)
+            _ = log.ship()
+            if second % 40 == 0 { try store.cut(batches: log.batches, upTo: log.position) }
+        }
+        while try store.compact(horizon: .zero, pins: []).hasMore {}
+        #expect(store.layers.filter { $0.kind == .namespace }.map(\.end) == [log.position])
+        #expect(try store.namespace(at: log.batches[49].0.end, tail: TailIndex()).size(of: FileID(1)) == 50)
+        while try store.compact(horizon: log.position, pins: []).hasMore {}
+        #expect(try store.timeline(tail: TailIndex()).count == 1)
     }
 
     @Test func `each second has its LSN, also after compaction`() throws {
@@ -79,6 +106,10 @@ import VolumeModel
             if second % 8 == 0 { try store.cut(batches: log.batches, upTo: log.position) }
         }
         #expect(try store.timeline(tail: tail).map(\.lsn) == starts)
+        for (index, start) in starts.enumerated().dropFirst() {
+            let stretch = try store.timeline(tail: tail, around: start).map(\.lsn)
+            #expect(stretch.count <= 16 && stretch.contains(starts[index - 1...index]))
+        }
         while try store.compact(horizon: starts[21], pins: [], force: store.retiredLSN == .zero).hasMore {}
         #expect(store.retiredLSN > .zero)
         #expect(try store.timeline(tail: tail).map(\.lsn) == Array(starts[15...]))

@@ -61,6 +61,16 @@ struct EngineRing {
         (last, end) = (end, end + size)
     }
 
+    /// Leaves an entry as a process does that is killed within its call.
+    mutating func begin(by process: Int32) {
+        let entry = (map + end).bindMemory(to: bx_entry.self, capacity: 1)
+        entry.pointee.size = UInt32(BX_ALIGN)
+        entry.pointee.pid = UInt32(process)
+        bx_store32(&entry.pointee.state, UInt32(BX_RESERVED))
+        (last, end) = (end, end + Int(BX_ALIGN))
+        map.assumingMemoryBound(to: bx_ring.self).pointee.tail = UInt64(end - logOffset)
+    }
+
     /// Writes a text into a file, whose size is as it was.
     mutating func write(_ text: String, to file: UInt64, at offset: UInt64 = 0) {
         let length = UInt32(text.utf8.count)

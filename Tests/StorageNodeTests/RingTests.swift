@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import CBorealis
+import Foundation
 import Glibc
 import Testing
 import VolumeDriver
@@ -34,6 +35,20 @@ import VolumeDriver
                 numbers.op, file: numbers.file, offset: numbers.offset, length: numbers.length, ranges: numbers.ranges)
             try until { ring.isFailed }
             #expect(driver.status().state == "attached")
+        }
+    }
+
+    @Test func `a producer that has died within an entry is told from one that is slow`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            let producer = try Process.run(URL(fileURLWithPath: "/bin/sleep"), arguments: ["600"])
+            defer { kill(producer.processIdentifier, SIGKILL) }
+            ring.begin(by: producer.processIdentifier)
+            #expect(driver.deadProducer == nil)
+            kill(producer.processIdentifier, SIGKILL)
+            try until { driver.deadProducer == producer.processIdentifier }
         }
     }
 

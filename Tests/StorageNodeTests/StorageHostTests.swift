@@ -17,7 +17,12 @@ import VolumeModel
 /// A host without a network: what it does with nodes and pins by itself.
 @Suite struct StorageHostTests {
     private struct Keys: VolumeKeySource {
-        func dataKey(volume: VolumeID) throws -> SymmetricKey { SymmetricKey(data: Data(repeating: 7, count: 32)) }
+        var locked: VolumeID?
+
+        func dataKey(volume: VolumeID) throws -> SymmetricKey {
+            guard volume != locked else { throw KeyringError("the key ring is an older one", remedy: "none") }
+            return SymmetricKey(data: Data(repeating: 7, count: 32))
+        }
     }
 
     private static let volume = VolumeID(1)
@@ -43,7 +48,7 @@ import VolumeModel
     /// A host that has started on a directory, where there may have been one before.
     private static func open(
         _ directory: String, collecting: Bool = true, layerBytes: Int = 16 << 20, journalFilesMax: Int = 2,
-        onLayerStep: LayerStore.StepHook? = nil
+        keys: Keys = Keys(), onLayerStep: LayerStore.StepHook? = nil
     ) throws -> StorageHost {
         var configuration = StorageHostConfiguration(
             directory: directory, nodes: [a1],
@@ -55,7 +60,7 @@ import VolumeModel
         configuration.layerBytes = layerBytes
         configuration.onLayerStep = onLayerStep
         configuration.startsWithoutPins = collecting
-        let host = try StorageHost(configuration, keys: Keys(), logger: Logger(label: "test"))
+        let host = try StorageHost(configuration, keys: keys, logger: Logger(label: "test"))
         try host.start()
         return host
     }
@@ -276,6 +281,53 @@ import VolumeModel
                 try append(1)
                 usleep(pause)
             }
+        }
+    }
+
+    /// So little is written that no layer is due before the next backup.
+    @Test func `layers that backups have cut are merged, and the journal is given back for them`() throws {
+        try Self.withHost(journalFilesMax: 16) { host, _ in
+            var load = Load(host: host, connection: host.connect { _ in })
+            for _ in 0..<60 {
+                // Each takes 4 KiB of a journal file.
+                try load.append(40)
+                _ = try host.answer(.layers(volume: Self.volume, group: .namespace, node: Self.a1, atLeast: .zero))
+            }
+            try until(state: { "\(host.journalStatistics().files) files, \(host.status())" }) {
+                host.journalStatistics().files <= 2 && host.status()[0].segments[0].layers < 30
+            }
+        }
+    }
+
+    @Test func `a volume whose key does not open loses nothing, and neither stops others nor keeps the journal long`()
+        throws
+    {
+        try Self.withHost { host, directory in
+            var load = Load(host: host, connection: host.connect { _ in })
+            try load.append(3)
+            host.stop()
+
+            let locked = try Self.open(directory, layerBytes: 1, keys: Keys(locked: Self.volume))
+            defer { locked.stop() }
+            let first = try FileManager.default.contentsOfDirectory(atPath: directory + "/journal")
+                .filter { $0.hasPrefix("journal-") }.min()
+            Self.make(Self.a1, of: VolumeID(2), on: locked)
+            var other = Load(host: locked, volume: VolumeID(2), connection: locked.connect { _ in })
+            try other.append(pause: 2000) { !FileManager.default.fileExists(atPath: "\(directory)/journal/\(first!)") }
+            locked.stop()
+
+            let again = try Self.open(directory)
+            defer { again.stop() }
+            #expect(again.status()[0].segments.first { $0.volume == "\(Self.volume)" }?.scl == load.end.value)
+        }
+    }
+
+    @Test func `blocks beyond the last one that there can be are refused`() throws {
+        try Self.withHost { host, _ in
+            let call = ServiceCall.blocks(
+                volume: Self.volume, group: .namespace, node: Self.a1, file: FileID(1), first: .max, count: 1,
+                at: .zero, complete: .zero)
+            #expect(throws: (any Error).self) { try host.answer(call) }
         }
     }
 

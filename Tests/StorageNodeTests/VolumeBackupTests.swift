@@ -87,7 +87,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     }
 
     private func run(
-        configure: (inout StorageHostConfiguration) -> Void = { _ in },
+        historyBytes: UInt64 = 1 << 30, configure: (inout StorageHostConfiguration) -> Void = { _ in },
         _ body: (Fixture, inout EngineRing) throws -> Void
     ) throws {
         let scratch = FileManager.default.temporaryDirectory.path + "/backup-\(UUID())"
@@ -106,7 +106,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             defer { reader.close() }
             let fixture = Fixture(
                 scratch: scratch, store: store, catalog: catalog, keyring: keyring,
-                backup: VolumeBackup(Self.volume, dataKey: key, to: catalog, staging: "\(scratch)/staging"),
+                backup: VolumeBackup(
+                    Self.volume, dataKey: key, to: catalog, staging: "\(scratch)/staging", historyBytes: historyBytes),
                 reader: reader, driver: driver,
                 note: ClusterNote(
                     region: "r", cluster: "c", engine: "postgres", port: 1, superuser: "s", password: wrapped,
@@ -292,6 +293,46 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 throw ObjectStoreError("the line breaks", remedy: "none")
             }
             #expect(try fixture.restore(fixture.take()) == ["a": "old"])
+        }
+    }
+
+    /// group 1: | a table | dropped | at rest ............ |
+    /// group 0: |                   | goes on | ... | ... |
+    @Test func `what is dropped in a group at rest leaves the storage nodes, and later restore points`() throws {
+        let history: UInt64 = 4096
+        func configure(_ settings: inout StorageHostConfiguration) {
+            (settings.layerBytes, settings.historyBytes) = (1, history)
+            (settings.startsWithoutPins, settings.roundTicks) = (true, 3)
+        }
+        try run(historyBytes: history, configure: configure) { fixture, ring in
+            func make(_ file: UInt64, size: UInt64) throws {
+                ring.enter(Int(BX_OP_CREATE), file: file, offset: 0o600, body: Array("\(file)\0".utf8))
+                ring.enter(Int(BX_OP_SIZE), file: file, offset: size)
+                try Self.settle(fixture, ring)
+            }
+            try make(1, size: 1 << 20)
+            var table: UInt64 = 1
+            // Files grow into the second group from a moment on.
+            try until {
+                table += 1
+                try make(table, size: 128 << 10)
+                let end = LSN(fixture.driver.status().vdl)
+                let names = try fixture.reader.namespace(at: end, from: fixture.reader.nodes, complete: end)
+                return names.group(of: FileID(table), chunk: 0) == GroupID(1)
+            }
+            ring.write((0..<3000).map { _ in UUID().uuidString }.joined(), to: table)
+            ring.enter(Int(BX_OP_UNLINK), file: table, body: Array("\(table)\0".utf8))
+            try Self.settle(fixture, ring)
+            func backedUp() throws -> UInt64 { try #require(try fixture.take().groups.first { $0.group == 1 }).bytes }
+            #expect(try backedUp() > 50_000)
+
+            try until {
+                ring.write("\(UUID())\(UUID())\(UUID())", to: 1)
+                try Self.settle(fixture, ring)
+                return try backedUp() < 1000
+            }
+            let files = try fixture.restore(fixture.take())
+            #expect(files["1"] != nil && files["\(table)"] == nil)
         }
     }
 

@@ -172,7 +172,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
             ),
             .log(volume: v, group: GroupID(2), node: n, after: LSN(3), limit: 4), .inventory,
             .layers(volume: v, group: GroupID(2), node: n, atLeast: LSN(3)),
-            .layerContent(copy: 1, layer: 2, offset: 3, count: 4), .timeline(volume: v, node: n),
+            .layerContent(copy: 1, layer: 2, offset: 3, count: 4), .timeline(volume: v, node: n, around: LSN(7)),
             .pin(volume: v, node: n, holder: 2, at: LSN(3), seconds: 4), .audit(volume: v, node: n),
             .scrub(volume: v, group: GroupID(1), node: n, layer: 9, chunk: 3), .tail(volume: v, node: n),
             .clone(

@@ -58,12 +58,17 @@ typedef struct bx_spawn {
 } bx_spawn;
 /* Returns the process id, or -1 with errno set (also when exec itself failed). */
 pid_t bx_spawn_process(const bx_spawn *what);
+/* Whether a process is gone, or only waits for its parent. */
+_Bool bx_has_ended(pid_t process);
 
 /* Account and group ids of a user name; 0, or -1 if there is none. */
 int bx_user_ids(const char *name, int *uid, int *gid);
 /* The calling thread, if it is root's, has an account's rights to files from now on; -1 changes nothing. A process that is to die
    with its parent still does. */
 void bx_files_as(int uid, int gid);
+/* A descriptor N by which /proc/self/fd/N is what an absolute path names now. Neither of its last two parts is followed if it is a link:
+   an engine's account has put there what it likes. -1 with errno. */
+int bx_open_place(const char *path);
 
 /* Whether a text is among some bytes. */
 _Bool bx_contains(const void *bytes, size_t count, const char *text);

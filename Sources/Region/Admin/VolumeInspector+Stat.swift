@@ -50,11 +50,10 @@ extension VolumeInspector {
                 })
         }
         let bytes = namespace.fileIDs.reduce(UInt64(0)) { $0 + (namespace.size(of: $1) ?? 0) }
-        let first = view.members(of: .namespace).first.flatMap { try? view.reader.timeline(node: $0.node).first }
         let figures = Figures(
             volume: volume.description, vdl: view.vdl.value, files: namespace.fileCount,
             directories: namespace.directoryCount, fileBytes: bytes,
-            earliestTime: first.map { Double($0.microseconds) / 1e6 }, groups: groups,
+            earliestTime: view.reader.earliestTime().map { Double($0) / 1e6 }, groups: groups,
             silent: view.silent.map(\.description), damaged: view.nodes.reduce(0) { $0 + $1.damaged },
             repaired: view.nodes.reduce(0) { $0 + $1.repaired })
         guard !json else {

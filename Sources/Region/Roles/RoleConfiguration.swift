@@ -53,6 +53,8 @@ package struct RoleConfiguration: Codable, Sendable {
         package var generation: Int?
         /// Whether it is not started, because its volume's master key cannot be used; nil: it is. One that runs goes on.
         package var isLocked: Bool?
+        /// `ClusterRecord.account`, for another machine to make of it what it can; nil: an older version has written this.
+        package var account: Int32?
     }
 
     package enum Part: String, Codable, Sendable { case writer, reader, mount }
@@ -114,10 +116,13 @@ extension RoleConfiguration {
         return .mutual(certificateFile: tls.certificate, keyFile: tls.key, authorityFile: tls.authority)
     }
 
-    package func volumeKeys() throws -> VolumeKeys {
+    /// - Parameter file: where these settings are kept up to date. A process that is just starting is told of no new volume
+    package func volumeKeys(keptIn file: String) throws -> VolumeKeys {
         let ring = try LocalKeyring(path: keyring, create: false)
         let pairs = try keys.map { (try Self.volume($0.volume), $0.wrapped) }
-        return VolumeKeys(provider: ring, wrapped: Dictionary(pairs) { $1 })
+        return VolumeKeys(provider: ring, wrapped: Dictionary(pairs) { $1 }) { volume in
+            (try? Self.load(file))?.keys.first { $0.volume == "\(volume)" }?.wrapped
+        }
     }
 
     package static func node(_ text: String) throws -> NodeID {

@@ -45,7 +45,7 @@ package final class RoleProcess: Sendable {
         let configuration = try RoleConfiguration.load(configurationPath)
         unlink(configuration.failureFile)
         do {
-            try serve(configuration, logger: logger, until: signals, started: started)
+            try serve(configuration, keptIn: configurationPath, logger: logger, until: signals, started: started)
         } catch {
             try? PrivateFile.write(Data("\(error)".utf8), to: configuration.failureFile)
             throw error
@@ -53,7 +53,8 @@ package final class RoleProcess: Sendable {
     }
 
     private static func serve(
-        _ configuration: RoleConfiguration, logger: Logger, until signals: SignalWaiter, started: () -> Void
+        _ configuration: RoleConfiguration, keptIn file: String, logger: Logger, until signals: SignalWaiter,
+        started: () -> Void
     ) throws {
         // A process of this role that was killed a moment ago may still be on its way out.
         guard case .held(let lock) = try FileLock.acquire(configuration.lock, waitMilliseconds: 10_000) else {
@@ -62,7 +63,7 @@ package final class RoleProcess: Sendable {
         var logger = logger
         logger.logLevel = Logger.Level(rawValue: configuration.logLevel) ?? .info
         logger[metadataKey: "role"] = "\(configuration.role)"
-        let process = try RoleProcess(configuration, logger: logger)
+        let process = try RoleProcess(configuration, keptIn: file, logger: logger)
         // An engine that a predecessor left may not run beside new storage nodes, nor keep anything they need. One that hangs in the
         // kernel never runs again once it is killed: only its instance, which looks again, waits until it is gone.
         process.instances.attemptEach { instance in
@@ -87,10 +88,10 @@ package final class RoleProcess: Sendable {
         withExtendedLifetime(lock) {}
     }
 
-    private init(_ configuration: RoleConfiguration, logger: Logger) throws {
+    private init(_ configuration: RoleConfiguration, keptIn file: String, logger: Logger) throws {
         self.configuration = configuration
         self.logger = logger
-        let keys = try configuration.volumeKeys()
+        let keys = try configuration.volumeKeys(keptIn: file)
         let peers = PeerDirectory(try configuration.peerAddresses())
         self.peers = peers
         var host: StorageHost?

@@ -20,9 +20,6 @@ extension Supervisor {
     /// For clean shutdowns: then the old volume has all that was acknowledged, also for who goes back there.
     private static let stopLimit: Duration = .seconds(100)
 
-    /// The storage nodes cannot tell any more what a volume was at a moment.
-    private struct MergedAway: Error {}
-
     /// What a cluster is to have: unfinished, so that it is removed if the cluster does not get it.
     private struct Content {
         var volume: VolumeRecord
@@ -146,9 +143,17 @@ extension Supervisor {
         }
         let wish = RestoreWish(source: "\(span.volume)", time: Double(moment) / 1_000_000)
         let origin = try waitingForObjectStore { try backups.origin(of: wish, durableEnd) }
+        // Its writer makes the volume, when the cluster has given up the one that it has.
+        let (reader, nodes) = (try setup.reader(of: cluster.volume), try setup.metadata.nodes().placement)
+        defer { reader.close() }
+        try waitForNodes(nodes, reader) { _ in }
         let volume = try setup.newVolume(groupBytes: current.groupBytes, under: masterKey)
         try setup.metadata.begin(volume)
-        return Content(volume: volume, origin: origin.order, nodes: try setup.metadata.nodes().placement)
+        do { try tellKey(of: volume) } catch {
+            giveUp(volume)
+            throw error
+        }
+        return Content(volume: volume, origin: origin.order, nodes: nodes)
     }
 
     /// Nobody gives a volume other nodes that no cluster has any more.
@@ -182,6 +187,8 @@ extension Supervisor {
         while !memory.withLock({ $0.pausing.insert(id).inserted }) { usleep(5_000) }
         do {
             defer { memory.withLock { _ = $0.pausing.remove(id) } }
+            // An order that resumes it would wait for us, and we for the order.
+            guard try !cluster(id).isPaused else { throw Self.changed(id) }
             try stopEngines(of: exchange.cluster, nodes)
             CrashPoint.pass("backtrack-stopped")
             guard try setup.metadata.exchange(exchange) else { throw Self.changed(id) }

@@ -58,6 +58,7 @@ extension Supervisor {
                 "there is no cluster \(name)", remedy: "one that is gone may have backups: see `borealis backup list`")
         }
         try checkKeys([volume.dataKey.masterKey, masterKey])
+        try awaken(name)
         // The clone's engine recovers from the newest checkpoint on.
         if let writer = source.writer { settle(writer) }
         let writer = instances().first { $0.cluster == name && $0.part == .writer && $0.phase == .available }
@@ -96,17 +97,21 @@ extension Supervisor {
         try setup.metadata.begin(clone)
         CrashPoint.pass("clone-begun")
         do {
-            // A storage process that starts again on the way needs the key.
-            try setup.saveRoles()
-            let key = RoleConfiguration.Key(volume: "\(clone.id)", wrapped: clone.dataKey)
-            tellStorageProcesses(Adoption(key: key, instance: nil))
+            try tellKey(of: clone)
             try reader.clone(to: clone.id, upTo: tail, on: nodes, progress: tell)
             CrashPoint.pass("clone-made")
             return (clone, nodes)
         } catch {
             giveUp(clone)
-            throw RegionError("\(name) cannot be cloned: \(error)", remedy: "try again")
+            throw error is MergedAway ? error : RegionError("\(name) cannot be cloned: \(error)", remedy: "try again")
         }
+    }
+
+    /// Gives the storage processes the key of a volume that no instance has yet, also those that start again.
+    func tellKey(of volume: VolumeRecord) throws {
+        try setup.saveRoles()
+        let key = RoleConfiguration.Key(volume: "\(volume.id)", wrapped: volume.dataKey)
+        tellStorageProcesses(Adoption(key: key, instance: nil))
     }
 
     /// Has a clone removed unless a cluster has it.
@@ -116,12 +121,12 @@ extension Supervisor {
         }
     }
 
-    private func waitForNodes(_ nodes: [NodeID], _ reader: VolumeReader, _ tell: (String) -> Void) throws {
+    func waitForNodes(_ nodes: [NodeID], _ reader: VolumeReader, _ tell: (String) -> Void) throws {
         let limit = ContinuousClock.now + Self.patience
         while let obstacle = reader.obstacle(toCloneOn: nodes) {
             guard ContinuousClock.now < limit else {
                 throw RegionError(
-                    "a clone takes all six storage nodes: \(obstacle)",
+                    "a new volume takes all six storage nodes: \(obstacle)",
                     remedy: "bring them back, or see `borealis volume replace --help`; then try again")
             }
             tell(obstacle)

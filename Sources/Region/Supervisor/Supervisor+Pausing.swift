@@ -67,6 +67,7 @@ extension Supervisor {
             })
         // Only a writer can give its volume's protection groups other nodes.
         policy.isNeeded = try setup.metadata.nodes().contains { $0.state == .joining }
+        if memory.withLock({ $0.goingBack[cluster.id] != nil }) { policy.isNeeded = true }
         return policy
     }
 

@@ -128,7 +128,8 @@ package final class Supervisor: Sendable {
 
     private func keeper(_ role: RoleConfiguration) throws -> any RoleKeeper {
         let name = role.role
-        try ConfigurationFile.save(role, to: directory.configuration(name))
+        // `saveRoles` may be at the same file, as when a cluster is resumed.
+        try setup.metadata.writing.withLock { _ in try ConfigurationFile.save(role, to: directory.configuration(name)) }
         return try machine(ofRole: name).keeper(of: name) { [weak self] in self?.awaitVerdict(role: name) }
     }
 
