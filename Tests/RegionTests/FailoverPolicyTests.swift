@@ -89,6 +89,13 @@ import Testing
         #expect(Policy(members: [Self.writer(.lost), waiting, Self.reader("s")], writer: "w").candidate?.id == "s")
     }
 
+    @Test func `one that has served and stays away is replaced by a reader that waits for it, too`() {
+        let waiting = [Self.reader("r", phase: .attaching)]
+        #expect(Self.loss(.gone(forMilliseconds: 1000, wasAvailable: true), waiting) == nil)
+        #expect(
+            Self.loss(.gone(forMilliseconds: Policy.absenceLimitMilliseconds + 1, wasAvailable: true), waiting) != nil)
+    }
+
     @Test func `a writer that starts is given time`() {
         #expect(Self.loss(.gone(forMilliseconds: 1000, wasAvailable: false)) == nil)
         #expect(Self.loss(.gone(forMilliseconds: Policy.absenceLimitMilliseconds + 1, wasAvailable: false)) != nil)

@@ -133,8 +133,12 @@ package struct FailoverPolicy {
     }
 
     private var isLost: Bool {
-        guard case .lost? = members.first(where: { $0.id == writer })?.sight else { return false }
-        return true
+        switch members.first(where: { $0.id == writer })?.sight {
+        case .lost: true
+        // A process is started again long before that, where it has a machine.
+        case .gone(let milliseconds, _): milliseconds > Self.absenceLimitMilliseconds
+        case .away, .seen, nil: false
+        }
     }
 
     /// The readers that serve, in that order.

@@ -126,13 +126,15 @@ extension Supervisor {
     }
 
     private func end(_ report: HostReport, on host: RemoteMachine) throws {
-        func isKept(_ role: String) -> Bool { keepers.contains { $0.role == role } }
+        let records = try setup.metadata.instances()
+        // Its name may be another one's by now, in another zone.
+        let elsewhere = Set(records.filter { $0.zone != host.line.host.zone }.map { "instance-\($0.id)" })
+        func isKept(_ role: String) -> Bool { keepers.contains { $0.role == role } && !elsewhere.contains(role) }
         let instances = report.processes.map(\.role).filter { $0.hasPrefix("instance-") }
         for role in instances where !isKept(role) {
             try host.perform(.end(role: role, seconds: Self.endSeconds), timeoutSeconds: Self.endSeconds * 2)
         }
-        guard !report.instances.isEmpty else { return }
-        let known = Set(try setup.metadata.instances().map(\.id))
+        let known = Set(records.filter { $0.zone == host.line.host.zone }.map(\.id))
         for id in report.instances.keys where !known.contains(id) && !isKept("instance-\(id)") {
             try host.removeInstance(id, nil)
         }
