@@ -32,8 +32,11 @@ final class Knock: ChannelInboundHandler {
         _ connection: CInt, to mailbox: String, from channel: any Channel, attempt: Int = 1
     ) -> EventLoopFuture<Void> {
         let port = UInt16(channel.localAddress?.port ?? 0)
-        guard bx_post_client(mailbox, port, connection) != 0 else { return channel.eventLoop.makeSucceededVoidFuture() }
+        let place = bx_open_place(mailbox)
+        let isPosted = place >= 0 && bx_post_client("/proc/self/fd/\(place)", port, connection) == 0
         let code = errno
+        if place >= 0 { close(place) }
+        guard !isPosted else { return channel.eventLoop.makeSucceededVoidFuture() }
         guard code == EAGAIN, attempt < attemptsMax else {
             return channel.eventLoop.makeFailedFuture(IOError(errnoCode: code, reason: "nobody empties \(mailbox)"))
         }

@@ -16,19 +16,11 @@ package struct EngineAccount: Codable, Hashable, Sendable {
         self.gid = gid
     }
 
-    /// The account to use: nil (the caller's own) unless the caller is root.
+    /// The one with this name in the machine's list.
     ///
-    /// - Parameter requested: an account's name; nil is the engine's standard one
-    package static func resolve(requested: String?, for engine: EngineKind) throws -> EngineAccount? {
-        guard getuid() == 0 else {
-            guard let requested, requested != NSUserName() else { return nil }
-            throw EngineError(
-                "only root can run engines as another account than its own",
-                remedy: "drop --engine-user, or run as root")
-        }
-        let name = requested ?? engine.standardAccount
-        var uid: Int32 = -1
-        var gid: Int32 = -1
+    /// - Parameter engine: whose package may make it
+    package init(named name: String, for engine: EngineKind) throws {
+        self.init(name: name, uid: -1, gid: -1)
         guard bx_user_ids(name, &uid, &gid) == 0 else {
             throw EngineError(
                 "there is no account named \(name) to run engines under",
@@ -39,7 +31,15 @@ package struct EngineAccount: Codable, Hashable, Sendable {
         guard uid != 0 else {
             throw EngineError("engines must not run as root", remedy: "name an unprivileged account with --engine-user")
         }
-        return EngineAccount(name: name, uid: uid, gid: gid)
+    }
+
+    /// Whose a directory is; nil if it is the caller's own, or not there.
+    package init?(owning directory: String) {
+        var status = stat()
+        guard lstat(directory, &status) == 0, status.st_uid != geteuid(), let uid = Int32(exactly: status.st_uid),
+            let gid = Int32(exactly: status.st_gid)
+        else { return nil }
+        self.init(name: "\(uid)", uid: uid, gid: gid)
     }
 
     /// The first directory on the way to `path` that the account cannot enter, or nil if it can reach it.

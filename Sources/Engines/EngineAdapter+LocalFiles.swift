@@ -27,13 +27,14 @@ extension EngineAdapter {
         let directory = try openDirectory((path as NSString).deletingLastPathComponent)
         defer { close(directory) }
         let name = (path as NSString).lastPathComponent
-        let temporary = name + ".new"
+        // Another thread may write the same file.
+        let temporary = "\(name).\(pthread_self()).new"
         unlinkat(directory, temporary, 0)
         let fd = openat(directory, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard fd >= 0 else { throw failure("create \(path).new") }
+        guard fd >= 0 else { throw failure("create \(path)") }
         defer { close(fd) }
         let bytes = Array(text.utf8)
-        guard write(fd, bytes, bytes.count) == bytes.count else { throw failure("write \(path).new") }
+        guard write(fd, bytes, bytes.count) == bytes.count else { throw failure("write \(path)") }
         if let account = settings.account, fchown(fd, uid_t(account.uid), gid_t(account.gid)) != 0 {
             throw failure("give \(path) to \(account.name)")
         }

@@ -169,6 +169,8 @@ package protocol EngineAdapter: Sendable {
     /// Why a running engine with the old settings has to be restarted to serve as these say; the same part in the cluster is
     /// given. Nil: it need not. What users set waits for a restart that they ask for, and does not count.
     func restartReason(from old: EngineSettings) -> String?
+    /// What has an engine that runs with other overrides go by these, if it does not read its configuration again.
+    func statements(after old: [String: String]) -> [String]
     /// Asks for a clean shutdown that ends sessions.
     var stopSignal: Int32 { get }
     /// Makes a running engine read its configuration again; nil if it cannot.

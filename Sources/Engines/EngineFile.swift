@@ -36,19 +36,40 @@ package enum EngineFile {
         return String(decoding: (try? file?.read(upToCount: 4096)) ?? Data(), as: UTF8.self)
     }
 
+    /// As `LocalSocket.connect`, but not through a link: root is let in without a password, also by another cluster's engine.
+    ///
+    /// - Parameter path: in a directory of the engine's local one
+    static func connect(_ path: String, timeoutMilliseconds: Int) -> Int32? {
+        let place = bx_open_place(path)
+        guard place >= 0 else { return nil }
+        defer { close(place) }
+        return LocalSocket.connect("/proc/self/fd/\(place)", timeoutMilliseconds: timeoutMilliseconds)
+    }
+
+    /// Removes files of the account.
+    package static func remove(_ paths: [String], of account: EngineAccount?) {
+        withRights(of: account) { for path in paths { unlink(path) } }
+    }
+
     /// Removes a directory of the account with what is in it.
     package static func removeDirectory(_ path: String, of account: EngineAccount?) {
         emptyDirectory(path, of: account)
         rmdir(path)
     }
 
-    /// Removes what is in a directory of the account, with no more rights than the account has: while one directory is read,
-    /// another may be replaced by a link.
+    /// Removes what is in a directory of the account.
     static func emptyDirectory(_ path: String, of account: EngineAccount?) {
-        if let account { bx_files_as(account.uid, account.gid) }
-        for name in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] {
-            try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
+        withRights(of: account) {
+            for name in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] {
+                try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
+            }
         }
+    }
+
+    /// With no more than it has: any directory on the way may be a link by now.
+    private static func withRights(of account: EngineAccount?, _ body: () -> Void) {
+        if let account { bx_files_as(account.uid, account.gid) }
+        body()
         if account != nil { bx_files_as(Int32(geteuid()), Int32(getegid())) }
     }
 

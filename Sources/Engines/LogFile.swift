@@ -32,9 +32,20 @@ package enum LogFile {
     static func rotated(_ path: String) -> String { path + ".1" }
 
     /// The logs of a directory.
-    package static func rotateAll(in directory: String) {
+    package static func rotateAll(in directory: String) { logs(in: directory).forEach(rotate) }
+
+    /// Has another account go on with the logs of a directory.
+    package static func giveAll(in directory: String, to account: EngineAccount) {
+        for path in logs(in: directory) {
+            guard let log = try? EngineFile.open(path, O_RDONLY) else { continue }
+            fchown(log, uid_t(account.uid), gid_t(account.gid))
+            close(log)
+        }
+    }
+
+    private static func logs(in directory: String) -> [String] {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
-        for name in names where name.hasSuffix(".log") { rotate("\(directory)/\(name)") }
+        return names.filter { $0.hasSuffix(".log") }.map { "\(directory)/\($0)" }
     }
 
     private static func keep(_ log: Int32, _ status: stat, as path: String) {

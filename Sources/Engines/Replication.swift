@@ -115,6 +115,8 @@ package enum Promotion: Sendable {
 /// Each call blocks for the time limit that the link was opened with at most. It throws `EngineSilence` when the engine does
 /// not answer in time or not at all, and any other error when it answers with one; the link is then closed and opened anew.
 package protocol EngineLink: AnyObject {
+    /// Runs one of `EngineAdapter.statements`.
+    func execute(_ statement: String) throws
     /// Writer: makes the account with which readers log in, with this password. Repeatable.
     func admitReaders(_ account: ReplicationAccount) throws
     /// Writer: makes what accounts are marked with that log in with IAM tokens. Repeatable.

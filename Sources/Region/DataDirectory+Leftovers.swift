@@ -45,11 +45,14 @@ extension DataDirectory {
     ///
     /// - Parameter engine: nil if that is not known any more
     static func emptyInstance(_ path: String, of engine: EngineSettings?) {
-        _ = try? EngineProcesses(directory: path, ring: nil, account: engine?.account).killAll()
+        let account = EngineAccount(owning: "\(path)/engine") ?? engine?.account
+        var engine = engine
+        engine?.account = account
+        _ = try? EngineProcesses(directory: path, ring: nil, account: account).killAll()
         engine?.adapter.removeLeftovers(root: "\(path)/volume")
         VolumeDriver.removeRings(of: path)
         let key = CacheKey(ofInstance: path)
-        for part in ["volume", "engine"] { EngineFile.removeDirectory("\(path)/\(part)", of: engine?.account) }
+        for part in ["volume", "engine"] { EngineFile.removeDirectory("\(path)/\(part)", of: account) }
         key?.withdraw()
     }
 

@@ -50,7 +50,7 @@ struct EnginePrograms: ParsableArguments {
     var mariaBin: String?
     @Option(
         help: ArgumentHelp(
-            "As root: the account engines run under. Default: postgres for PostgreSQL, mysql for MariaDB.",
+            "As root: one account for all engines. Default: each cluster has its own, which keeps it from all others.",
             valueName: "account"))
     var engineUser: String?
 

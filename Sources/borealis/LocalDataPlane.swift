@@ -100,6 +100,7 @@ struct LocalDataPlane: DataPlane {
         observed.instanceClass = instance.class
         observed.endedByItself = instance.endedByItself ?? false
         observed.isCacheEncrypted = instance.isCacheEncrypted
+        observed.hasOwnAccount = instance.hasOwnAccount
         observed.demandsTLS = instance.demandsTLS ?? false
         return observed
     }

@@ -163,17 +163,26 @@ def test_maria_parameters(api, maria):
     rds.modify_db_instance(DBInstanceIdentifier=f"{maria}-1", DBParameterGroupName=group)
     rds.reboot_db_instance(DBInstanceIdentifier=f"{maria}-1")
     api.wait("db_instance_available", DBInstanceIdentifier=f"{maria}-1")
-    rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
-        {"ParameterName": "connect_timeout", "ParameterValue": "17", "ApplyMethod": "immediate"}])
-    until("the change is there", lambda: ask(api, maria, "SELECT @@GLOBAL.connect_timeout") == 17, 30)
-    rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
-    until("the default is back", lambda: ask(api, maria, "SELECT @@GLOBAL.connect_timeout") == 10, 30)
+    # A number, a switch, a text, a list, and one whose default is not the server's own.
+    changes = {
+        "long_query_time": "0.25", "general_log": "true", "time_zone": "+03:00", "init_connect": "SET @a = 'it''s'", "sql_mode": "ANSI_QUOTES,NO_BACKSLASH_ESCAPES",
+        "max_allowed_packet": "1048576"}
 
-    # The master user may not set most variables, so they come with a reboot.
+    def values():
+        return [str(ask(api, maria, f"SELECT @@GLOBAL.{name}")) for name in changes]
+    before = values()
+    rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
+        {"ParameterName": name, "ParameterValue": value, "ApplyMethod": "immediate"} for name, value in changes.items()])
+    until("the changes are there", lambda: values() == ["1" if value == "true" else value for value in changes.values()], 30, context=lambda: str(values()))
+    rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
+    until("the defaults are back", lambda: values() == before, 30, context=lambda: str(values()))
+    log = rds.download_db_log_file_portion(DBInstanceIdentifier=f"{maria}-1", LogFileName="general/mysql-general.log")["LogFileData"]
+    assert "SELECT @@GLOBAL.sql_mode" in log and "SET GLOBAL" not in log, "it has what clients say, and not what the instance does"
+
     change = {"ParameterName": "long_query_time", "ParameterValue": "3.5"}
     refused(
         rds.modify_db_parameter_group, "InvalidParameterCombination", DBParameterGroupName=group,
-        Parameters=[{**change, "ApplyMethod": "immediate"}])
+        Parameters=[{"ParameterName": "innodb_buffer_pool_size", "ParameterValue": "268435456", "ApplyMethod": "immediate"}])
     refused(
         rds.modify_db_parameter_group, "InvalidParameterValue", DBParameterGroupName=group,
         Parameters=[{"ParameterName": "time_zone", "ParameterValue": "Nowhere/Land", "ApplyMethod": "pending-reboot"}])

@@ -25,7 +25,7 @@ import Testing
             ("aurora-mysql10.11", "max_connections", "integer", "dynamic", "10-100000"),
             ("aurora-mysql10.11", "character_set_server", "string", "static", nil),
             (
-                "aurora-mysql10.11", "tx_isolation", "string", "static",
+                "aurora-mysql10.11", "tx_isolation", "string", "dynamic",
                 "READ-UNCOMMITTED,READ-COMMITTED,REPEATABLE-READ,SERIALIZABLE"
             ),
         ]

@@ -66,10 +66,8 @@ def test_make_run(make_region, who):
             connection.execute("CREATE TABLE kept AS SELECT generate_series(1, 1000) AS i")
         status = account.status()
         pids = [c["writer"]["pid"] for c in status["clusters"]]
-        for cluster in status["clusters"]:
-            owner = os.stat(f"/proc/{cluster['writer']['pid']}").st_uid
-            wanted = {"postgres": "postgres", "mariadb": "mysql"}[cluster["engine"]] if os.stat(account.home).st_uid == 0 else None
-            assert owner == (pwd.getpwnam(wanted).pw_uid if wanted else os.stat(account.home).st_uid) != 0
+        owners, caller = {os.stat(f"/proc/{pid}").st_uid for pid in pids}, os.stat(account.home).st_uid
+        assert owners == {caller} if caller != 0 else len(owners) == 2 and 0 not in owners
 
         again = account.make_run()
         assert "running already" in again and url in again, again

@@ -385,6 +385,18 @@ def test_an_engine_that_truncates_its_ring_ends_alone(region):
         assert connection.execute("SELECT count(*) FROM tour").fetchone() == (5001,)
 
 
+def test_a_program_that_is_killed_within_a_write_holds_nobody_up(region):
+    """What it has begun stands before all later commits. `dd` does little but write, so some round hits it there."""
+    engine = region.writer_pid()
+    with pytest.raises(psycopg.OperationalError), region.connect() as connection:
+        for _ in range(200):
+            connection.execute("COPY (SELECT WHERE false) TO PROGRAM 'timeout -s KILL 0.02 dd if=/dev/zero of=dump bs=8k; true'")
+            connection.execute("UPDATE tour SET id = id WHERE ctid = (SELECT min(ctid) FROM tour)")
+    region.wait_engine(other_than=engine)
+    with region.connect() as connection:
+        assert connection.execute("SELECT count(*) FROM tour").fetchone() == (5001,)
+
+
 def test_tls_where_it_is_asked_for(region):
     with region.connect() as connection:
         assert not connection.pgconn.ssl_in_use

@@ -14,6 +14,11 @@ import Testing
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     }
 
+    @Test func `clusters have accounts of their own where the user namespace has their numbers`() {
+        #expect(EngineAccounts.covers("         0          0 4294967295\n"))
+        #expect(!EngineAccounts.covers("         0       1000          1\n         1     100000      65536\n"))
+    }
+
     @Test(.enabled(if: getuid() == 0), arguments: [true, false]) func aLogThatIsALinkIsRefused(isSymbolic: Bool) throws
     {
         defer { try? FileManager.default.removeItem(atPath: directory) }

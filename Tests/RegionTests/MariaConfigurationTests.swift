@@ -38,6 +38,20 @@ import Testing
         #expect(!configuration.file(local: []).contains("O_DIRECT\n"))
     }
 
+    @Test func `a server that runs is told what has changed, unless that takes a restart or its part decides`() {
+        let old = ["max_allowed_packet": "1024", "wait_timeout": "5", "long_query_time": "1"]
+        let new = [
+            "long_query_time": "1", "init_connect": #"SET @a = '\'"#, "sort_buffer_size": "2M", "event_scheduler": "ON",
+            "innodb_buffer_pool_size": "1G", "sync_binlog": "1",
+        ]
+        let reader = MariaConfiguration(overrides: new, replication: settings(number: 2, follows: true))
+        #expect(
+            reader.statements(after: old) == [
+                #"SET GLOBAL `init_connect` = 'SET @a = ''\\'''"#, "SET GLOBAL `max_allowed_packet` = 64 << 20",
+                "SET GLOBAL `sort_buffer_size` = 2 << 20", "SET GLOBAL `wait_timeout` = DEFAULT",
+            ])
+    }
+
     @Test func `a commit waits for the redo log without a binlog, and for the binlog with one`() {
         let without = MariaConfiguration(overrides: [:]).pinnedArguments
         #expect(without.contains("--skip-log-bin") && without.contains("--innodb-flush-log-at-trx-commit=1"))

@@ -59,7 +59,8 @@ import Testing
 
     @Test func `without any left it allows what is asked for, but for a reader`() throws {
         #expect(try !commandLine("shut down").contains("max_prepared_transactions"))
-        #expect(try commandLine("shut down", files: ["standby.signal"]).hasSuffix(Self.kept))
+        let standby = try commandLine("shut down", files: ["standby.signal"])
+        #expect(standby.contains("-c max_prepared_transactions=50 -c max_wal_senders=20 -c max_worker_processes=8\n"))
     }
 
     @Test func `files from a backup are taken over without replication slots, and the first error ends it`() throws {
@@ -78,7 +79,7 @@ import Testing
         let exit = try ChildProcess.spawn(engine.adoption(EngineMount(root: path, environment: [:]))).wait()
         #expect(exit == .code(0))
         let told = try String(contentsOfFile: engine.logFile, encoding: .utf8)
-        #expect(told.contains("--single -c exit_on_error=on -D \(path)/pgdata "))
+        #expect(told.contains("--single -c exit_on_error=on -c synchronous_commit=local -D \(path)/pgdata "))
         #expect(told.contains("rolname = ''o''''hara''") && told.contains("ALTER ROLE \"o'hara\" SUPERUSER"))
         #expect(try FileManager.default.contentsOfDirectory(atPath: "\(path)/pgdata/pg_replslot") == [])
     }

@@ -40,6 +40,15 @@ extension ComplianceRule {
             }
         },
         ComplianceRule(
+            "rds-instance-isolated", "SC-39", "No cluster's engine can read or end another's.", of: .instances
+        ) { instance, _ in
+            instance.hasOwnAccount.flatMap {
+                either(
+                    $0, "its engine runs under an account that no other cluster has",
+                    else: "its engine shares its account: run the region as root, without --engine-user")
+            }
+        },
+        ComplianceRule(
             "rds-instance-encrypted-in-transit", "SC-8", "Instances take clients over TLS only.", of: .instances
         ) { instance, _ in
             either(

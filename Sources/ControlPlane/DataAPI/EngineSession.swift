@@ -3,7 +3,7 @@
 internal import Engines
 internal import Foundation
 
-/// Statements for a running engine, through the engine's own client program. Calls block for seconds at most: what waits
+/// Statements for a running engine, through its socket or its own client program. Calls block for seconds at most: what waits
 /// longer, such as for a client's open transaction, fails and leaves nothing behind in the engine.
 struct EngineSession: Sendable {
     private static let connectSeconds = "5"
@@ -33,7 +33,9 @@ struct EngineSession: Sendable {
         guard let parts = URLComponents(string: url), let host = parts.host, let port = parts.port else {
             throw ControlError("the engine's address \(url.prefix(20))… is not valid", remedy: "see `borealis status`")
         }
-        let socket = password == nil ? socketDirectory : nil
+        if kind == .postgres, password == nil, let socketDirectory {
+            return try run(sql, at: PostgresEngine.socket(in: socketDirectory, port: port), as: parts.user ?? "")
+        }
         let password = password ?? parts.password ?? ""
         let output: String
         switch kind {
@@ -42,7 +44,7 @@ struct EngineSession: Sendable {
                 "\(binaries)/psql",
                 arguments: [
                     "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--field-separator", "\t", "--set",
-                    "ON_ERROR_STOP=1", "--host", socket ?? host, "--port", "\(port)", "--username", parts.user ?? "",
+                    "ON_ERROR_STOP=1", "--host", host, "--port", "\(port)", "--username", parts.user ?? "",
                     "--dbname", "postgres", "--file", "-",
                 ],
                 environment: [
@@ -65,6 +67,14 @@ struct EngineSession: Sendable {
         return output.split(separator: "\n").map { line in
             line.split(separator: "\t", omittingEmptySubsequences: false).map(String.init)
         }
+    }
+
+    /// Not by psql, which would follow a link to another cluster's socket.
+    private func run(_ sql: String, at socket: String, as user: String) throws -> [[String]] {
+        let link = try PostgresLink(
+            socket: socket, user: user, database: "postgres", timeoutMilliseconds: (Self.statementSeconds + 1) * 1000)
+        try link.query("SET lock_timeout = '\(Self.lockSeconds)s'; SET statement_timeout = '\(Self.statementSeconds)s'")
+        return try link.rows(sql).map { row in row.map { $0 ?? "" } }
     }
 
     /// Whether the engine lets the master user in with a password.
@@ -109,17 +119,6 @@ struct EngineSession: Sendable {
         }
     }
 
-    /// Changes a running MariaDB; PostgreSQL reads its file again instead.
-    func setGlobals(_ settings: [String: String]) throws {
-        guard kind == .mariadb else { return }
-        for (name, value) in settings.sorted(by: { $0.key < $1.key }) {
-            let isNumber = Int64(value) != nil || Double(value) != nil
-            try run(
-                "SET sql_mode = 'NO_BACKSLASH_ESCAPES'; SET GLOBAL \(name) = \(isNumber ? value : Self.literal(value));"
-            )
-        }
-    }
-
     private static func literal(_ text: String) -> String { "'\(text.replacing("'", with: "''"))'" }
 }
 
@@ -127,8 +126,6 @@ extension EngineSession {
     /// The engine's own list of what can be set.
     func parameterCatalog(of offer: EngineOffer) throws -> ParameterCatalogRecord {
         let question = CatalogQuestion(kind: kind)
-        return ParameterCatalogRecord(
-            id: offer.family, engineVersion: offer.version, parameters: question.parameters(try run(question.sql + ";"))
-        )
+        return question.catalog(of: offer, try run(question.sql + ";"))
     }
 }

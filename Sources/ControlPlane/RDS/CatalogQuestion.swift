@@ -4,9 +4,12 @@ internal import Engines
 
 /// How an engine is asked what can be set, and what its answer means.
 struct CatalogQuestion {
+    /// Raised when the same answer comes to mean something else, so that engines are asked again.
+    static let revision = 2
+
     let kind: EngineKind
 
-    /// One query without a semicolon, whose rows `parameters` understands.
+    /// One query without a semicolon, whose rows `catalog` understands.
     var sql: String {
         switch kind {
         case .postgres:
@@ -26,17 +29,22 @@ struct CatalogQuestion {
         }
     }
 
-    func parameters(_ rows: [[String]]) -> [ParameterCatalogRecord.Parameter] {
+    func catalog(of offer: EngineOffer, _ rows: [[String]]) -> ParameterCatalogRecord {
         let told = rows.filter { $0.count == 7 }
-        switch kind {
-        case .postgres: return told.map(postgres) + [forceTLS]
-        case .mariadb: return told.map(maria)
-        }
+        let parameters =
+            switch kind {
+            case .postgres: told.map(postgres) + ownOfPostgres
+            case .mariadb: told.map(maria)
+            }
+        return ParameterCatalogRecord(
+            id: offer.family, engineVersion: offer.version, parameters: parameters, revision: Self.revision)
     }
 
-    /// The engine does not know that it has this one.
-    private var forceTLS: ParameterCatalogRecord.Parameter {
-        parameter(PostgresConfiguration.forceTLS, value: "0", type: "boolean", allowed: "0,1", isDynamic: true)
+    /// The engine does not know that it has these.
+    private var ownOfPostgres: [ParameterCatalogRecord.Parameter] {
+        [(PostgresConfiguration.forceTLS, true), (PostgresConfiguration.resetAlterSystem, false)].map {
+            parameter($0, value: "0", type: "boolean", allowed: "0,1", isDynamic: $1)
+        }
     }
 
     private func postgres(_ row: [String]) -> ParameterCatalogRecord.Parameter {
@@ -47,12 +55,6 @@ struct CatalogQuestion {
             row[0], value: row[1], type: types[row[2]] ?? "string",
             allowed: row[2] == "bool" ? "0,1" : range ?? values, isDynamic: row[6] != "postmaster")
     }
-
-    /// What CONNECTION ADMIN may `SET GLOBAL`. Everything else takes SUPER, which nobody has, so it waits for a reboot.
-    private static let settableInMaria: Set<String> = [
-        "connect_timeout", "init_connect", "max_connect_errors", "max_connections", "max_password_errors",
-        "slow_launch_time",
-    ]
 
     /// Names of zones are in tables that a new volume's are empty of, and a server does not start with a name it does not know.
     private static let timeZones: String = {
@@ -77,7 +79,7 @@ struct CatalogQuestion {
         let values = row[0] == "time_zone" ? Self.timeZones : row[5].isEmpty ? nil : row[5]
         return parameter(
             row[0], value: row[1], type: type, allowed: type == "boolean" ? "0,1" : values ?? range,
-            isDynamic: row[6] == "NO" && Self.settableInMaria.contains(row[0]))
+            isDynamic: row[6] == "NO" && MariaVariables.isDynamic(row[0]))
     }
 
     private func parameter(
@@ -93,4 +95,10 @@ struct CatalogQuestion {
     }
 
     private static let unlikely = "borealis"
+}
+
+extension ParameterCatalogRecord {
+    func isCurrent(for offer: EngineOffer) -> Bool {
+        engineVersion == offer.version && revision == CatalogQuestion.revision
+    }
 }

@@ -200,7 +200,7 @@ extension RDSService {
         guard ["immediate", "pending-reboot"].contains(method) else {
             throw AWSError.invalidValue("ApplyMethod is immediate or pending-reboot.")
         }
-        // Most of what Aurora MySQL takes at once takes a reboot here. While nobody has the group, there is no difference.
+        // Some of what Aurora MySQL takes at once takes a reboot here. While nobody has the group, there is no difference.
         let isAlike = group.family.hasPrefix(EngineKind.mariadb.awsName) && !isUsed(group, in: state)
         guard method == "pending-reboot" || parameter.isDynamic || isAlike else {
             throw AWSError.invalidCombination(
@@ -259,10 +259,10 @@ extension RDSService {
 
     /// Has a family's engine say what it can be told, where none has run yet.
     private func learnCatalog(_ family: String) async {
-        guard state.catalogs[family] == nil, let offer = offers.first(where: { $0.family == family }),
-            let catalog = try? await scratch.catalog(of: offer)
+        guard let offer = offers.first(where: { $0.family == family }),
+            state.catalogs[family]?.isCurrent(for: offer) != true, let catalog = try? await scratch.catalog(of: offer)
         else { return }
-        try? await update { if $0.catalogs[family] == nil { $0.catalogs[family] = catalog } }
+        try? await update { $0.catalogs[family] = catalog }
     }
 
     /// What the engine of a family can be told, under the names that groups have, in the order of pages. It says so itself;

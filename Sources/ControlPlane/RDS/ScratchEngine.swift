@@ -13,7 +13,7 @@ struct ScratchEngine {
 
     /// Blocks until the engine has answered and ended.
     func parameterCatalog() throws -> ParameterCatalogRecord {
-        let account = try EngineAccount.resolve(requested: nil, for: offer.kind)
+        let account = getuid() == 0 ? try EngineAccount(named: offer.kind.standardAccount, for: offer.kind) : nil
         let base = try makeBase(for: account)
         defer { try? FileManager.default.removeItem(atPath: base) }
         // What is in here is the engine's, and may be a link by the time that it is looked at.
@@ -32,8 +32,7 @@ struct ScratchEngine {
         let rows = Self.text(Self.answer(directory)).split(separator: "\n").map {
             $0.split(separator: "\t", omittingEmptySubsequences: false).map(String.init)
         }
-        return ParameterCatalogRecord(
-            id: offer.family, engineVersion: offer.version, parameters: question.parameters(rows))
+        return question.catalog(of: offer, rows)
     }
 
     private static func answer(_ directory: String) -> String { "\(directory)/answer" }

@@ -191,6 +191,8 @@ package struct ObservedCluster: Sendable {
         package var endedByItself = false
         /// Whether its local copy of the volume is encrypted; nil while it does not run.
         package var isCacheEncrypted: Bool?
+        /// Whether its engine's account on the machine is its cluster's alone; nil while it does not run.
+        package var hasOwnAccount: Bool?
         /// Whether its engine refuses clients without TLS.
         package var demandsTLS = false
 

@@ -6,8 +6,8 @@ internal import Engines
 struct InstanceSettings {
     /// The values for the engine's next start.
     let wanted: [String: String]
-    /// Those that the running engine can be given now; a removed one has its default.
-    let changesNow: [String: String]
+    /// The names of those that the running engine can be given now, or do without.
+    let changesNow: Set<String>
     let clusterStatus: String
     let instanceStatus: String
 
@@ -31,12 +31,12 @@ struct InstanceSettings {
         wanted = settings
 
         guard let applied = instance.applied else {
-            changesNow = [:]
+            changesNow = []
             clusterStatus = Self.inSync
             instanceStatus = Self.inSync
             return
         }
-        var now: [String: String] = [:]
+        var now: Set<String> = []
         var (clusterWaits, instanceWaits) = (false, false)
         let catalog = state.catalogs[cluster.family]
         let sameGroups =
@@ -45,8 +45,8 @@ struct InstanceSettings {
         where wanted[name] != applied.settings[name] && name != ActivityIdentity.setting {
             let parameter = catalog?.parameters.first { $0.name.lowercased() == name }
             let waits = values[name]?.waitsForReboot ?? false
-            if sameGroups, !waits, parameter?.isDynamic == true, let value = wanted[name] ?? parameter?.value {
-                now[name] = value
+            if sameGroups, !waits, parameter?.isDynamic == true {
+                now.insert(name)
             } else if instanceValues[name] != nil {
                 instanceWaits = true
             } else {

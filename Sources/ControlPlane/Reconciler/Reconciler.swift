@@ -637,18 +637,17 @@ package actor Reconciler {
         let settings = InstanceSettings(instance, cluster, keeper.state)
         guard !settings.changesNow.isEmpty, let applied = instance.applied else { return }
         var next = applied.settings
-        for name in settings.changesNow.keys { next[name] = settings.wanted[name] }
+        for name in settings.changesNow { next[name] = settings.wanted[name] }
         let given = next
         try await plane.configureInstance(instance.planeID, settings: given)
         crash.pass("instance-configured")
-        try await Blocking.run { try session.setGlobals(settings.changesNow) }
         try await settle(instance, .available, nil) { $0.applied?.settings = given }
     }
 
     /// Asks an engine once what can be set; what it says is kept.
     private func learnCatalog(_ cluster: ClusterRecord, _ session: EngineSession) async throws {
         guard let offer = offers.first(where: { $0.kind == cluster.engine }),
-            keeper.state.catalogs[offer.family]?.engineVersion != offer.version,
+            keeper.state.catalogs[offer.family]?.isCurrent(for: offer) != true,
             !catalogsFailed.contains(offer.family)
         else { return }
         // What is not known is tried again at the next start, not twenty times a second.

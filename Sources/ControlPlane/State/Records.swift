@@ -316,4 +316,6 @@ package struct ParameterCatalogRecord: StateRecord {
     package var id: String
     package var engineVersion: String
     package var parameters: [Parameter]
+    /// `CatalogQuestion.revision` when it was made; nil is 1.
+    package var revision: Int?
 }

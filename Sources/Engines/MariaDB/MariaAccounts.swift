@@ -6,7 +6,7 @@ internal import Crypto
 ///
 /// As with Aurora's master user, nobody is almighty. Whoever may `SET GLOBAL innodb_flush_log_at_trx_commit`, or keep a
 /// session out of the binlog, can have commits acknowledged that are not durable; both take SUPER or BINLOG ADMIN, which no
-/// account has, nor can any grant what it lacks. FILE, SHUTDOWN, SET USER, BINLOG REPLAY and writes to the schema `mysql`
+/// client's account has, nor can any grant what it lacks. FILE, SHUTDOWN, SET USER, BINLOG REPLAY and writes to the schema `mysql`
 /// are ways around that, and are held back too.
 struct MariaAccounts {
     /// What the health check logs in as. It may do nothing.

@@ -6,7 +6,7 @@ internal import Glibc
 ///
 /// <https://mariadb.com/kb/en/mariadb-audit-plugin-log-format/>
 struct MariaActivity: ActivityReader {
-    /// Options for the command line. Nobody can change them in a running server: that takes SUPER.
+    /// Options for the command line. No client can change them in a running server: that takes SUPER.
     static func options(file: String) -> [String] {
         [
             "plugin-load-add=server_audit", "server-audit=FORCE_PLUS_PERMANENT", "server-audit-logging=ON",

@@ -272,6 +272,8 @@ package struct MariaConfiguration: Sendable {
         "innodb_temp_data_file_path": "temporary files stay local by their names",
         "tmpdir": "the instance keeps temporary files local", "socket": "the instance's health check uses it",
         "pid_file": "the instance watches the engine itself", "log_error": "the instance keeps the log",
+        "general_log_file": "the instance keeps the log", "slow_query_log_file": "the instance keeps the log",
+        "log_slow_query_file": "the instance keeps the log",
         "ssl": "it is always there; require_secure_transport demands it",
         "ssl_cert": "the region's authority issues it",
         "ssl_key": "the region's authority issues it", "skip_ssl": "readers and proxies insist on TLS",
@@ -304,6 +306,9 @@ package struct MariaConfiguration: Sendable {
         "replicate_ignore_db", "replicate_ignore_table", "replicate_wild_ignore_table", "replicate_rewrite_db",
         "replicate_events_marked_for_skip",
     ]
+
+    /// Whole names, although those of the logs' files begin with them.
+    private static let logSwitches = ["general_log", "slow_query_log", "log_slow_query"]
 
     /// Whose values `weakness` judges, in this order.
     static let durabilityVariables = ["log_bin", "innodb_flush_log_at_trx_commit", "sync_binlog"]
@@ -360,7 +365,8 @@ package struct MariaConfiguration: Sendable {
             throw EngineError("\(name) cannot be set: \(reason)", remedy: "leave --set \(name) out")
         }
         // The server takes any beginning of a name that is the beginning of no other.
-        if let whole = (Array(managed.keys) + Array(harmless.keys)).sorted().first(where: { $0.hasPrefix(name) }) {
+        let guarded = (Array(managed.keys) + Array(harmless.keys)).sorted()
+        if !logSwitches.contains(name), let whole = guarded.first(where: { $0.hasPrefix(name) }) {
             throw EngineError("\(name) is short for \(whole)", remedy: "write the whole name of what you mean")
         }
         return (written, value)
@@ -392,12 +398,25 @@ package struct MariaConfiguration: Sendable {
             lines += Self.lines(setting)
         }
         lines += ["", "# Asked for with --set."]
-        // An older version may have remembered what cannot be set any more.
-        for (name, value) in overrides.sorted(by: { $0.key < $1.key })
-        where name != "log_bin" && Self.harmless[name] == nil && Self.managed[name] == nil && !pinned.contains(name) {
+        for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where isSettable(name) {
             lines.append("\(Self.optionNames[name] ?? name) = \(value)")
         }
         return lines.joined(separator: "\n") + "\n"
+    }
+
+    /// What has a server that runs with other overrides go by these, as far as it can without a restart.
+    package func statements(after old: [String: String]) -> [String] {
+        Set(old.keys).union(overrides.keys).sorted().compactMap { name in
+            guard old[name] != overrides[name], isSettable(name), MariaVariables.isDynamic(name) else { return nil }
+            let value = overrides[name] ?? defaultSettings.first { $0.name == name }?.value
+            return MariaVariables.statement(setting: name, to: value)
+        }
+    }
+
+    /// An older version may have remembered what cannot be set any more.
+    private func isSettable(_ name: String) -> Bool {
+        name != "log_bin" && Self.harmless[name] == nil && Self.managed[name] == nil
+            && !pinnedSettings.contains { $0.name == name }
     }
 
     /// In an option file a comment in the line of a value would be part of some values, so it stands above.

@@ -119,7 +119,7 @@ package struct MariaEngine: EngineAdapter {
         var arguments = [
             Self.program("mariadb-install-db", in: settings.binaries) ?? "mariadb-install-db",
             "--defaults-file=\(optionFile)", "--datadir=\(data)", "--extra-file=\(accounts)", "--skip-name-resolve",
-            "--skip-test-db", "--auth-root-authentication-method=socket",
+            "--skip-test-db", "--auth-root-authentication-method=socket", "--sql-safe-updates=0", "--autocommit=1",
         ]
         if let base = baseDirectory { arguments.append("--basedir=\(base)") }
         arguments += configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") } + ["--skip-log-bin"]
@@ -265,10 +265,7 @@ package struct MariaEngine: EngineAdapter {
     }
 
     /// File locks end with their process, so only the socket and the pid file of a dead server can be there.
-    package func removeLeftovers(root: String) {
-        unlink(pidFile)
-        unlink(socket)
-    }
+    package func removeLeftovers(root: String) { EngineFile.remove([pidFile, socket], of: settings.account) }
 
     /// The account of the health check; only it has this name on `localhost`.
     package static var watcher: String { MariaAccounts.watcher }
@@ -281,11 +278,7 @@ package struct MariaEngine: EngineAdapter {
 
     package func weakness(timeoutMilliseconds: Int) -> String? {
         // A reader acknowledges nothing.
-        guard !isReader,
-            let session = try? MariaSession(
-                .local(socket), user: MariaAccounts.watcher, password: settings.password,
-                timeoutMilliseconds: timeoutMilliseconds)
-        else { return nil }
+        guard !isReader, let session = try? ownSession(timeoutMilliseconds: timeoutMilliseconds) else { return nil }
         defer { session.leave() }
         let names = MariaConfiguration.durabilityVariables
         let question = "SELECT " + names.map { "@@GLOBAL.\($0) AS \($0)" }.joined(separator: ", ")
@@ -293,13 +286,21 @@ package struct MariaEngine: EngineAdapter {
         return MariaConfiguration.weakness(names.compactMap { row[$0] })
     }
 
+    /// An instance without a cluster has the health check's account only.
+    private func ownSession(timeoutMilliseconds: Int) throws -> MariaSession {
+        let password = settings.replication?.account.password
+        let session = try MariaSession(
+            .local(socket), user: password == nil ? MariaAccounts.watcher : MariaReplication.link,
+            password: password ?? settings.password, timeoutMilliseconds: timeoutMilliseconds)
+        if password != nil { try session.run(MariaReplication.ownSettings) }
+        return session
+    }
+
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
         guard let replication = settings.replication else {
             throw EngineError("\(settings.directory) is of an instance without a cluster", remedy: "restart the region")
         }
-        let session = try MariaSession(
-            .local(socket), user: MariaReplication.link, password: replication.account.password,
-            timeoutMilliseconds: timeoutMilliseconds)
+        let session = try ownSession(timeoutMilliseconds: timeoutMilliseconds)
         return MariaLink(session, replication, authority: isSecondary ? sourceAuthority : ownIdentity?.authority)
     }
 
@@ -313,6 +314,8 @@ package struct MariaEngine: EngineAdapter {
         }
         return new.account != old.replication?.account ? "readers log in with another account" : nil
     }
+
+    package func statements(after old: [String: String]) -> [String] { configuration.statements(after: old) }
 
     package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? {
         guard let replication = settings.replication, let source = replication.source else { return nil }

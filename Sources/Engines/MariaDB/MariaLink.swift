@@ -36,7 +36,9 @@ final class MariaLink: EngineLink {
         secondary = MariaSecondary(session, authority: authority)
     }
 
-    /// The server has made the account at its start (`MariaReplication`): a session that could would have to be almighty.
+    func execute(_ statement: String) throws { try session.run(statement) }
+
+    /// The server has made the account at its start (`MariaReplication`).
     func admitReaders(_ account: ReplicationAccount) throws {}
 
     /// Accounts name the plugin.
@@ -50,7 +52,7 @@ final class MariaLink: EngineLink {
         return nil
     }
 
-    /// Recovery is bounded by the size of the redo log, and a session that could flush pages would have to be almighty.
+    /// Recovery is bounded by the size of the redo log.
     func settle() throws {}
 
     func lead() throws -> Promotion { try secondary.lead() }
@@ -78,6 +80,7 @@ final class MariaLink: EngineLink {
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start) } ?? problemOfRecovery()
+            if state.dead == nil, now?.isApplying == false { state.dead = "somebody has ended its replay" }
         } else {
             try secondary.judge(&state, now, start: start)
         }

@@ -18,7 +18,7 @@ package enum MariaProbe {
     package static func knock(
         socket path: String, user: String, password: String, timeoutMilliseconds: Int
     ) -> EngineReadiness {
-        guard let fd = LocalSocket.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
+        guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             // It makes its socket last, once its log is replayed.
             return errno == ENOENT || errno == ECONNREFUSED
                 ? .silent("it does not listen yet") : .silent(String(cString: strerror(errno)))

@@ -19,6 +19,13 @@ package struct MariaReplication: Sendable {
     /// Replicas' server ids start here: an id that no writer has tells what a reader's own recovery put into its binlog.
     static let replicaServerIDs = 1_000_000
 
+    /// The instance's statements do not depend on what users have chosen for theirs. They would be most of the general log, and one has the
+    /// password with which the engine replicates. To wait for a client's lock, as for a dump's, would pass for a frozen engine.
+    static let ownSettings = """
+        SET SESSION sql_log_off = 1, sql_mode = '', sql_safe_updates = 0, autocommit = 1, max_statement_time = 0, \
+        lock_wait_timeout = 1, innodb_lock_wait_timeout = 1
+        """
+
     let settings: ReplicationSettings
     /// Whether readers are let in over TLS only.
     var needsTLS = false
@@ -36,17 +43,26 @@ package struct MariaReplication: Sendable {
             } else {
                 [readersAccount, writerStatements] + (settings.hasReaders ? [start] : [])
             }
-        return (["SET SESSION sql_log_bin = 0;"] + parts).joined(separator: "\n") + "\n"
+        return (["\(Self.ownSettings);", "SET SESSION sql_log_bin = 0;", linkAccount] + parts).joined(separator: "\n")
+            + "\n"
+    }
+
+    /// It changes variables (`MariaVariables`). From MariaDB 11 on SUPER does not include the others.
+    private var linkAccount: String {
+        """
+        CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)' PASSWORD EXPIRE NEVER;
+        GRANT SUPER, BINLOG ADMIN, CONNECTION ADMIN, REPLICATION MASTER ADMIN, PROCESS ON *.* TO \(link);
+        """
     }
 
     /// Readers log in over TCP: to be sent the binlog, and to have commits wait while they look where the log ends
-    /// (`MariaHold`), which takes RELOAD.
+    /// (`MariaHold`), which takes RELOAD. CONNECTION ADMIN spares them `init_connect` and `max_connections`.
     private var readersAccount: String {
         let account = "'\(settings.account.user)'@'%'"
         let requirement = needsTLS ? " REQUIRE SSL" : ""
         return """
-            CREATE OR REPLACE USER \(account) IDENTIFIED VIA mysql_native_password USING '\(hash)'\(requirement);
-            GRANT REPLICATION SLAVE, RELOAD ON *.* TO \(account);
+            CREATE OR REPLACE USER \(account) IDENTIFIED VIA mysql_native_password USING '\(hash)'\(requirement) PASSWORD EXPIRE NEVER;
+            GRANT REPLICATION SLAVE, RELOAD, CONNECTION ADMIN ON *.* TO \(account);
             """
     }
 
@@ -54,8 +70,6 @@ package struct MariaReplication: Sendable {
         """
         CREATE TABLE IF NOT EXISTS \(Self.heartbeat) (id TINYINT PRIMARY KEY, at BIGINT NOT NULL) ENGINE=InnoDB;
         INSERT IGNORE INTO \(Self.heartbeat) VALUES (\(Self.beatRow), 0);
-        CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)';
-        GRANT PROCESS ON *.* TO \(link);
         GRANT SELECT, UPDATE ON \(Self.heartbeat) TO \(link);
         """
     }
@@ -72,18 +86,17 @@ package struct MariaReplication: Sendable {
     private var replicaStatements: String {
         """
         SET GLOBAL gtid_slave_pos = @@GLOBAL.gtid_binlog_pos;
-        CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)';
-        GRANT REPLICATION SLAVE ADMIN, SLAVE MONITOR, PROCESS ON *.* TO \(link);
+        GRANT REPLICATION SLAVE ADMIN, SLAVE MONITOR ON *.* TO \(link);
         GRANT SELECT ON \(Self.heartbeat) TO \(link);
         """
     }
 
     /// The domain is for what clients make it log (`GTIDPosition`). What recovery has logged before stays in the primary cluster's, which
-    /// then refuses it: so no statement is done twice. The privileges are for `MariaSecondary`, which may write no table.
+    /// then refuses it: so no statement is done twice. The privilege is for `MariaSecondary`, which may write no table.
     private var secondaryStatements: String {
         """
         SET GLOBAL gtid_domain_id = \(GTIDPosition.firstIdleDomain) + CAST(RAND() * 250000000 AS UNSIGNED);
-        GRANT READ_ONLY ADMIN, CONNECTION ADMIN ON *.* TO \(link);
+        GRANT READ_ONLY ADMIN ON *.* TO \(link);
         """
     }
 

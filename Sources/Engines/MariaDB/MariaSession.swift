@@ -32,7 +32,7 @@ package final class MariaSession {
         switch address {
         case .local(let path):
             title = "MariaDB"
-            found = LocalSocket.connect(path, timeoutMilliseconds: timeoutMilliseconds)
+            found = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds)
         case .remote(let host, let port, _):
             title = "MariaDB at \(host):\(port)"
             found = LocalSocket.connect(host: host, port: port, timeoutMilliseconds: timeoutMilliseconds)

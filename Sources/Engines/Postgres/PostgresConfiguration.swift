@@ -137,9 +137,14 @@ package struct PostgresConfiguration: Sendable {
     /// Whatever does not say no says yes: a typing error leaves no way in without encryption.
     var forcesTLS: Bool { !["0", "off", "false", "no", nil].contains(overrides[Self.forceTLS]?.lowercased()) }
     /// Whatever does not say yes says no: readers that insist on TLS in vain get no stream.
-    var hasTLS: Bool {
-        forcesTLS || ["1", "on", "true", "yes"].contains(overrides["ssl"]?.lowercased() ?? (isPublic ? "on" : "off"))
-    }
+    var hasTLS: Bool { forcesTLS || Self.isYes(overrides["ssl"] ?? (isPublic ? "on" : "off")) }
+
+    /// Our own parameter: each start forgets what ALTER SYSTEM has set. That is in the volume, where nobody could take back what keeps a server
+    /// from starting.
+    package static let resetAlterSystem = "borealis.reset_alter_system"
+    var resetsAlterSystem: Bool { Self.isYes(overrides[Self.resetAlterSystem]) }
+
+    private static func isYes(_ value: String?) -> Bool { ["1", "on", "true", "yes"].contains(value?.lowercased()) }
 
     /// Settings given on the command line.
     static var pinned: [String: String] {

@@ -35,6 +35,7 @@ package struct PostgresEngine: EngineAdapter {
 
     /// Where an engine with this local directory lets the region's own account in without a password.
     package static func socketDirectory(in directory: String) -> String { "\(directory)/run" }
+    package static func socket(in directory: String, port: Int) -> String { "\(directory)/.s.PGSQL.\(port)" }
 
     package var demandsTLS: Bool { configuration.forcesTLS }
 
@@ -110,7 +111,9 @@ package struct PostgresEngine: EngineAdapter {
         return "\(raised) is higher on the writer"
     }
 
-    private var socket: String { "\(socketDirectory)/.s.PGSQL.\(settings.port)" }
+    package func statements(after old: [String: String]) -> [String] { [] }
+
+    private var socket: String { Self.socket(in: socketDirectory, port: settings.port) }
 
     /// A copy of the primary cluster, in the place of a new database.
     private func copying(_ replication: ReplicationSettings, _ mount: EngineMount) throws -> Launch {
@@ -159,7 +162,9 @@ package struct PostgresEngine: EngineAdapter {
             ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'
 
             """, to: statements)
-        return server(mount, mode: ["--single", "-c", "exit_on_error=on"], statements: statements)
+        // Whichever standby the files would have it wait for, there is none.
+        let mode = ["--single", "-c", "exit_on_error=on", "-c", "synchronous_commit=local"]
+        return server(mount, mode: mode, statements: statements)
     }
 
     package func launch(_ mount: EngineMount) -> Launch {
@@ -185,43 +190,62 @@ package struct PostgresEngine: EngineAdapter {
         _ mount: EngineMount, mode: [String] = [], statements: String = "", more: [String: String] = [:]
     ) -> Launch {
         let files = ["config_file": "postgresql.conf", "hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"]
+        // ALTER SYSTEM is in the volume, for all instances. With another value of these none could be reached to take it back.
+        let own = [
+            "listen_addresses": settings.hosts.joined(separator: ","), "port": "\(settings.port)",
+            "unix_socket_directories": socketDirectory, "hot_standby": "on", "logging_collector": "off",
+        ]
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }
+            .merging(own) { $1 }
             .merging(more) { $1 }
         let data = "\(mount.root)/\(dataDirectory)"
         // The volume's files can only be read through the shim, so it is a script that looks what the server has to allow.
+        let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         var arguments = [
-            "-c", Self.limitScript, data, settings.binaries, "\(configuration.limit("max_prepared_transactions"))",
-            statements, "\(settings.binaries)/postgres",
+            "-c", Self.startScript, data, settings.binaries, limits.joined(separator: " "), statements,
+            configuration.resetsAlterSystem ? "reset" : "", "\(settings.binaries)/postgres",
         ]
         arguments += mode + ["-D", data]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }
         return base("/bin/sh", mount, arguments: arguments)
     }
 
-    /// `$0` is the data directory, `$1` the directory of the programs, `$2` the number of prepared transactions that is asked
-    /// for, `$3` a file with statements for a server in single-user mode, or empty, the rest the server's command line.
+    /// `$0` is the data directory, `$1` the directory of the programs, `$2` the limits that are asked for, `$3` a file with statements for a
+    /// server in single-user mode, `$4` whether to forget what ALTER SYSTEM has set, either may be empty, the rest the server's command line.
     ///
-    /// What was prepared is in the volume, whichever instance ran the server. One that allows fewer does not recover it, and a
-    /// reader that allows fewer than its writer does not start: postgresql.org/docs/15/hot-standby.html. How many the last
-    /// server allowed is in pg_control. A writer may allow fewer if that one shut down cleanly and left nothing prepared.
+    /// A standby that allows less than its writer does not start: postgresql.org/docs/15/hot-standby.html. What the last server allowed is in
+    /// pg_control, and ALTER SYSTEM may have lowered it since. What was prepared is in the volume, whichever instance ran the server, so a
+    /// writer may allow fewer of these only if that one shut down cleanly and left none.
     ///
     /// A secondary cluster's server replays another one's log until it is promoted. If it ended before that, it goes on as what it was:
     /// only a promotion begins a timeline of its own, by which others tell its log from that of the old primary cluster.
     ///
     /// Statements are for files from a backup. Nobody will ask for what their replication slots keep: it would fill the volume, and
     /// a server with a lower `wal_level` would not start. So they go: postgresql.org/docs/15/continuous-archiving.html.
-    private static let limitScript = """
-        limit=$2
+    private static let startScript = """
         facts=$("$1/pg_controldata" "$0")
+        limits=$2 statements=$3 reset=$4
+        shift 4
         case $facts in
-            *'in archive recovery'* | *'shut down in recovery'*) [ -n "$3" ] || : >"$0/standby.signal" ;;
+            *'in archive recovery'* | *'shut down in recovery'*) [ -n "$statements" ] || : >"$0/standby.signal" ;;
         esac
-        unless='/^Database cluster state: *shut down$/q'
-        if [ -e "$0/standby.signal" ] || [ -n "$(ls "$0/pg_twophase")" ]; then unless=; fi
-        last=$(printf '%s\\n' "$facts" | sed -n -e "$unless" -e 's/^max_prepared_xacts setting: *//p')
-        statements=$3
-        shift 3
-        [ "${last:-0}" -le "$limit" ] || set -- "$@" -c "max_prepared_transactions=$last"
+        [ -z "$reset" ] || [ ! -s "$0/postgresql.auto.conf" ] || mv "$0/postgresql.auto.conf" "$0/postgresql.auto.conf.old"
+        for limit in $limits; do
+            name=${limit%=*} asked=${limit#*=}
+            case $name in
+                max_prepared_transactions) fact=max_prepared_xacts ;;
+                max_locks_per_transaction) fact=max_locks_per_xact ;;
+                *) fact=$name ;;
+            esac
+            last=${facts#*"$fact setting:"}
+            last=$((${last%%[!0-9\\ ]*} + 0))
+            if [ -e "$0/standby.signal" ]; then
+                set -- "$@" -c "$name=$((last > asked ? last : asked))"
+            elif [ $fact = max_prepared_xacts ] && [ $last -gt "$asked" ]; then
+                printf '%s\\n' "$facts" | grep -q '^Database cluster state: *shut down$' && [ -z "$(ls "$0/pg_twophase")" ] ||
+                    set -- "$@" -c "$name=$last"
+            fi
+        done
         [ -z "$statements" ] || {
             rm -rf "$0"/pg_replslot/*
             exec "$@" postgres <"$statements"
@@ -250,8 +274,7 @@ package struct PostgresEngine: EngineAdapter {
     package func removeLeftovers(root: String) {
         let lockFile = "\(root)/\(dataDirectory)/postmaster.pid"
         PostgresMemory.remove(lockFile: lockFile, account: settings.account)
-        unlink(lockFile)
-        unlink("\(socket).lock")
+        EngineFile.remove([lockFile, "\(socket).lock"], of: settings.account)
     }
 
     /// What durability rests on is given on the command line, which nothing in a running PostgreSQL outranks.

@@ -14,18 +14,21 @@ package final class PostgresLink: EngineLink {
 
     private let fd: Int32
     private var isOpen = true
+    private var admitted: (account: ReplicationAccount, verifier: String)?
 
     /// Each call on the socket blocks for the time limit at most.
     package init(socket path: String, user: String, database: String, timeoutMilliseconds: Int) throws {
-        guard let fd = LocalSocket.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
+        guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             throw EngineSilence("it does not listen: \(String(cString: strerror(errno)))")
         }
         self.fd = fd
         // A beat is to be durable whatever a user has set, and waits for nobody's standby. Readers are admitted also where clients only
-        // read by default.
+        // read by default, and asked also where they are serializable, which no standby can be. To wait for a client's lock would pass for silence.
         let parameters = [
             "user", user, "database", database, "application_name", "borealis", "synchronous_commit", "local",
-            "default_transaction_read_only", "off",
+            "default_transaction_read_only", "off", "default_transaction_isolation", "read committed", "lock_timeout",
+            "1s",
+            "statement_timeout", "0", "search_path", "pg_catalog",
         ]
         do {
             try transmit(nil, [0, 3, 0, 0] + Self.zeroEnded(parameters) + [0])
@@ -50,19 +53,26 @@ package final class PostgresLink: EngineLink {
     @discardableResult
     package func query(_ text: String) throws -> [String?] { try rows(text).first ?? [] }
 
-    private func rows(_ text: String) throws -> [[String?]] {
+    /// All of them.
+    package func rows(_ text: String) throws -> [[String?]] {
         try transmit(UInt8(ascii: "Q"), Array(text.utf8) + [0])
         return try answer()
     }
 
     // MARK: - EngineLink
 
+    package func execute(_ statement: String) throws { try query(statement) }
+
+    /// Somebody may have changed it since, as by restoring another cluster's roles.
     package func admitReaders(_ account: ReplicationAccount) throws {
+        let role = "FROM pg_authid WHERE rolname = \(Self.literal(account.user))"
+        let found = try query("SELECT CASE WHEN rolcanlogin AND rolreplication THEN rolpassword END \(role)")
+        if let admitted, admitted.account == account, found == [admitted.verifier] { return }
         // The engine may log the statement.
         let verifier = PostgresEngine.passwordVerifier(of: account.password)
         let (name, password) = (Self.identifier(account.user), Self.literal(verifier))
-        let exists = try !query("SELECT 1 FROM pg_roles WHERE rolname = \(Self.literal(account.user))").isEmpty
-        try query("\(exists ? "ALTER" : "CREATE") ROLE \(name) LOGIN REPLICATION PASSWORD \(password)")
+        try query("\(found.isEmpty ? "CREATE" : "ALTER") ROLE \(name) LOGIN REPLICATION PASSWORD \(password)")
+        admitted = (account, verifier)
     }
 
     package func admitTokens() throws {
@@ -95,15 +105,21 @@ package final class PostgresLink: EngineLink {
             SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1000000)::bigint,
                 (SELECT status FROM pg_stat_wal_receiver),
                 EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'),
-                CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END, pg_get_wal_replay_pause_state()
+                CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
+                CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END
             """)
         guard row.count == 5 else { throw EngineSilence("it does not say how far it is") }
-        // Nobody can ask for a pause here: the server pauses when its limits are below the writer's.
-        let isPaused = row[4] == "paused"
+        let dead: String? =
+            switch row[4] {
+            case nil: "somebody has promoted it"
+            case "paused":
+                "replay is paused: by somebody, or for a limit such as max_connections that is below the writer's"
+            default: nil
+            }
         return ReplicaState(
             replayedMicroseconds: row[0].flatMap { Int64($0) }, isReceiving: row[1] == "streaming",
             position: row[3].flatMap(Self.position), isAtEnd: row[2] == "t",
-            dead: isPaused ? "replay is paused: a limit such as max_connections is lower than the writer's" : nil)
+            dead: dead)
     }
 
     package func users(besides readers: ReplicationAccount) throws -> Int {

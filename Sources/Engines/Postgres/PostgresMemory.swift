@@ -14,6 +14,8 @@ internal import Glibc
 enum PostgresMemory {
     private static let headerMagic: Int32 = 679_834_894
     private static let controlMagic: UInt32 = 0x9a50_3d32
+    /// It has 200 bytes for each connection that is allowed.
+    private static let controlBytesMax = 64 << 20
 
     /// - Parameter lockFile: postmaster.pid of a server of which no process is left
     static func remove(lockFile: String, account: EngineAccount?) {
@@ -48,7 +50,8 @@ enum PostgresMemory {
     /// A control segment (`dsm_control_header`) has its magic, how many items it has and has room for, and from byte 16 on
     /// the items. Their length depends on the version; each begins with a segment and its users, 0 if it is gone.
     private static func segments(listedIn control: UInt32) -> [UInt32] {
-        let content = (try? EngineFile.handle(forReadingAtPath: path(control))?.readToEnd()) ?? Data()
+        let content =
+            (try? EngineFile.handle(forReadingAtPath: path(control))?.read(upToCount: controlBytesMax)) ?? Data()
         func word(_ offset: Int) -> UInt32 {
             content.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: offset, as: UInt32.self) }
         }

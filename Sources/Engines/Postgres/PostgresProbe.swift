@@ -8,7 +8,7 @@ internal import Glibc
 package enum PostgresProbe {
     /// Blocks for the time limit at most.
     package static func knock(socket path: String, user: String, timeoutMilliseconds: Int) -> EngineReadiness {
-        guard let fd = LocalSocket.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
+        guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             return .silent(String(cString: strerror(errno)))
         }
         defer { close(fd) }

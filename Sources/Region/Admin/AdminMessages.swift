@@ -334,6 +334,8 @@ package struct InstanceStatus: Codable, Sendable {
     package var volume: String?
     /// Whether the file system encrypts its local copy of the volume; nil until it has one.
     package var isCacheEncrypted: Bool?
+    /// Whether its engine's account is its cluster's alone; nil: an older version says this.
+    package var hasOwnAccount: Bool?
 }
 
 /// Signs of life of an instance, for whoever may have to give its part to another.

@@ -121,6 +121,8 @@ package struct StatusReport: Codable, Sendable {
         package var endedByItself: Bool?
         /// Whether its local copy of the volume is encrypted as well, which takes a file system that can; left out while it does not run.
         package var isCacheEncrypted: Bool?
+        /// Whether its engine runs under an account that no other cluster's has, which takes root; left out while it does not run.
+        package var hasOwnAccount: Bool?
         /// Whether its settings have the engine refuse clients without TLS.
         package var demandsTLS: Bool?
     }

@@ -280,7 +280,8 @@ package final class HostAgent: Sendable {
                 "\(kind.title) is not installed on the machine of zone \(invitation.zone)",
                 remedy: "run `apt-get install \(kind.package)` there, and start `borealis host` again")
         }
-        (settings.engine.binaries, settings.engine.account) = (installation.binaries, installation.account)
+        settings.engine.binaries = installation.binaries
+        settings.engine.account = installation.accounts.account(settings.account ?? EngineAccounts.numbers.lowerBound)
         try directory.make(settings.directory, mode: 0o711)
         return settings
     }
@@ -331,7 +332,7 @@ package final class HostAgent: Sendable {
     ///
     /// - Parameter known: the settings that it was started with, or told last
     private func tell(_ keeper: any RoleKeeper, _ settings: RoleConfiguration, since known: RoleConfiguration) {
-        if keeper.hostsNodes, settings.storage != known.storage || settings.peers != known.peers {
+        if settings.storage != known.storage || settings.peers != known.peers {
             // Storage nodes have come or gone.
             return keeper.signal(SIGTERM)
         }

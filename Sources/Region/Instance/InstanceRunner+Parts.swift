@@ -123,6 +123,21 @@ extension InstanceRunner {
         engine.removeLeftovers(root: cache)
     }
 
+    /// Where the engine had another account the last time: ends and removes what that one has left, but for its logs. No driver is attached.
+    func clearUpAfterFormerAccount() throws {
+        guard let account = role.engine.account, let former = EngineAccount(owning: role.engine.directory),
+            former.uid != account.uid
+        else { return }
+        var settings = role.engine
+        settings.account = former
+        try EngineProcesses(directory: role.directory, ring: nil, account: former).killAll()
+        settings.adapter.removeLeftovers(root: cache)
+        for path in [cache] + engine.scratchDirectories { EngineFile.removeDirectory(path, of: former) }
+        EngineFile.remove([EngineSettings.mailbox(in: settings.directory)], of: former)
+        LogFile.giveAll(in: settings.directory, to: account)
+        try engine.makeOwnDirectory(settings.directory)
+    }
+
     /// Has the file system encrypt what the engine keeps here, if it can. No engine runs and no driver is attached.
     ///
     /// - Returns: whether it does

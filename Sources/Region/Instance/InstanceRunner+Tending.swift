@@ -43,8 +43,10 @@ struct Tending {
     var answering: (nodes: Int, since: ContinuousClock.Instant)?
     /// Writer: whether the volume's log goes on, whatever becomes of the commit that is waited for.
     var progress: LogProgress?
-    /// Whom it follows, or who follows it, has changed since the engine was told.
+    /// Whom it follows, who follows it, or a setting has changed since the engine was told.
     var hasNews = false
+    /// Those that the engine was started with, or has been told since.
+    var overrides: [String: String] = [:]
     /// A restart that was asked for is no loss.
     var isRestarting = false
     /// The supervisor has nobody else for the part: the engine may start again.
@@ -133,6 +135,7 @@ extension InstanceRunner {
             do {
                 let open = try link ?? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
                 link = open
+                try tellOverrides(open)
                 switch role.part {
                 // It is not mounted anew when its replication has stopped, so that is started again.
                 case .writer where isSecondary: try tendReader(open, process, mustTell: true)
@@ -158,6 +161,18 @@ extension InstanceRunner {
                 usleep(20_000)
             }
         }
+    }
+
+    /// One that the engine refuses is in its configuration all the same, for its next start to judge.
+    private func tellOverrides(_ link: any EngineLink) throws {
+        let engine = self.engine
+        for statement in engine.statements(after: state.withLock { $0.tending.overrides }) {
+            do { try link.execute(statement) } catch let error as EngineError {
+                logger.warning(
+                    "the engine refuses a setting", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+            }
+        }
+        state.withLock { $0.tending.overrides = engine.settings.overrides }
     }
 
     private func isOurs(_ process: ChildProcess) -> Bool {
@@ -222,6 +237,7 @@ extension InstanceRunner {
             state.tending.answering = nil
             if let vdl, let position { state.tending.mark = StreamMark(vdl: vdl, position: position) }
         }
+        if let account = engine.settings.replication?.account { try link.admitReaders(account) }
     }
 
     // MARK: - Reader

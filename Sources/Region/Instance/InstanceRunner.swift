@@ -217,7 +217,8 @@ package final class InstanceRunner: Sendable {
             lagMilliseconds: lag(now), replayed: role.part == .writer ? now.tending.position : nil,
             watch: watchFacts(now), endedByItself: now.endedByItself,
             incompleteVolume: now.isIncomplete ? role.volume : nil, volume: role.volume,
-            isCacheEncrypted: now.isCacheEncrypted)
+            isCacheEncrypted: now.isCacheEncrypted,
+            hasOwnAccount: role.engine.account.map { EngineAccounts.numbers.contains($0.uid) } ?? false)
     }
 
     /// Takes other settings of the engine, the master password that it has by now, and whom it is to follow. The running
@@ -237,7 +238,7 @@ package final class InstanceRunner: Sendable {
         state.withLock { state in
             // What came before the loss is no verdict on it.
             if state.tending.lost != nil { state.tending.mayGoOn = true }
-            if old.replication != new.replication { state.tending.hasNews = true }
+            if old.replication != new.replication || old.overrides != new.overrides { state.tending.hasNews = true }
         }
         if isNew { try tellEngine(changesSince: old) }
     }
@@ -300,6 +301,7 @@ package final class InstanceRunner: Sendable {
     /// From attach to detach. Returns when the instance stops or its cache is to be dropped; throws to be tried again.
     private func runAttachment() throws {
         enter(.attaching)
+        try clearUpAfterFormerAccount()
         try killLeftovers()
         if state.withLock({ $0.dropsCache }) { try removeCache() }
         let isCacheEncrypted = try encryptCache()
@@ -330,6 +332,12 @@ package final class InstanceRunner: Sendable {
             try driver.attach(at: point) { text in state.withLock { $0.progress = text } }
         }
         watch(driver)
+        defer {
+            if driver.isFenced {
+                lose("another writer has taken the volume")
+                awaitVerdict(isFenced: true)
+            }
+        }
         attachment = try createIfNeeded(attachment, driver)
         if role.part == .reader { try engine.prepareReader(root: attachment.root) }
         var backoff = Backoff()
@@ -340,7 +348,6 @@ package final class InstanceRunner: Sendable {
             switch try runEngine(attachment) {
             case .wanted: return
             case .driverFailed(let reason):
-                if driver.isFenced { awaitVerdict(isFenced: true) }
                 throw RegionError("the volume's driver stopped: \(reason)", remedy: "it is attached again by itself")
             case .restart:
                 if role.part == .reader { return }
@@ -430,6 +437,7 @@ package final class InstanceRunner: Sendable {
         let engine = self.engine
         LogFile.rotate(engine.logFile)
         try engine.prepare()
+        state.withLock { $0.tending.overrides = engine.settings.overrides }
         if isSecondary {
             try engine.prepareSecondary(root: attachment.root)
             let bytes = try? EngineFile.handle(forReadingAtPath: engine.logFile)?.seekToEnd()
@@ -534,6 +542,7 @@ package final class InstanceRunner: Sendable {
 
     private func watchHealth(of process: ChildProcess, root: String) {
         while process.poll() == nil {
+            endIfStuck(process)
             switch engine.readiness(root: root, timeoutMilliseconds: 5000) {
             case .ready:
                 guard mayServe(process) else {
@@ -556,10 +565,21 @@ package final class InstanceRunner: Sendable {
         }
     }
 
+    /// An engine's own processes do not outlive each other. But a program that it runs may be killed alone, and within a write.
+    private func endIfStuck(_ process: ChildProcess) {
+        guard let producer = driver?.deadProducer else { return }
+        logger.warning(
+            "a process has died within a write: the engine starts again",
+            metadata: ["instance": "\(role.id)", "pid": "\(producer)"])
+        process.signal(SIGKILL)
+        process.wait()
+    }
+
     /// Five seconds of an engine that is well, with a look each second whether it still waits for its commits to be durable.
     private func watchDurability(of process: ChildProcess) {
         for _ in 0..<5 {
             for _ in 0..<10 where process.poll() == nil { usleep(100_000) }
+            if process.poll() == nil { endIfStuck(process) }
             guard process.poll() == nil, let text = engine.weakness(timeoutMilliseconds: 1000) else { continue }
             logger.warning(
                 "durability was turned off in the running engine: it is shut down, and starts again with its own settings",

@@ -50,6 +50,8 @@ package struct ClusterRecord: Sendable {
     package var backtrackSeconds = 0
     /// What it is in a global cluster, sealed (`RegionSetup.globalPart`); nil: it never was in one.
     package var global: WrappedKey?
+    /// The number of the account that its engines run under, on whichever machine: `EngineAccounts`.
+    package var account = Int32.random(in: EngineAccounts.numbers)
 }
 
 extension ClusterRecord {

@@ -148,6 +148,15 @@ package final class MetadataStore: Sendable {
         migrator.registerMigration("token logins") { db in
             try db.execute(sql: "ALTER TABLE cluster ADD COLUMN logins BLOB")
         }
+        migrator.registerMigration("accounts") { db in
+            let numbers = EngineAccounts.numbers
+            try db.execute(
+                sql: """
+                    ALTER TABLE cluster ADD COLUMN account INTEGER NOT NULL DEFAULT 0;
+                    UPDATE cluster SET account = \(numbers.lowerBound) + abs(random() % \(numbers.count));
+                    CREATE UNIQUE INDEX cluster_account ON cluster (account);
+                    """)
+        }
         return migrator
     }
 
@@ -274,7 +283,7 @@ package final class MetadataStore: Sendable {
                     logins: try (row["logins"] as Data?).map(Self.decode), pauseSeconds: row["pauseSeconds"],
                     isPaused: row["isPaused"], since: UInt64(bitPattern: row["since"] as Int64),
                     start: UInt64(bitPattern: row["start"] as Int64), backtrackSeconds: row["backtrackSeconds"],
-                    global: try (row["global"] as Data?).map(Self.decode))
+                    global: try (row["global"] as Data?).map(Self.decode), account: row["account"])
             }
         }
     }
@@ -296,14 +305,15 @@ package final class MetadataStore: Sendable {
         try db.execute(
             sql: """
                 INSERT INTO cluster (
-                    id, engine, volume, state, host, port, superuser, password, isManaged, origin, backupDays, allowed)
-                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+                    id, engine, volume, state, host, port, superuser, password, isManaged, origin, backupDays, allowed,
+                    account)
+                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
                 """,
             arguments: [
                 cluster.id, cluster.engine.rawValue, "\(cluster.volume)", cluster.state.rawValue, cluster.host,
                 cluster.port, cluster.superuser, try JSONEncoder().encode(cluster.password), cluster.isManaged,
                 try cluster.origin.map { try Self.text($0) }, cluster.backupDays,
-                try cluster.allowed.map { try Self.text($0) },
+                try cluster.allowed.map { try Self.text($0) }, cluster.account,
             ])
     }
 

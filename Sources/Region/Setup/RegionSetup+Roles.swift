@@ -111,7 +111,8 @@ extension RegionSetup {
         if record.isRunning, host(ofZone: record.zone) == nil { try directory.make(path, mode: 0o711) }
         let password = try keyring.unwrap(cluster.password, context: Secret.context(cluster: cluster.id))
         var engine = EngineSettings(
-            engine: cluster.engine, binaries: installation.binaries, account: installation.account,
+            engine: cluster.engine, binaries: installation.binaries,
+            account: installation.accounts.account(cluster.account),
             directory: directory.engine(record.id), host: record.host, port: record.port ?? cluster.port,
             superuser: cluster.superuser, password: Secret.text(password),
             overrides: try engineSettings(of: record, in: cluster))
@@ -137,7 +138,7 @@ extension RegionSetup {
             isCloned: cluster.state == .cloned ? true : nil,
             origin: cluster.state == .creating && engine.replication?.isPrimary != false ? cluster.origin : nil,
             generation: record.generation,
-            isLocked: keyObstacle(to: cluster) == nil ? nil : true)
+            isLocked: keyObstacle(to: cluster) == nil ? nil : true, account: cluster.account)
     }
 
     /// What an instance's engine is started with. Between machines a cluster replicates over TLS.

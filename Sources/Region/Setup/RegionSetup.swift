@@ -40,8 +40,7 @@ struct RegionSetup {
     private(set) var restoredFrom: String?
 
     struct Installation {
-        /// The account it runs under; nil keeps the caller's.
-        let account: EngineAccount?
+        let accounts: EngineAccounts
         let binaries: String
     }
 
@@ -164,11 +163,11 @@ struct RegionSetup {
     ) throws -> [EngineKind: Installation] {
         var found: [EngineKind: Installation] = [:]
         for kind in kinds {
-            let account = try EngineAccount.resolve(requested: options.engineUser, for: kind)
+            let accounts = try EngineAccounts(requested: options.engineUser, for: kind)
             let requested = kind == .postgres ? options.binaries : options.mariaBinaries
             found[kind] = Installation(
-                account: account, binaries: try kind.locateBinaries(requested: requested, environment: environment))
-            try directory.checkPassage(of: account)
+                accounts: accounts, binaries: try kind.locateBinaries(requested: requested, environment: environment))
+            try directory.checkPassage(of: accounts.account(EngineAccounts.numbers.lowerBound))
         }
         return found
     }

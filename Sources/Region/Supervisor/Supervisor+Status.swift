@@ -126,7 +126,7 @@ extension Supervisor {
             machine: record.flatMap { setup.host(ofZone: $0.zone)?.address?.host },
             class: record.flatMap { $0.instanceClass.isEmpty ? nil : $0.instanceClass },
             endedByItself: status?.endedByItself == true ? true : nil, isCacheEncrypted: status?.isCacheEncrypted,
-            demandsTLS: settings?.adapter.demandsTLS)
+            hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS)
     }
 
     private static func status(_ writer: InstanceStatus?) -> String {

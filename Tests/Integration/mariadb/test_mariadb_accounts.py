@@ -88,7 +88,8 @@ def test_durability_and_the_way_to_it_are_out_of_reach(region, statement):
         assert connection.execute(f"SELECT {SETTINGS}") == before == [("2", "1")]
 
 
-def test_nobody_is_almighty(region):
+def test_no_client_is_almighty(region):
+    """The instance's own account is good at the local socket only."""
     with region.connect() as connection:
         def holders(*privileges):
             quoted = ", ".join(f"'{name}'" for name in privileges)
@@ -96,7 +97,8 @@ def test_nobody_is_almighty(region):
                 f"SELECT GRANTEE, PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE IN ({quoted})")
 
         assert ("'admin'@'%'", "CREATE USER") in holders("CREATE USER")
-        assert holders("SUPER", "BINLOG ADMIN", "BINLOG REPLAY", "FILE", "SHUTDOWN", "SET USER", "REPLICATION SLAVE ADMIN") == []
+        mighty = holders("SUPER", "BINLOG ADMIN", "BINLOG REPLAY", "FILE", "SHUTDOWN", "SET USER", "REPLICATION SLAVE ADMIN")
+        assert {account for account, _ in mighty} == {"'borealis_link'@'localhost'"}
         assert {user for (user,) in connection.execute("SELECT User FROM mysql.global_priv")} >= {"admin", "borealis", "mariadb.sys"}
         assert connection.execute("SELECT User FROM mysql.global_priv WHERE User IN ('root', 'mysql', '')") == []
 

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What MariaDB's administrator sets and does for his own ends is in the way of neither the instance's sessions nor its readers."""
+
+import pytest
+
+from harness.cluster import wait_all
+from harness.region import until
+from maria_wire import Connection
+
+SETTINGS = ["autocommit=0", "sql_safe_updates=1", "default_password_lifetime=1", "init_connect=DELETE FROM shop.absent"]
+
+
+@pytest.fixture(scope="module")
+def region(make_maria):
+    region = make_maria(arguments=["--no-api"])
+    region.up("--readers", 1, *(part for setting in SETTINGS for part in ("--set", setting)))
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE shop")
+    return region
+
+
+def reader(region):
+    [found] = wait_all(region, 2)["readers"]
+    return found
+
+
+def is_replicated(region, table):
+    with region.connect() as connection:
+        connection.execute(f"CREATE TABLE shop.{table} (n INT PRIMARY KEY)")
+    with Connection(reader(region)["url"]) as connection:
+        return until("the reader has it", lambda: (table,) in connection.execute("SHOW TABLES FROM shop"), 30)
+
+
+def test_a_reader_follows(region):
+    assert is_replicated(region, "first")
+    with region.connect() as connection:
+        assert connection.value("SELECT COUNT(*) FROM mysql.borealis_heartbeat") == "2", "the writer's start is committed"
+        lasting = connection.execute("SELECT User FROM mysql.global_priv WHERE JSON_VALUE(Priv, '$.password_lifetime') = 0")
+        assert {"borealis_link", "rdsrepladmin"} <= {user for user, in lasting}
+
+
+def test_a_reader_whose_replay_is_killed_is_mounted_anew(region):
+    before = reader(region)
+    with Connection(before["url"]) as connection:
+        connection.execute("KILL " + connection.value("SELECT id FROM information_schema.processlist WHERE command = 'Slave_SQL'"))
+    region.wait("it is mounted anew", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
+    assert is_replicated(region, "second")
+
+
+def test_the_lock_of_a_dump_is_no_frozen_writer(region):
+    """It is held for longer than a writer may be silent."""
+    engine = region.writer_pid()
+    with region.connect() as connection:
+        connection.execute("FLUSH TABLES WITH READ LOCK")
+        connection.execute("DO SLEEP(7)")
+    assert is_replicated(region, "third") and region.writer_pid() == engine

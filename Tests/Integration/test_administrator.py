@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""PostgreSQL's administrator is a superuser, and what he sets is in the volume, for every instance and every copy. None of it leaves him
+without readers, clones or a way back."""
+
+import json
+
+import psycopg
+import pytest
+
+from harness.cluster import wait_all
+from harness.region import until
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        for statement in [
+            "CREATE TABLE kept AS SELECT 1 AS n", "ALTER SYSTEM SET port = 1", "ALTER SYSTEM SET hot_standby = off",
+            "ALTER SYSTEM SET max_worker_processes = 4", "ALTER ROLE postgres SET default_transaction_isolation = serializable",
+        ]:
+            connection.execute(statement)
+    return region
+
+
+def reader(region):
+    """A connection to the one that there is, once it serves."""
+    [found] = wait_all(region, 2)["readers"]
+    return psycopg.connect(found["url"], autocommit=True, options=r"-c default_transaction_isolation=read\ committed")
+
+
+def is_replicated(region, n):
+    with region.connect() as connection:
+        connection.execute(f"UPDATE kept SET n = {n}")
+    with reader(region) as connection:
+        return until("the reader has it", lambda: connection.execute("SELECT n FROM kept").fetchone() == (n,), 30)
+
+
+def test_a_reader_starts_and_follows(region):
+    region.command("instance", "add")
+    assert is_replicated(region, 2)
+
+
+def test_readers_keep_their_account(region):
+    """As when another cluster's roles are restored."""
+    with region.connect() as connection:
+        connection.execute("ALTER ROLE rdsrepladmin PASSWORD 'another'")
+        connection.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
+    assert is_replicated(region, 3)
+
+
+def test_a_reader_that_is_promoted_by_hand_is_a_reader_again(region):
+    [before] = region.cluster()["readers"]
+    with reader(region) as connection:
+        connection.execute("SELECT pg_promote(false)")
+    region.wait("it is mounted anew", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
+    assert is_replicated(region, 4)
+
+
+def test_a_clone_waits_for_no_standby(region):
+    with region.connect() as connection:
+        connection.execute("ALTER SYSTEM SET synchronous_standby_names = 'nobody'")
+    url = json.loads(region.command("clone", "spare", "--json", timeout=60).stdout)["url"]
+    with psycopg.connect(url) as connection:
+        assert connection.execute("SELECT count(*) FROM kept").fetchone() == (1,)
+
+
+def test_what_keeps_a_server_from_starting_is_taken_back(region):
+    with region.connect() as connection:
+        connection.execute("ALTER SYSTEM SET shared_preload_libraries = absent")
+    region.down()
+    result = region.command("up", "--detach", "--timeout", "3", check=False)
+    assert result.returncode != 0 and "absent" in result.stderr, result.stderr
+    region.down()
+    region.up("--set", "borealis.reset_alter_system=on")
+    with region.connect() as connection:
+        assert connection.execute("SHOW shared_preload_libraries").fetchone() == ("",)

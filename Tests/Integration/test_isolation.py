@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster's administrator runs programs under its engine's account. With that he gets at no other cluster."""
+
+import os
+import pathlib
+import pwd
+import socket
+
+import psycopg
+import pytest
+
+from harness.region import until
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root has an account for each cluster")
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    """`demo`, whose administrator means harm, and its clone `other`."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 'quince' AS word")
+    region.command("clone", "other", "--cluster", "demo")
+    return region
+
+
+def writer(region, name):
+    [cluster] = [cluster for cluster in region.status()["clusters"] if cluster["id"] == name]
+    return cluster["writer"]
+
+
+def run(region, command):
+    """As demo's administrator. Returns what it says, and its exit code."""
+    with region.connect() as connection:
+        connection.execute("CREATE TEMPORARY TABLE said (line text)")
+        program = psycopg.sql.Literal(f"({command}) 2>&1; echo $?")
+        connection.execute(psycopg.sql.SQL("COPY said FROM PROGRAM {}").format(program))
+        *lines, (code,) = connection.execute("SELECT line FROM said").fetchall()
+    return " ".join(line for line, in lines), int(code)
+
+
+def reaches(region, name):
+    """Ways to a cluster's data, by what they are to."""
+    directory, pid = region.directory / "instances" / f"{name}-1", writer(region, name)["pid"]
+    [ring] = {line.split()[-1] for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines() if "/dev/shm/borealis-" in line}
+    return {
+        "cache": f"cat {directory}/volume/pgdata/PG_VERSION", "key": f"wc -c {directory}/engine/server.key",
+        "rules": f"test -w {directory}/engine/pg_hba.conf", "ring": f"test -r {ring}", "process": f"kill -0 {pid}",
+        "memory": f": </proc/{pid}/mem"}
+
+
+def test_he_has_his_own_cluster_and_nothing_of_another(region):
+    assert all(writer(region, name)["hasOwnAccount"] for name in ("demo", "other"))
+    for name, expected in (("demo", True), ("other", False)):
+        found = {what: run(region, command)[1] == 0 for what, command in reaches(region, name).items()}
+        assert found == dict.fromkeys(found, expected), name
+    assert run(region, "whoami; grep -c 'NoNewPrivs:.1' /proc/self/status") == ("borealis 1", 0)
+
+
+def test_root_follows_no_link_of_his(region):
+    """Root is let in without a password at every engine's socket, and would set the password of his readers' account there."""
+    engine = region.directory / "instances/demo-1/engine"
+    [own] = (path for path in (engine / "run").glob(".s.PGSQL.*") if path.is_socket())
+    other = region.directory / "instances/other-1/engine/run"
+    other.joinpath("bait").unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX) as bait:
+        bait.bind(str(other / "bait"))
+        bait.listen()
+        bait.setblocking(False)
+        assert run(region, f"mv {own} {own}.away && ln -s {other}/bait {own}") == ("", 0)
+        until("the instance has knocked in vain", lambda: "does not answer" in (writer(region, "demo").get("reason") or ""), 30)
+        with pytest.raises(BlockingIOError):
+            bait.accept()
+    own.with_name(own.name + ".away").rename(own)
+
+    # What a killed engine has left is removed, and that is not the lock of another one.
+    lock = other / f"{own.name}.lock"
+    lock.touch()
+    pid = writer(region, "demo")["pid"]
+    assert run(region, f"mv {engine}/run {engine}/away && ln -s {other} {engine}/run") == ("", 0)
+    region.fault("crash-writer", "--cluster", "demo")
+    region.wait_reason("cannot open the directory")
+    assert lock.exists()
+    (engine / "run").unlink()
+    region.wait_engine(other_than=pid)
+
+
+def test_engines_change_their_account_and_keep_data_and_logs(region):
+    """As with a region of an older version, whose engines all ran under the package's account."""
+    log = region.directory / "instances/demo-1/engine/postgres.log"
+    for arguments, is_own in ((["--engine-user", "postgres"], False), ([], True)):
+        region.down()
+        before = log.read_text()
+        region.up(*arguments)
+        found = writer(region, "demo")
+        owner = os.stat(f"/proc/{found['pid']}").st_uid
+        assert found["hasOwnAccount"] is is_own is (owner != pwd.getpwnam("postgres").pw_uid)
+        assert log.stat().st_uid == owner and log.read_text().startswith(before)
+        [endpoint] = (endpoint["url"] for endpoint in region.cluster()["endpoints"] if endpoint["kind"] == "writer")
+        with psycopg.connect(endpoint, connect_timeout=20) as connection:
+            assert connection.execute("SELECT word FROM kept").fetchone() == ("quince",)
