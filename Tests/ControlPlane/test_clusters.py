@@ -183,9 +183,10 @@ def test_maria_parameters(api, maria):
     refused(
         rds.modify_db_parameter_group, "InvalidParameterCombination", DBParameterGroupName=group,
         Parameters=[{"ParameterName": "innodb_buffer_pool_size", "ParameterValue": "268435456", "ApplyMethod": "immediate"}])
-    refused(
-        rds.modify_db_parameter_group, "InvalidParameterValue", DBParameterGroupName=group,
-        Parameters=[{"ParameterName": "time_zone", "ParameterValue": "Nowhere/Land", "ApplyMethod": "pending-reboot"}])
+    for name, value in ("time_zone", "Nowhere/Land"), ("sql_mode", "ANSI,TIME_TRUNCATE_FRACTIONAL"):
+        refused(
+            rds.modify_db_parameter_group, "InvalidParameterValue", DBParameterGroupName=group,
+            Parameters=[{"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}])
     rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
         {**change, "ApplyMethod": "pending-reboot"},
         # Those whose options have other names, or that the server's list tells no options for.
@@ -272,6 +273,34 @@ def test_parameters_that_the_engine_does_not_take(api):
     assert ask(api, name, "SELECT 1", dbname="postgres") == 1
     api.delete(name)
     rds.delete_db_parameter_group(DBParameterGroupName=group)
+
+
+@pytest.mark.long
+def test_a_parameter_that_shows_in_a_failover_can_be_taken_back(api):
+    """A running engine passes over a value that it does not take. Its successor does not start with it."""
+    rds, group = api.rds, api.name("pg")
+    rds.create_db_cluster_parameter_group(
+        DBClusterParameterGroupName=group, DBParameterGroupFamily="aurora-postgresql15", Description="d")
+    name = api.create(DBClusterParameterGroupName=group)
+    members = [f"{name}-1", f"{name}-2"]
+    rds.create_db_instance(
+        DBInstanceIdentifier=members[1], DBClusterIdentifier=name, Engine="aurora-postgresql", DBInstanceClass="db.t3.medium")
+    api.wait("db_instance_available", DBInstanceIdentifier=members[1])
+    rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName=group, Parameters=[
+        {"ParameterName": "timezone", "ParameterValue": "Europe/Berln", "ApplyMethod": "immediate"}])
+    until("both have it", lambda: all(m["DBClusterParameterGroupStatus"] == "in-sync" for m in api.cluster(name)["DBClusterMembers"])
+          and all(api.instance(member)["DBParameterGroups"][0]["ParameterApplyStatus"] == "in-sync" for member in members))
+    rds.failover_db_cluster(DBClusterIdentifier=name)
+
+    def statuses():
+        return [api.cluster(name)["Status"]] + [api.instance(member)["DBInstanceStatus"] for member in members]
+    until("they are given up", lambda: statuses() == ["available"] + 2 * ["incompatible-parameters"], 120, context=lambda: str(statuses()))
+    rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=group, ResetAllParameters=True)
+    for member in members:
+        rds.reboot_db_instance(DBInstanceIdentifier=member)
+    until("they are back", lambda: statuses() == 3 * ["available"], 120, context=lambda: str(statuses()))
+    assert ask(api, name, "SELECT pg_is_in_recovery()", dbname="postgres") is False
+    api.delete(name)
 
 
 def test_logs(api, postgres):

@@ -378,7 +378,8 @@ extension RDSService {
                     "The db-instance-parameter-group-name can only be specified for a major engine version upgrade.")
             }
             if state.isSecondary(record, in: account.region),
-                let extra = ["MasterUserPassword", "ManageMasterUserPassword"].first(where: input.has)
+                let extra = ["MasterUserPassword", "ManageMasterUserPassword", "RotateMasterUserPassword"].first(
+                    where: input.has)
             {
                 throw AWSError.invalidCombination("\(extra) is the primary cluster's: change it there.")
             }

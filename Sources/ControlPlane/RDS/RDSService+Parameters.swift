@@ -249,10 +249,12 @@ extension RDSService {
                 throw refusal
             }
         default:
-            // A list's elements are the engine's to judge.
-            if parameter.dataType == "string", let allowed = parameter.allowed {
-                let choices = allowed.split(separator: ",").map { $0.lowercased() }
-                guard choices.contains(value.lowercased()) else { throw refusal }
+            guard let choices = parameter.allowed?.lowercased().split(separator: ",") else { return }
+            // MariaDB's lists may be empty or a number, and have `all`, `default` and switches, as in `index_merge=off`.
+            let isList = parameter.dataType == "list"
+            let chosen = isList ? value.split(separator: ",").map { $0.prefix { $0 != "=" } } : [value[...]]
+            for choice in chosen.map({ $0.lowercased() }) where !choices.contains(choice[...]) {
+                guard isList, ["all", "default"].contains(choice) || UInt64(choice) != nil else { throw refusal }
             }
         }
     }

@@ -97,7 +97,8 @@ extension Reconciler {
             }
         }
         guard !targets.isEmpty else { return nil }
-        let connections = members.compactMap { InstanceSettings($0, cluster, state).wanted["max_connections"] }
+        let connections = members.map { $0.applied?.settings ?? InstanceSettings($0, cluster, state).wanted }
+            .compactMap { $0["max_connections"] }
             .compactMap { Int($0) }.min()
         let listeners =
             [listener("default", host, proxy, proxy.securityGroups, isReadOnly: false)]

@@ -247,13 +247,17 @@ package actor Reconciler {
             }
         case .starting where members.allSatisfy { [.available, .incompatibleParameters].contains($0.status) }:
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
-        case .stopped where cluster.automaticRestart.map { $0 < .now } == true: try await startByItself(cluster)
+        case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
+            try await startByItself(cluster)
         case .resettingMasterCredentials: try await resetPassword(of: cluster, members, observed)
         // Its users are those of the primary cluster.
         case .available where keeper.state.isSecondary(cluster, in: account.region): break
         case .available where cluster.password != nil: try await changePassword(of: cluster, members, observed, nil)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available, nil) { _ in }
+        // It is completed once somebody has given the writer other parameters, which he has to be able to.
+        case .failingOver where members.contains { isWriter($0, cluster) && $0.status == .incompatibleParameters }:
+            try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         case .failingOver: try await failOver(cluster, observed.first { $0.id == cluster.planeID })
         case .backtracking: try await goBack(cluster, observed.first { $0.id == cluster.planeID })
         case .available, .stopped, .stopping, .starting, .rebooting, .incompatibleParameters: break
@@ -441,6 +445,9 @@ package actor Reconciler {
         let found = observed.first { $0.id == cluster.planeID }
         switch instance.status {
         case .creating, .rebooting, .modifying, .starting, .incompatibleParameters:
+            if cluster.status == .failingOver, instance.status == .rebooting, isWriter(instance, cluster) {
+                return try await judgeFailure(of: instance, found?.instance(instance.planeID))
+            }
             // While the data plane moves the writer, nobody else tells its instances what they are.
             guard ![.creating, .failingOver, .backtracking].contains(cluster.status) else { return }
             // What was given up is left alone, unless it serves after all.
@@ -553,8 +560,8 @@ package actor Reconciler {
         }
         failingSince[instance.id] = nil
         guard let session = session(cluster, running) else { return }
-        if running.role == .writer, cluster.password != nil {
-            try await givePassword(of: cluster, session)
+        // MariaDB lets us in no more if somebody has changed the password in SQL. That is the cluster's trouble, which tries again.
+        if running.role == .writer, cluster.password != nil, (try? await givePassword(of: cluster, session)) != nil {
             try await settle(cluster, cluster.status, nil) { $0.password = nil }
             // The next pass sees the address with the new password.
             return

@@ -210,6 +210,10 @@ struct SecretsService: HandlerService {
                     "InvalidRequestException",
                     "The DB cluster \(cluster.id) is not in available state: it is \(cluster.shown(cluster.status)).")
             }
+            guard !state.isSecondary(cluster, in: account.region) else {
+                throw fault(
+                    "InvalidRequestException", "The DB cluster \(cluster.id) has its primary cluster's password.")
+            }
             try state.renewPassword(of: &cluster, box, account, version: token)
             cluster.status = .resettingMasterCredentials
             state.clusters[cluster.id] = cluster

@@ -43,8 +43,8 @@ package struct MariaReplication: Sendable {
             } else {
                 [readersAccount, writerStatements] + (settings.hasReaders ? [start] : [])
             }
-        return (["\(Self.ownSettings);", "SET SESSION sql_log_bin = 0;", linkAccount] + parts).joined(separator: "\n")
-            + "\n"
+        let first = ["\(Self.ownSettings), sql_log_bin = 0;", linkAccount]
+        return (first + parts).joined(separator: "\n") + "\n"
     }
 
     /// It changes variables (`MariaVariables`). From MariaDB 11 on SUPER does not include the others.

@@ -27,12 +27,8 @@ package enum MariaVariables {
 
     /// Only options may have a unit, and neither a number nor a truth is a text to a variable.
     private static func expression(_ value: String) -> String {
-        guard
-            let number = value.wholeMatch(
-                of: /(true|false|[-+]?[0-9]*\.?[0-9]+(?:e[-+]?[0-9]+)?)([KMG]?)/.ignoresCase())
-        else {
-            return MariaAccounts.literal(value)
-        }
+        let pattern = /(true|false|[-+]?[0-9]*\.?[0-9]+(?:e[-+]?[0-9]+)?)([KMG]?)/.ignoresCase()
+        guard let number = value.wholeMatch(of: pattern) else { return MariaAccounts.literal(value) }
         let shift = ["K": 10, "M": 20, "G": 30][number.2.uppercased()]
         return "\(number.1)" + (shift.map { " << \($0)" } ?? "")
     }

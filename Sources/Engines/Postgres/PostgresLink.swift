@@ -11,6 +11,16 @@ package final class PostgresLink: EngineLink {
     private static let messageBytesMax = 1 << 20
     /// Sent to readers; says what it is in a dump of the WAL.
     private static let beatPrefix = "borealis"
+    /// Whatever users have set for their sessions.
+    private static let settings: KeyValuePairs = [
+        "application_name": "borealis", "search_path": "pg_catalog", "statement_timeout": "0",
+        // A beat is durable, and waits for nobody's standby.
+        "synchronous_commit": "local", "default_transaction_read_only": "off",
+        // No standby can be serializable.
+        "default_transaction_isolation": "read committed",
+        // To wait for a client's lock would pass for silence.
+        "lock_timeout": "1s",
+    ]
 
     private let fd: Int32
     private var isOpen = true
@@ -22,14 +32,7 @@ package final class PostgresLink: EngineLink {
             throw EngineSilence("it does not listen: \(String(cString: strerror(errno)))")
         }
         self.fd = fd
-        // A beat is to be durable whatever a user has set, and waits for nobody's standby. Readers are admitted also where clients only
-        // read by default, and asked also where they are serializable, which no standby can be. To wait for a client's lock would pass for silence.
-        let parameters = [
-            "user", user, "database", database, "application_name", "borealis", "synchronous_commit", "local",
-            "default_transaction_read_only", "off", "default_transaction_isolation", "read committed", "lock_timeout",
-            "1s",
-            "statement_timeout", "0", "search_path", "pg_catalog",
-        ]
+        let parameters = ["user", user, "database", database] + Self.settings.flatMap { [$0.key, $0.value] }
         do {
             try transmit(nil, [0, 3, 0, 0] + Self.zeroEnded(parameters) + [0])
             _ = try answer()
