@@ -146,8 +146,6 @@ static void *map_shared(void *at, size_t length, int protection, int flags, int 
 
 void *mmap64(void *at, size_t length, int protection, int flags, int fd, off64_t offset) {
     struct bx_fd *file = flags & MAP_ANONYMOUS ? NULL : bx_file_at(fd);
-    // Huge pages are promised at once all the same. To have them cleared as well takes MariaDB seconds, before a failover ends.
-    if (flags & MAP_HUGETLB) flags &= ~MAP_POPULATE;
     if (BX_LIKELY(!file)) return bx_real.mmap64(at, length, protection, flags, fd, offset);
     int sharing = flags & MAP_TYPE;
     bool shared = sharing == MAP_SHARED || sharing == MAP_SHARED_VALIDATE;
@@ -161,5 +159,6 @@ void *mmap64(void *at, size_t length, int protection, int flags, int fd, off64_t
     return bx_real.mmap64(at, length, protection, flags, fd, offset);
 }
 void *mmap(void *at, size_t length, int protection, int flags, int fd, off_t offset) {
+    if (BX_LIKELY((flags & MAP_ANONYMOUS) || !bx_file_at(fd))) return bx_real.mmap(at, length, protection, flags, fd, offset);
     return mmap64(at, length, protection, flags, fd, offset);
 }
