@@ -20,10 +20,11 @@ package struct MariaReplication: Sendable {
     static let replicaServerIDs = 1_000_000
 
     /// The instance's statements do not depend on what users have chosen for theirs. They would be most of the general log, and one has the
-    /// password with which the engine replicates. To wait for a client's lock, as for a dump's, would pass for a frozen engine.
+    /// password with which the engine replicates. To wait for a client's lock, as for a dump's, would pass for a frozen engine. But the
+    /// beat's row is held by a beat that does not become durable: to give up there would pass for an answer.
     static let ownSettings = """
         SET SESSION sql_log_off = 1, sql_mode = '', sql_safe_updates = 0, autocommit = 1, max_statement_time = 0, \
-        lock_wait_timeout = 1, innodb_lock_wait_timeout = 1
+        lock_wait_timeout = 1, innodb_lock_wait_timeout = 60
         """
 
     let settings: ReplicationSettings
