@@ -130,15 +130,16 @@ extension BackendConnection {
         COALESCE(EXTRACT(epoch FROM pg_catalog.now() - pg_catalog.pg_last_xact_replay_timestamp()), 0) ELSE 0 END, \
         CASE WHEN pg_catalog.pg_is_in_recovery() THEN (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()) \
         ELSE ('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int4 END, \
-        pg_catalog.pg_last_wal_receive_lsn() IS NOT DISTINCT FROM pg_catalog.pg_last_wal_replay_lsn()
+        pg_catalog.pg_last_wal_receive_lsn() IS NOT DISTINCT FROM pg_catalog.pg_last_wal_replay_lsn(), \
+        EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE COALESCE(status = 'streaming', true))
         """
 
     var topologyAnswer: TopologyAnswer? {
-        guard let row = session?.internalRows.first, row.count == 4, session?.internalError == nil else { return nil }
+        guard let row = session?.internalRows.first, row.count == 5, session?.internalError == nil else { return nil }
         let caughtUp = row[3] == "t"
         return TopologyAnswer(
-            isWriter: row[0] == "f", lagSeconds: caughtUp ? 0 : row[1].flatMap { Double($0) } ?? 0,
-            generation: row[2].flatMap { Int($0) } ?? 0)
+            isWriter: row[0] == "f", lagSeconds: caughtUp && row[4] == "t" ? 0 : row[1].flatMap { Double($0) } ?? 0,
+            generation: row[2].flatMap { Int($0) } ?? 0, isEpoch: true, isCutOff: caughtUp && row[4] != "t")
     }
 }
 

@@ -15,6 +15,17 @@ struct PoolKey: Hashable {
     var flags: UInt32 = 0
     /// For reads of clients of the writer's pool, whose prepared statements these connections have.
     var isSplit = false
+
+    /// Whatever the password: that may change while clients stay.
+    static func == (left: PoolKey, right: PoolKey) -> Bool {
+        (left.role, left.credentials.user, left.database, left.flags, left.isSplit)
+            == (right.role, right.credentials.user, right.database, right.flags, right.isSplit)
+    }
+
+    func hash(into hasher: inout Hasher) {
+        hasher.combine(credentials.user)
+        hasher.combine(database)
+    }
 }
 
 /// What the loop and the console ask of a pool, whatever its engine.
@@ -241,13 +252,17 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     // MARK: Places
 
     private func place(on target: ProxyConfiguration.Address) -> ConnectionBudget.Place {
-        ConnectionBudget.Place(pool: budgetKey, target: "\(target.host):\(target.port)")
+        ConnectionBudget.Place(
+            pool: budgetKey, target: "\(target.host):\(target.port)", part: ObjectIdentifier(self),
+            partHas: connections.count)
     }
 
     private func giveBackPlace(_ connection: Backend) { group.shared.budget.giveBack(place(on: connection.target)) }
 
     private func isOwed(_ connection: Backend) -> Bool {
-        group.shared.budget.isTight && group.shared.budget.isOwed(place(on: connection.target), now: Clock.now())
+        group.shared.budget.isTight
+            && group.shared.budget.isOwed(
+                place(on: connection.target), poolMost: machine.limits.connections, now: Clock.now())
     }
 
     /// Gives up the connection that has been idle longest if its place is wanted: by a pool of another user, of the same user
@@ -284,7 +299,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func isWanted(_ target: ProxyConfiguration.Address) -> Bool {
         if group.topology.silent.contains(target) { return false }
         switch key.role {
-        case .readWrite: return group.topology.writer == nil || group.topology.writer == target
+        case .readWrite: return group.topology.writer.map { $0 == target } ?? !group.topology.contains(target)
         case .readOnly: return group.topology.members.isEmpty || group.readers.contains(target)
         }
     }
@@ -319,7 +334,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             if group.targetTLS != nil { $0.databaseConnectionRequestsWithTLS += 1 }
         }
         machine.willOpen()
-        let connection = Backend(id: nextID, target: target, group: group, owner: self, key: key)
+        var login = key
+        login.credentials = group.authenticator.current(key.credentials)
+        let connection = Backend(id: nextID, target: target, group: group, owner: self, key: login)
         connections[nextID] = connection
         connection.open(on: group.loop.eventLoop)
         return true

@@ -112,7 +112,9 @@ class ClientConnection: RelayEnd, ProxyClient {
         begin()
     }
 
-    override final func channelInactive(context: ChannelHandlerContext) {
+    override final func channelInactive(context: ChannelHandlerContext) { end() }
+
+    private func end() {
         if case .closed = stage { return }
         stage = .closed
         endpoint.metrics.clientConnectionsClosed += 1
@@ -120,11 +122,22 @@ class ClientConnection: RelayEnd, ProxyClient {
         leave()
     }
 
-    final func close() { context?.close(promise: nil) }
+    /// Ends the session at once, although TLS goes on delivering until the client has said goodbye: what it sends meanwhile may be the
+    /// rest of a transaction that is lost.
+    final func close() {
+        context?.close(promise: nil)
+        end()
+    }
+
+    /// The last bytes, and then the end.
+    final func closeAfter(_ bytes: ByteBuffer) {
+        context?.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
+        close()
+    }
 
     override final func errorCaught(context: ChannelHandlerContext, error: any Error) {
         loop.logger.debug("client connection failed", metadata: ["error": "\(error)"])
-        context.close(promise: nil)
+        close()
     }
 
     // MARK: Reading

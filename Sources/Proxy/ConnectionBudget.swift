@@ -6,13 +6,17 @@ import Synchronization
 ///
 /// A connection takes a place of its pool's and one of its target's. A pool that finds none left says so again on each of its
 /// ticks. Meanwhile idle connections are given up for it; and as long as it has less than its share of the target, those with
-/// more open none, and give up theirs as they come back. Of several the one that has waited longest is the next.
+/// more open none, and give up theirs as they come back. Of several the one that has waited longest is the next. The parts of a
+/// pool, on other loops or with other flags, level out in the same way.
 final class ConnectionBudget: Sendable {
     /// Where a connection counts.
     struct Place {
         /// Of all loops' pools for one user and database.
         var pool: String
         var target: String
+        /// Which of these pools asks, and how many connections it has.
+        var part: ObjectIdentifier
+        var partHas: Int
     }
 
     private struct Wish {
@@ -45,8 +49,15 @@ final class ConnectionBudget: Sendable {
     private struct State {
         var used: [String: Int] = [:]
         var targets: [String: Target] = [:]
-        /// Pools that want places of their own name, on another loop or with other flags.
-        var cramped: Set<String> = []
+        /// By pool, its parts that want places of their own name: how many each has, and when it said so.
+        var cramped: [String: [ObjectIdentifier: (has: Int, said: Int64)]] = [:]
+
+        /// How many connections the poorest other part has that wants more.
+        func poorest(beside place: Place, _ now: Int64) -> Int? {
+            cramped[place.pool]?.filter { $0.key != place.part && now - $0.value.said < wishNanoseconds }.map(
+                \.value.has
+            ).min()
+        }
     }
 
     /// A wish that is not said again is over; pools tick more often.
@@ -60,11 +71,14 @@ final class ConnectionBudget: Sendable {
 
     func take(_ place: Place, poolMost: Int, targetMost: Int, now: Int64) -> Bool {
         state.withLock { state in
-            guard state.used[place.pool, default: 0] < poolMost else {
-                state.cramped.insert(place.pool)
+            // The last place is a poorer part's.
+            let reserved = state.poorest(beside: place, now) ?? .max < place.partHas ? 1 : 0
+            guard state.used[place.pool, default: 0] + reserved < poolMost else {
+                state.cramped[place.pool, default: [:]][place.part] = (place.partHas, now)
                 starves.store(true, ordering: .relaxed)
                 return false
             }
+            state.cramped[place.pool]?[place.part] = nil
             var target = state.targets.removeValue(forKey: place.target) ?? Target()
             target.most = targetMost
             target.forgetOldWishes(now)
@@ -103,7 +117,13 @@ final class ConnectionBudget: Sendable {
     /// Whether somebody wants the place of a connection that nobody uses.
     func isWanted(_ place: Place, now: Int64) -> Bool {
         state.withLock { state in
-            if state.cramped.remove(place.pool) != nil { return true }
+            state.cramped = state.cramped.mapValues { $0.filter { now - $0.value.said < Self.wishNanoseconds } }.filter
+            { !$0.value.isEmpty }
+            // Once for each time that it is said.
+            if let other = state.cramped[place.pool]?.keys.first(where: { $0 != place.part }) {
+                state.cramped[place.pool]?[other] = nil
+                return true
+            }
             state.targets[place.target]?.forgetOldWishes(now)
             let isWanted = state.targets[place.target]?.wishes.contains { $0.key != place.pool } ?? false
             if state.cramped.isEmpty, state.targets.values.allSatisfy(\.wishes.isEmpty) {
@@ -114,8 +134,13 @@ final class ConnectionBudget: Sendable {
     }
 
     /// Whether another pool is to have the place of a connection that comes back, although its own clients wait for it.
-    func isOwed(_ place: Place, now: Int64) -> Bool {
+    func isOwed(_ place: Place, poolMost: Int, now: Int64) -> Bool {
         state.withLock { state in
+            if state.used[place.pool, default: 0] >= poolMost, let least = state.poorest(beside: place, now),
+                least == 0 || least + 1 < place.partHas
+            {
+                return true
+            }
             state.targets[place.target]?.forgetOldWishes(now)
             guard let target = state.targets[place.target], target.owes(place.pool, before: .max) else { return false }
             return target.has(place.pool) > target.share || target.contenders > target.most

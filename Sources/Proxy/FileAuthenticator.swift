@@ -100,6 +100,15 @@ package struct FileAuthenticator: Sendable {
     /// Nil when the proxy has no credentials for this user.
     package func backendCredentials(user: String) -> BackendCredentials? { entries[user]?.credentials }
 
+    /// With the password that its user has by now. Those of one that nobody has any more stay as they are.
+    func current(_ credentials: BackendCredentials) -> BackendCredentials {
+        let known = allCredentials.filter { $0.user == credentials.user }
+        return known.contains(credentials) ? credentials : known.first ?? credentials
+    }
+
+    /// By the names of their users at the proxy.
+    var allCredentials: [BackendCredentials] { entries.sorted { $0.key < $1.key }.map(\.value.credentials) }
+
     /// The password a client logs in with, for asking another proxy in its name.
     package func password(user: String) -> Secret? { entries[user]?.password }
 }

@@ -20,9 +20,11 @@ final class ListenerContext: Sendable {
     init(
         _ listener: ProxyConfiguration.Listener, state: ProxyState, allowsLocalFiles: Bool, router: ClientRouter
     ) throws {
+        // Without TLS nobody is asked for a certificate.
+        let requiresTLS = listener.requireTLS || listener.tls?.clientCA != nil
         var mysqlPolicy = MySQLClientLogin.Policy()
         mysqlPolicy.offersTLS = listener.tls != nil
-        mysqlPolicy.requiresTLS = listener.requireTLS
+        mysqlPolicy.requiresTLS = requiresTLS
         mysqlPolicy.allowsLocalFiles = allowsLocalFiles
         self.mysqlPolicy = mysqlPolicy
         name = listener.name
@@ -32,7 +34,7 @@ final class ListenerContext: Sendable {
         self.state = state
         self.router = router
         tls = try Self.tls(of: listener)
-        policy = ClientLogin.Policy(offersTLS: tls != nil, requiresTLS: listener.requireTLS)
+        policy = ClientLogin.Policy(offersTLS: tls != nil, requiresTLS: requiresTLS)
     }
 
     /// Whether a client of this address may connect.

@@ -171,7 +171,8 @@ extension MySQLBackendConnection {
 
     /// One command undoes both an open transaction and whatever else was left.
     func reset(rollBack: Bool, discard: Bool) {
-        if let session { send(session.beginReset()) }
+        guard let session else { return }
+        if session.hasRole { close() } else { send(session.beginReset()) }
     }
 
     func teach(_ common: MySQLPoolCommon) {}

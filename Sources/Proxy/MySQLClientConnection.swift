@@ -29,6 +29,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private var lastBackend: Int?
     private var isChangingUser = false
     private var lingeringSince: Int64 = 0
+    private var isDriving = false
+    private var mustDriveAgain = false
 
     override var peer: RelayEnd? { backend }
     override var isPinned: Bool { session?.isPinned ?? false }
@@ -249,7 +251,19 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     // MARK: Requests
 
+    /// Never within itself: thousands of commands that come at once, and need no server, would use the stack up.
     override func drive() {
+        mustDriveAgain = true
+        guard !isDriving else { return }
+        isDriving = true
+        while mustDriveAgain {
+            mustDriveAgain = false
+            advance()
+        }
+        isDriving = false
+    }
+
+    private func advance() {
         if lingeringSince != 0 { endLingering() }
         while case .open = stage, let session, !isWaiting {
             var toBackend = RelayOutput()
@@ -468,6 +482,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             move()
             return drive()
         }
+        // A table, column or routine of one is gone or forbidden, and the client would never get a connection again.
+        if [1054, 1142, 1143, 1146, 1305].contains(error.code), session.forgetPrepared() { return drive() }
         refuse(error)
     }
 
@@ -578,7 +594,9 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     }
 
     private func sendKill(to backend: MySQLBackendConnection) {
-        guard let state = backend.session, let credentials else { return }
+        guard let state = backend.session, let credentials = credentials.map(group.authenticator.current) else {
+            return
+        }
         backend.cancelsUnderWay += 1
         let pool = lender
         MySQLKill.send("KILL QUERY \(state.connectionID)", to: backend.target, as: credentials, group: group) { error in

@@ -93,6 +93,10 @@ struct TopologyAnswer {
     var lagSeconds: Double
     /// Of two that claim to be the writer, the one with the larger number is.
     var generation: Int
+    /// Whether only a promotion raises that, so that a writer with a lesser one is none any more.
+    var isEpoch = false
+    /// It has replayed all that it has, and gets no more.
+    var isCutOff = false
 }
 
 /// A client connection, as the pool sees it.

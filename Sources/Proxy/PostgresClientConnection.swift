@@ -51,7 +51,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         let inTransaction = state.status != .idle
         if state.isQuiet, session.isLinked, inTransaction || session.isPinned, !state.isMidBatch {
             state.detach(settings: session.settings)
-            pool.releaseAfterReset(backend, rollBack: inTransaction, discard: session.isPinned)
+            pool.releaseAfterReset(backend, rollBack: inTransaction, discard: session.leavesState)
         } else {
             sendCancel(to: backend)
             pool.discard(backend)

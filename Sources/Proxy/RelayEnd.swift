@@ -95,13 +95,6 @@ class RelayEnd: ChannelInboundHandler {
         if !isWritable { peer?.pauseReads() }
     }
 
-    /// The last bytes, and then the end.
-    final func closeAfter(_ bytes: ByteBuffer) {
-        guard let context else { return }
-        context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
-        context.close(promise: nil)
-    }
-
     // MARK: Back-pressure
 
     final func channelWritabilityChanged(context: ChannelHandlerContext) {

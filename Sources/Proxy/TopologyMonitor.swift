@@ -39,7 +39,12 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var since: Int64 = 0
         var member: Topology.Member?
         var generation = 0
+        var isEpoch = false
+        /// The probe of another writer that has been seen in a later epoch, while this one is as it was then.
+        var successor: Int?
         var failures = 0
+        /// How many log-ins it has refused: the next is tried as somebody else.
+        var refusals = 0
         var retryAt: Int64 = 0
         /// Given up for its silence, and not heard since.
         var wasSilent = false
@@ -68,6 +73,8 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     }
 
     func configure() {
+        // The others may not be allowed to see all that there is.
+        for probe in probes where probe.refusals > 0 && probe.isOpen { probe.connection?.close() }
         file = group.configuration.targetsFile.map { TargetsFile(path: $0) }
         if file == nil { follow(group.configuration.targets) }
         readFile()
@@ -153,7 +160,10 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     }
 
     private func open(_ index: Int) {
-        guard let credentials = group.healthCredentials else { return }
+        guard let health = group.healthCredentials else { return }
+        // One password that was changed behind the proxy's back would leave all users without a writer.
+        let all = [health] + group.authenticator.allCredentials
+        let credentials = all[probes[index].refusals % all.count]
         let connection = Backend(
             id: probes[index].id, target: probes[index].target, group: group, owner: self,
             key: PoolKey(
@@ -182,6 +192,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         }
         lost(connection)
         probes[index].failures += 1
+        if Backend.isLasting(error) { probes[index].refusals += 1 }
         let now = Clock.now()
         // Whoever is to be the writer may be starting: for a while nobody waits longer than for an answer.
         let isUrgent = current.writer == nil && now < alarmUntil + urgent
@@ -190,6 +201,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     }
 
     func backendClosed(_ connection: Backend) {
+        if let index = index(connection) { probes[index].refusals = 0 }
         lost(connection)
         alarm()
     }
@@ -207,8 +219,16 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         guard let index = index(connection) else { return }
         probes[index].asked = false
         guard let answer = connection.topologyAnswer else { return }
-        probes[index].member = Topology.Member(
-            target: connection.target, isWriter: answer.isWriter, lagSeconds: answer.lagSeconds)
+        // Without a writer there is nothing that it lacks.
+        let lag = answer.isCutOff && current.writer == nil ? 0 : answer.lagSeconds
+        probes[index].member = Topology.Member(target: connection.target, isWriter: answer.isWriter, lagSeconds: lag)
+        if !answer.isWriter || answer.generation != probes[index].generation { probes[index].successor = nil }
+        // As a reader that somebody has promoted, and that is one again.
+        for other in probes.indices
+        where probes[other].successor == connection.id && answer.generation <= probes[other].generation {
+            probes[other].successor = nil
+        }
+        probes[index].isEpoch = answer.isEpoch
         probes[index].generation = answer.generation
         probes[index].wasSilent = false
         update()
@@ -216,7 +236,9 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
 
     /// An older one is the past; of equals the first in the configuration is taken.
     private func newestWriter() -> Int? {
-        let writers = probes.filter { $0.member?.isWriter == true }
+        let writers = probes.filter { probe in
+            probe.member?.isWriter == true && !probes.contains { $0.id == probe.successor }
+        }
         let now = Clock.now()
         let heard = writers.filter { $0.silent(now) < silence }
         let candidates = heard.isEmpty ? writers : heard
@@ -229,6 +251,10 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         topology.known = probes.count
         topology.silent = probes.filter(\.wasSilent).map(\.target)
         let writer = newestWriter()
+        let epoch = probes.first { $0.id == writer && $0.isEpoch }?.generation ?? 0
+        for index in probes.indices where probes[index].member?.isWriter == true && probes[index].generation < epoch {
+            probes[index].successor = writer
+        }
         for probe in probes {
             guard let member = probe.member, !member.isWriter || probe.id == writer else { continue }
             topology.members.append(member)

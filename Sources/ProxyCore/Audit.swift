@@ -17,7 +17,8 @@ public enum Audit {
         UNION ALL SELECT 'p', 'l', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels()) \
         UNION ALL SELECT 'p', 'c', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
         UNION ALL SELECT 'p', 't', NULL WHERE pg_catalog.pg_my_temp_schema() <> 0 AND EXISTS \
-        (SELECT FROM pg_catalog.pg_class WHERE relnamespace = pg_catalog.pg_my_temp_schema())
+        (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass \
+        AND refobjid = pg_catalog.pg_my_temp_schema())
         """
 
     /// `script`, asking also for parameters that no catalog lists.

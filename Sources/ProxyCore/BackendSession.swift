@@ -277,8 +277,8 @@ public final class BackendSession {
 
     private func commandComplete(_ header: MessageHeader, _ input: ByteBuffer, _ index: Int, _ limit: Int) -> Bool {
         guard let front = queue.first else { return client != nil }
-        if let detail = front.detail, detail.completed < detail.effects.count,
-            header.kind == BackendMessage.commandComplete
+        // A statement whose portal is suspended has run as well: asyncpg asks for one row so.
+        if let detail = front.detail, detail.completed < detail.effects.count, header.kind != BackendMessage.emptyQuery
         {
             let effect = detail.effects[detail.completed]
             detail.completed += 1

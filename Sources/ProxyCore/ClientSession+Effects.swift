@@ -68,6 +68,8 @@ extension ClientSession {
     func failed() {
         detour?.failed = true
         if !uncommitted.isEmpty {
+            // Those from before a savepoint may outlive the error.
+            customNames.formUnion(uncommitted.assignments.map(\.name).filter { $0.contains(".") })
             uncommitted = SettingChanges()
             needsAudit = true
         }
@@ -77,6 +79,11 @@ extension ClientSession {
     /// A request with something to undo was not carried out.
     func failed(_ detail: ExpectationDetail) {
         if detail.replacementError == nil, let name = detail.clientName { statements.remove(name) }
+        // A lock that it has got before it failed stays, and so does what a procedure has committed.
+        if let effect = detail.effects.dropFirst(detail.completed).first, effect.needsAudit || !effect.pins.isEmpty {
+            needsAudit = true
+            customNames.formUnion(effect.customNames)
+        }
     }
 
     func readyForQuery(_ status: TransactionStatus) {

@@ -20,6 +20,10 @@ extension ClientSession {
                 let statement = current(known, Array(name.utf8))
                 ensure(statement, &turn, backend, inBatch: inBatch)
                 replacements.append((range, statement.serverName))
+                if case .execute = effect.kind, let body = statement.effects.single {
+                    detail.effects[offset].include(body)
+                    if body.changesParsing { isChangingParsing = true }
+                }
             case .prepare(let name, let range):
                 guard effects.count == 1 else {
                     // One of several statements: leave it as it is, and stay on this backend.
@@ -45,7 +49,9 @@ extension ClientSession {
                     continue
                 }
                 let text = input.getString(at: start, length: end - start) ?? ""
-                let statement = registry.statement { splice(text, [(range, $0)]) }
+                var body = StatementEffect(.plain)
+                body.include(effect)
+                let statement = registry.statement(doing: body) { splice(text, [(range, $0)]) }
                 statements.insert(Array(name.utf8), statement)
                 detail.clientName = Array(name.utf8)
                 detail.statement = statement
@@ -248,6 +254,7 @@ extension ClientSession {
             let detail = ExpectationDetail()
             detail.effects = list
             if let text = rewritten(list, turn.input, textStart, textEnd, detail, &turn, backend, inBatch: true) {
+                unnamedEffects = .statements(detail.effects)
                 let types = turn.input.getSlice(at: textEnd + 1, length: limit - textEnd - 1) ?? ByteBuffer()
                 var message = ByteBuffer()
                 message.writePostgresMessage(FrontendMessage.parse) {

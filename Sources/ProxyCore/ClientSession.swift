@@ -157,6 +157,8 @@ public final class ClientSession {
     }
 
     public var isPinned: Bool { !pins.isEmpty }
+    /// Whether its backend may have more than `settings` after a rollback.
+    public var leavesState: Bool { isPinned || needsAudit || !committed.isEmpty || !observed.isEmpty }
     public var isLinked: Bool { backend != nil }
     public var isInTransaction: Bool { backend.map { $0.status != .idle } ?? false }
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }

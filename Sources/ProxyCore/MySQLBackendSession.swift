@@ -94,6 +94,8 @@ public final class MySQLBackendSession {
     public var isReadOnly = false
     /// The client whose last insert id the server has.
     var insertOwner: ObjectIdentifier?
+    /// A client has set a role, which outlives a reset.
+    public internal(set) var hasRole = false
     var client: MySQLClientSession?
     /// Number of the packet the client got last, for an error in the middle of an answer.
     private(set) var lastSequence: UInt8 = 0

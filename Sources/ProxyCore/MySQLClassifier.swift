@@ -38,7 +38,7 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("commit") { return transactionEnd(.commit, &scanner, &effects) }
             if scanner.isWord("create") { return create(&scanner, &effects) }
             if scanner.isWord("call") {
-                effects.flags.insert(.changesInsertID)
+                effects.flags.formUnion([.changesInsertID, .calls])
                 returns = true
             }
         case UInt8(ascii: "e"):
@@ -61,7 +61,7 @@ public struct MySQLClassifier: Sendable {
         case UInt8(ascii: "h"):
             if scanner.isWord("handler") { effects.pins.insert(.processState) }
         case UInt8(ascii: "b"):
-            if scanner.isWord("backup") { effects.pins.insert(.tableLock) }
+            if scanner.isWord("backup") { effects.lockTables() }
         case UInt8(ascii: "x"):
             if scanner.isWord("xa") { return xa(&scanner, &effects) }
         case UInt8(ascii: "k"):
@@ -235,7 +235,7 @@ public struct MySQLClassifier: Sendable {
 
     private func lock(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         let token = scanner.next()
-        if token == .word, scanner.isWord("table") || scanner.isWord("tables") { effects.pins.insert(.tableLock) }
+        if token == .word, scanner.isWord("table") || scanner.isWord("tables") { effects.lockTables() }
         if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
     }
 
@@ -246,7 +246,7 @@ public struct MySQLClassifier: Sendable {
             if token == .end || token == MySQLClassifier.semicolon { return }
             if token == .word, scanner.isWord("table") || scanner.isWord("tables") { tables = true }
             if tables, token == .word, scanner.isWord("lock") || scanner.isWord("export") {
-                effects.pins.insert(.tableLock)
+                effects.lockTables()
             }
         }
     }
@@ -347,10 +347,11 @@ extension MySQLClassifier {
                 if scanner.isWord("role") {
                     // What it was before cannot be set again where a role was the account's default.
                     effects.pins.insert(.unknownSetting)
+                    effects.flags.insert(.setsRole)
                     return body(&scanner, &effects)
                 }
                 if scanner.isWord("transaction") {
-                    effects.flags.insert(.oneShot)
+                    effects.flags.insert(.setsTransaction)
                     return body(&scanner, &effects)
                 }
                 let isScope =

@@ -16,6 +16,12 @@ extension MySQLClientSession {
         if effects.flags.contains(.definition) { registry.forgetAll() }
         if effects.flags.contains(.dropsDatabase) { droppedDatabase = true }
         if effects.flags.contains(.oneShot), succeeded { oneShot = true }
+        if effects.flags.contains(.setsTransaction), succeeded { awaitsTransaction = true }
+        if effects.flags.contains(.setsRole) {
+            backend.hasRole = true
+            // Never excused either: the next client would have its rights.
+            if !isPinned { pin(.processState) }
+        }
         if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables, .releasesLock]) { needsAudit = true }
         if effects.flags.contains(.changesInsertID) { needsInsertID = true }
         let before = settings
@@ -37,6 +43,8 @@ extension MySQLClientSession {
             }
         }
         noteNamelessPins(effects)
+        // Elsewhere they would be prepared in the new database.
+        if !before.content.prepared.isEmpty, settings.content.database != before.content.database { pin(.processState) }
         let explained =
             !effects.changes.isEmpty || !effects.pins.isEmpty || settings != before
             || effects.flags.contains(.setsSystemVariable) || report.track.schema != nil
@@ -47,6 +55,10 @@ extension MySQLClientSession {
             // A procedure did something: variables can be asked for, temporary tables cannot.
             needsAudit = true
             suspicious = !explained && !effects.flags.contains(.assignsVariables)
+        }
+        // An error tells nothing of what came before it.
+        if effects.flags.contains(.calls), !succeeded || report.track.stateChanged {
+            (needsAudit, hasCalled) = (true, true)
         }
         // The server knows whether the lock was given.
         if effects.pins.contains(.advisoryLock) { needsAudit = true }
@@ -68,12 +80,17 @@ extension MySQLClientSession {
 
     private func note(_ change: MySQLEffects.Change) {
         switch change {
-        case .lock(let name): lockNames.insert(name)
+        // They pin again, for what stands before them in the text may have ended the pin.
+        case .lock(let name):
+            lockNames.insert(name)
+            pin(.advisoryLock)
         case .unlockAll:
             lockNames = []
             unknownLock = false
             pins.remove(.advisoryLock)
-        case .createTemporary(let name): temporaryTables.insert(name)
+        case .createTemporary(let name):
+            temporaryTables.insert(name)
+            pin(.temporaryObject)
         case .drop(let name):
             temporaryTables.remove(name)
             if temporaryTables.isEmpty, !unknownTemporary { pins.remove(.temporaryObject) }
@@ -141,11 +158,18 @@ extension MySQLClientSession {
         for name in lockNames.sorted() {
             text += " UNION ALL SELECT 'l',HEX(\(name)),IS_USED_LOCK(\(name))<=>CONNECTION_ID(),'',''"
         }
+        if hasCalled {
+            text += """
+                 UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
+                WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0
+                """
+        }
         // Else the client's sql_select_limit holds.
         return text + " LIMIT \(MySQLBackendSession.capturedRowsMost)"
     }
 
     func readAudit(_ backend: MySQLBackendSession) {
+        hasCalled = false
         guard backend.internalError == nil else {
             // MySQL has no such table.
             pin(suspicious ? .processState : .userVariable)
@@ -157,6 +181,8 @@ extension MySQLClientSession {
         for row in backend.internalRows where row.count == 5 {
             if row[0] == "l" {
                 held = held || row[2] == "1"
+            } else if row[0] == "t" {
+                pin(.processState)
             } else if let name = row[1].flatMap(MySQLText.unhex), let value = row[2] {
                 if let literal = MySQLText.literal(hex: value, type: row[3] ?? "", characterSet: row[4] ?? "") {
                     variables["@" + name.lowercased()] = literal

@@ -109,6 +109,8 @@ public final class MySQLClientSession {
     public var excusedPins: PinReasons = []
     /// State the server has and no replay brings back, which passes by itself.
     var oneShot = false
+    /// SET TRANSACTION has been said, and no transaction has begun or ended since.
+    var awaitsTransaction = false
     var openCursors: Set<UInt32> = []
     var longData: Set<UInt32> = []
     var lockNames: Set<String> = []
@@ -120,6 +122,8 @@ public final class MySQLClientSession {
     var needsAudit = false
     /// Something has changed the session that no text shows: it pins unless the audit finds a variable.
     var suspicious = false
+    /// A procedure may have made a temporary table: the audit asks whether any was made on this connection.
+    var hasCalled = false
     /// The linked backend may have another last insert id than `lastInsertID`.
     var needsInsertID = false
 
@@ -177,7 +181,8 @@ public final class MySQLClientSession {
     public var isInTransaction: Bool { backend?.isInTransaction ?? false }
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
     /// Held without a transaction and without a pin.
-    var isHeld: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty || bodyRemaining > 0 || bodyContinues }
+    var isHeld: Bool { hasPassingState || bodyRemaining > 0 || bodyContinues }
+    private var hasPassingState: Bool { oneShot || awaitsTransaction || !openCursors.isEmpty || !longData.isEmpty }
 
     public func append(_ bytes: ByteBuffer) {
         if detour != nil {
@@ -247,6 +252,7 @@ public final class MySQLClientSession {
         pins = []
         pinnedBy = ""
         oneShot = false
+        awaitsTransaction = false
         openCursors = []
         longData = []
         lockNames = []
@@ -255,6 +261,7 @@ public final class MySQLClientSession {
         unknownTemporary = false
         needsAudit = false
         suspicious = false
+        hasCalled = false
         needsInsertID = false
     }
 
@@ -288,7 +295,7 @@ public final class MySQLClientSession {
         var nothing = RelayOutput()
         endDetour(&nothing)
         let owed = backend.queue.contains { !$0.swallowed }
-        let fatal = isPinned || backend.isInTransaction || oneShot || !openCursors.isEmpty || !longData.isEmpty
+        let fatal = isPinned || backend.isInTransaction || hasPassingState
         let cut = owed && !backend.isAtPacketBoundary
         if owed || backend.isInTransaction { isMarked = false }
         if backend.takesFile, !fileEnded {
@@ -376,6 +383,9 @@ public final class MySQLClientSession {
             apply(effects, report, on: backend)
         }
         if oneShot, !effects.flags.contains(.oneShot), !backend.isInTransaction { oneShot = false }
+        if awaitsTransaction, backend.isInTransaction || effects.shortcut == .commit || effects.shortcut == .rollback {
+            awaitsTransaction = false
+        }
         current = Command()
         if report.error != nil || report.owesTrack {
             // An error says nothing about the transaction, and a result set nothing about what changed.
@@ -432,6 +442,12 @@ public final class MySQLClientSession {
 
     /// The default database is gone, or closed to this user.
     public func forgetDatabase() { settings = settings.changed { $0.database = nil } }
+
+    /// Gives up what SQL's PREPARE has made. Returns whether there was any.
+    public func forgetPrepared() -> Bool {
+        defer { settings = settings.changed { $0.prepared = [:] } }
+        return !settings.content.prepared.isEmpty
+    }
 
     /// Nothing more has come while the backend was kept: true when it is unlinked now and may go back.
     public func endLinger() -> Bool {

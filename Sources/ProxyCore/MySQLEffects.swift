@@ -33,7 +33,7 @@ public struct MySQLEffects: Sendable, Equatable {
         public static let readsDiagnostics = Flags(rawValue: 8)
         /// The statement after it may read what it leaves.
         public static let leavesDiagnostics = Flags(rawValue: 16)
-        /// Holds for the next transaction or statement only.
+        /// Holds for the next statement only.
         public static let oneShot = Flags(rawValue: 32)
         public static let definition = Flags(rawValue: 64)
         public static let unlocksTables = Flags(rawValue: 128)
@@ -47,6 +47,10 @@ public struct MySQLEffects: Sendable, Equatable {
         public static let changesInsertID = Flags(rawValue: 8192)
         /// User variables may have got values, of which the server says nothing.
         public static let returnsVariables = Flags(rawValue: 16384)
+        /// Holds until a transaction ends.
+        public static let setsTransaction = Flags(rawValue: 32768)
+        public static let setsRole = Flags(rawValue: 65536)
+        public static let calls = Flags(rawValue: 131_072)
     }
 
     /// A text that is one statement the proxy can answer or carry out itself.
@@ -64,6 +68,12 @@ public struct MySQLEffects: Sendable, Equatable {
     public var shortcut: Shortcut?
 
     public init() {}
+
+    /// It outranks an UNLOCK TABLES before it in the text.
+    mutating func lockTables() {
+        pins.insert(.tableLock)
+        flags.remove(.unlocksTables)
+    }
 
     /// Nothing to remember or to find out when it is done.
     public var isPlain: Bool { flags.isEmpty && pins.isEmpty && changes.isEmpty }

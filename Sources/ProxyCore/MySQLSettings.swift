@@ -97,7 +97,9 @@ public final class MySQLSettings: Sendable, Equatable {
         for name in old.prepared.keys.sorted() where new.prepared[name] != old.prepared[name] {
             steps.append(.query("DEALLOCATE PREPARE \(MySQLText.identifier(name))"))
         }
-        for name in new.prepared.keys.sorted() where new.prepared[name] != old.prepared[name] {
+        // The same text is another statement in another database.
+        for name in new.prepared.keys.sorted()
+        where new.prepared[name] != old.prepared[name] || new.database != old.database {
             if let text = new.prepared[name] { steps.append(.query(text)) }
         }
         return steps

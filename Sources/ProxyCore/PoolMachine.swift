@@ -116,7 +116,8 @@ public struct PoolMachine {
 
     /// A leased connection comes back.
     public mutating func release(_ id: ConnectionID, openedAt: Int64, now: Int64) -> Release {
-        if now - openedAt > limits.age {
+        // The limit may have been lowered.
+        if now - openedAt > limits.age || total > limits.connections {
             leased -= 1
             return .close
         }

@@ -110,9 +110,9 @@ public final class StatementRegistry {
     }
 
     /// A statement made by SQL `PREPARE`; never shared, as its text may depend on the session.
-    public func statement(sql makeText: (String) -> String) -> SharedStatement {
+    public func statement(doing effect: StatementEffect, sql makeText: (String) -> String) -> SharedStatement {
         let id = takeID()
-        return SharedStatement(id: id, origin: .sql(makeText("bp\(id)")), effects: .plain)
+        return SharedStatement(id: id, origin: .sql(makeText("bp\(id)")), effects: .statements([effect]))
     }
 
     /// One that a client has on a single backend, and that no other backend is ever given.

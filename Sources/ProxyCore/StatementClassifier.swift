@@ -56,6 +56,15 @@ public struct StatementEffect: Equatable, Sendable {
         self.changesParsing = changesParsing || kind.changesParsing
     }
 
+    /// Adds what the statement does that this one executes.
+    mutating func include(_ other: StatementEffect) {
+        if pins.isEmpty { fingerprint = other.fingerprint }
+        pins.formUnion(other.pins)
+        needsAudit = needsAudit || other.needsAudit
+        changesParsing = changesParsing || other.changesParsing
+        customNames += other.customNames
+    }
+
     var isPlain: Bool { kind == .plain && pins.isEmpty && !needsAudit && !changesParsing }
 
     /// The server has no prepared statements behind it.
@@ -283,12 +292,7 @@ public struct StatementClassifier {
         if name == "names" { name = "client_encoding" }
         if name == "schema" { name = "search_path" }
         if name == "role" { return assignment(&scanner, from: start, name: "role") }
-        token = scanner.next()
-        if token == .symbol(UInt8(ascii: ".")) {
-            token = scanner.next()
-            name += "." + scanner.name(scanner.tokenStart..<scanner.index)
-            token = scanner.next()
-        }
+        token = complete(&name, &scanner)
         if token == .end || token == .symbol(UInt8(ascii: ";")) { return StatementEffect(.plain) }
         // SET x TO DEFAULT is RESET x.
         let afterFirst = scanner.tokenStart..<scanner.index
@@ -307,6 +311,16 @@ public struct StatementClassifier {
             return finish(&scanner, .reset(name: name))
         }
         return assignment(&scanner, from: start, name: name)
+    }
+
+    /// Adds the parts of a parameter's name that follow dots. Returns the token behind it.
+    private func complete(_ name: inout String, _ scanner: inout SQLScanner) -> SQLScanner.Token {
+        while true {
+            let token = scanner.next()
+            guard token == .symbol(UInt8(ascii: ".")) else { return token }
+            _ = scanner.next()
+            name += "." + scanner.name(scanner.tokenStart..<scanner.index)
+        }
     }
 
     /// Gone with the transaction, so that there is nothing to replay.
@@ -346,12 +360,7 @@ public struct StatementClassifier {
         if name == "time" { name = "timezone" }
         if name == "session" { name = "session_authorization" }
         if name == "transaction" { return finish(&scanner, .plain) }
-        let next = scanner.next()
-        if next == .symbol(UInt8(ascii: ".")) {
-            _ = scanner.next()
-            name += "." + scanner.name(scanner.tokenStart..<scanner.index)
-            return finish(&scanner, .reset(name: name))
-        }
+        let next = complete(&name, &scanner)
         if next == .end || next == .symbol(UInt8(ascii: ";")) { return StatementEffect(.reset(name: name)) }
         return finish(&scanner, .reset(name: name))
     }
@@ -380,8 +389,9 @@ public struct StatementClassifier {
             guard token == .word else { continue }
             words += 1
             let word = scanner.tokenStart..<scanner.index
-            if words <= 4,
-                scanner.spells(word, "temp") || scanner.spells(word, "temporary") || scanner.spells(word, "pg_temp")
+            // The schema comes behind as much as CREATE UNLOGGED TABLE IF NOT EXISTS.
+            if words <= 4 && (scanner.spells(word, "temp") || scanner.spells(word, "temporary"))
+                || words <= 6 && scanner.spells(word, "pg_temp")
             {
                 effect.pins.insert(.temporaryObject)
             }

@@ -166,6 +166,8 @@ def test_the_newest_writer_is_known_at_once(failover_cluster):
     with cluster.standby.connect() as direct:
         timeline = direct.execute("SELECT timeline_id FROM pg_control_checkpoint()").fetchone()[0]
     assert timeline == 1, "the checkpoint was too quick to show anything"
+    cluster.standby.stop("immediate")
+    assert until(lambda: not cluster.show("targets"), 5), "the old writer counts again"
 
 
 def name_of_both_families():

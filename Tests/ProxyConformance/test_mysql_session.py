@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """MySQL session state survives changes of backend: several clients share fewer connections, each sees only its own."""
+import contextlib
 import time
 
 import mysql.connector
@@ -310,3 +311,65 @@ def test_reset_connection(maria):
     with pytest.raises(mysql.connector.Error):
         cursor.execute("SELECT * FROM app.gone")
     c.close()
+
+
+def seen_by_others(maria, statement):
+    """What each backend answers to clients who have done nothing else; an error as its number."""
+    def answer(c):
+        try:
+            return one(c, statement)
+        except pymysql.err.MySQLError as error:
+            return error.args[0]
+    held = [maria.connect() for _ in range(4 - len(maria.pins()))]
+    for c in held:
+        run(c, "BEGIN")
+    found = {answer(c) for c in held}
+    for c in held:
+        c.close()
+    return found
+
+
+def test_prepared_texts_are_of_their_database(maria):
+    clients = {name: maria.connect(database=name) for name in ("app", "other")}
+    for name, c in clients.items():
+        run(c, f"CREATE TABLE whose AS SELECT '{name}' AS name", "PREPARE s FROM 'SELECT name FROM whose'")
+    for name, c in [*clients.items()] * 2:
+        assert one(c, "EXECUTE s") == name
+    for c in clients.values():
+        run(c, "DROP TABLE whose")
+        seen_by_others(maria, "SELECT 1")
+        assert one(c, "SELECT 1") == 1, "what cannot be prepared again is in nobody's way"
+        c.close()
+
+
+@pytest.mark.parametrize("text", [
+    "DROP TEMPORARY TABLE IF EXISTS own; CREATE TEMPORARY TABLE own (x int)",
+    "CALL makes(TRUE, @out)", "CALL makes(FALSE, @out)",
+])
+def test_temporary_tables_that_are_hard_to_see(maria, text):
+    maria.primary.run("""CREATE OR REPLACE PROCEDURE app.makes(fails bool, OUT result int) BEGIN
+        CREATE TEMPORARY TABLE own (x int); SET result = 1; IF fails THEN SIGNAL SQLSTATE '45000'; END IF; END""")
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        with contextlib.suppress(pymysql.err.OperationalError):
+            run(c, text)
+        assert one(c, "SELECT COUNT(*) FROM own") == 0
+        assert len(maria.pins()) == 1
+    assert maria.no_pins()
+
+
+def test_a_role_leaves_with_its_client(maria):
+    maria.primary.run("CREATE OR REPLACE ROLE clerk", "GRANT clerk TO app@'%'")
+    with maria.connect() as c:
+        run(c, "SET ROLE clerk")
+        assert one(c, "SELECT CURRENT_ROLE()") == "clerk"
+    assert maria.no_pins()
+    assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {None}
+
+
+def test_set_transaction_waits_for_one(maria):
+    with maria.connect() as c, maria.connect() as other:
+        run(c, "CREATE TABLE written (x int)", "SET TRANSACTION READ ONLY", "SELECT 1")
+        run(other, "INSERT INTO written VALUES (1)")
+        with pytest.raises(pymysql.err.OperationalError, match="1792"):
+            run(c, "BEGIN", "INSERT INTO written VALUES (2)")
+        run(c, "ROLLBACK", "DROP TABLE written")

@@ -3,6 +3,7 @@
 import json, socket, subprocess, threading
 
 import psycopg
+import pymysql
 import pytest
 
 from proxied import BOREALIS, free_port, until
@@ -183,3 +184,44 @@ def test_users_share_what_a_target_has(cluster):
         assert max(most) <= 3 + 2 + 3, max(most)
     finally:
         cluster.reload_proxy(text)
+
+
+def test_clients_stay_when_passwords_change(cluster):
+    """That of their backend user, and that of the one who asks the targets, of which the proxy is not told."""
+    text = cluster.config.read_text()
+
+    def change(app, monitor):
+        direct.execute(f"ALTER ROLE app PASSWORD '{app}'; ALTER ROLE postgres PASSWORD '{monitor}'")
+        direct.execute("""SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+            WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()""")
+    with cluster.primary.connect() as direct, cluster.connect() as stays:
+        stays.execute("SELECT 1")
+        try:
+            change("next", "unknown")
+            cluster.reload_proxy(text.replace("password: app", "password: next"))
+            assert until(lambda: gets_in(cluster, password="next"), 10)
+            assert stays.execute("SELECT 1").fetchone() == (1,)
+        finally:
+            change("app", "pw")
+            cluster.reload_proxy(text)
+            assert until(lambda: gets_in(cluster), 10)
+
+
+def test_busy_clients_leave_places_to_those_with_other_flags(maria):
+    stop = threading.Event()
+
+    def work():
+        with maria.connect() as c:
+            while not stop.is_set():
+                c.query("DO SLEEP(0.005)")
+    workers = [threading.Thread(target=work) for _ in range(12)]
+    for worker in workers:
+        worker.start()
+    try:
+        assert until(lambda: any(int(row["waiting"]) > 3 for row in maria.show("pools")), 10)
+        with maria.connect(client_flag=pymysql.constants.CLIENT.FOUND_ROWS) as c:
+            c.query("DO 1")
+    finally:
+        stop.set()
+        for worker in workers:
+            worker.join(30)

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Session state survives changes of backend: several clients share fewer connections, each sees only its own."""
+import asyncio
+import contextlib
 import time
 
+import asyncpg
 import psycopg
 import pytest
 
@@ -194,3 +197,65 @@ def test_abandoned_transactions_are_rolled_back(cluster):
     time.sleep(0.2)
     assert a.execute("SELECT count(*) FROM abandoned").fetchone()[0] == 0
     a.execute("DROP TABLE abandoned")
+
+
+def seen_by_others(cluster, name):
+    """What all backends have of a parameter, for clients who have set nothing."""
+    held = [cluster.connect(autocommit=False) for _ in range(4)]
+    values = {c.execute("SELECT current_setting(%s, true)", [name]).fetchone()[0] or "" for c in held}
+    for c in held:
+        c.close()
+    return values
+
+
+@pytest.mark.parametrize("name, statements", [
+    ("request.jwt.claims", ["SET request.jwt.claims = '42'", "SET request.jwt.role = 'x'"]),
+    ("app.nested", ["BEGIN", "SET app.nested = '42'", "SAVEPOINT s", "SELECT 1 / 0", "ROLLBACK TO s", "COMMIT"]),
+    ("app.prepared", ["PREPARE t (text) AS SELECT set_config('app.prepared', $1, false)", "EXECUTE t ('42')"]),
+])
+def test_a_tenant_is_his_alone(cluster, name, statements):
+    with cluster.connect() as c:
+        for statement in statements:
+            with contextlib.suppress(psycopg.errors.DivisionByZero):
+                c.execute(statement)
+        assert seen_by_others(cluster, name) == {""}
+        assert c.execute(f"SHOW {name}").fetchone()[0] == "42"
+
+
+def test_one_row_of_an_answer_is_enough_to_count(cluster):
+    """asyncpg leaves the portal suspended."""
+    async def go():
+        c = await asyncpg.connect(cluster.url())
+        await c.fetchval("SELECT set_config('app.single', $1, false)", "42")
+        assert seen_by_others(cluster, "app.single") == {""}
+        assert await c.fetchval("SELECT pg_try_advisory_lock($1)", 77)
+        assert len(cluster.pins()) == 1
+        await c.close()
+    asyncio.run(go())
+    assert cluster.no_pins()
+
+
+@pytest.mark.parametrize("statement", [
+    "DO $$ BEGIN PERFORM pg_advisory_lock(78); PERFORM 1 / 0; END $$",
+    "BEGIN; SET work_mem = '9MB'; COMMIT AND CHAIN",
+    "BEGIN; DO 'BEGIN PERFORM pg_advisory_lock(78); END'",
+    "CREATE TABLE IF NOT EXISTS pg_temp.own (x int)",
+])
+def test_who_leaves_takes_all_with_him(cluster, statement):
+    c = cluster.connect()
+    with contextlib.suppress(psycopg.errors.DivisionByZero):
+        c.execute(statement)
+    c.pgconn.finish()
+    left = "SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory') OR EXISTS (SELECT FROM pg_class WHERE relname = 'own')"
+    assert seen_by_others(cluster, "work_mem") == {"4MB"}
+    with cluster.connect() as other:
+        assert until(lambda: not other.execute(left).fetchone()[0], 5)
+
+
+def test_a_temporary_function_keeps_its_backend(cluster):
+    with cluster.connect() as c:
+        c.execute("CREATE FUNCTION pg_temp.f() RETURNS int LANGUAGE sql AS 'SELECT 7'")
+        for _ in range(2):
+            assert c.execute("SELECT pg_temp.f()").fetchone()[0] == 7
+        assert len(cluster.pins()) == 1
+    assert cluster.no_pins()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS from the client to the proxy and from the proxy to the server."""
-import os, pathlib, shutil, subprocess, tempfile
+import os, pathlib, select, shutil, subprocess, tempfile
 
 import psycopg
 import pytest
@@ -66,6 +66,7 @@ def test_certificates_by_name_and_of_clients(tls_cluster, tmp_path):
         own = str(tls_cluster.directory / "cert.pem")
         assert refusal(tls_cluster, host="localhost", sslrootcert=own, **shown) == ""
         assert refusal(tls_cluster, sslmode="require") != ""
+        assert "requires TLS" in refusal(tls_cluster, sslmode="disable")
     finally:
         tls_cluster.reload_proxy(text)
     assert until(lambda: refusal(tls_cluster, sslmode="require") == "", 10)
@@ -162,3 +163,17 @@ def refusal(cluster, **how):
         return ""
     except psycopg.OperationalError as error:
         return str(error)
+
+
+def test_the_rest_of_a_lost_transaction_is_not_run(tls_cluster):
+    """A client that waits for nothing does not see that TLS has said goodbye."""
+    with tls_cluster.servers[0].connect() as server:
+        c = tls_cluster.connect(sslmode="require")
+        c.execute("CREATE TABLE halves (x int)")
+        c.execute("BEGIN")
+        pid = c.execute("SELECT pg_backend_pid()").fetchone()[0]
+        server.execute("SELECT pg_terminate_backend(%s)", [pid])
+        assert until(lambda: select.select([c.pgconn.socket], [], [], 0)[0], 10), "the proxy has given it up"
+        c.pgconn.send_query(b"INSERT INTO halves VALUES (2)")
+    with tls_cluster.connect() as other:
+        assert not until(lambda: other.execute("SELECT count(*) FROM halves").fetchone()[0], 0.5)

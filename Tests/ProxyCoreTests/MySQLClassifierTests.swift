@@ -66,7 +66,7 @@ import Testing
         ("CALL p(1, @sum)", .returnsVariables), ("EXECUTE s USING @a", .returnsVariables),
         ("LOAD DATA INFILE 'f' INTO TABLE t (a, @b)", .returnsVariables),
         ("SHOW WARNINGS", .readsDiagnostics), ("SELECT ROW_COUNT()", .readsDiagnostics),
-        ("SELECT SQL_CALC_FOUND_ROWS 1", .leavesDiagnostics), ("SET TRANSACTION READ ONLY", .oneShot),
+        ("SELECT SQL_CALC_FOUND_ROWS 1", .leavesDiagnostics), ("SET TRANSACTION READ ONLY", .setsTransaction),
         ("ALTER TABLE t ADD b int", .definition), ("UNLOCK TABLES", .unlocksTables),
         ("SET sql_mode = ''", .setsSystemVariable),
         ("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", .setsSystemVariable),
