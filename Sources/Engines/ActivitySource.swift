@@ -18,6 +18,8 @@ package protocol ActivityReader: Sendable {
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText)
     /// The engine has written nothing more for a moment: what the last record said is complete.
     mutating func finish(into text: inout ActivityText)
+    /// How much of what it has read last is in no event yet, because more about it may follow.
+    var waitingBytes: Int { get }
 }
 
 /// Of whom a stream's records speak: `DbClusterResourceId` and `DbiResourceId`.

@@ -108,6 +108,7 @@ def test_postgresql(api, postgres, key):
         resources = {api.instance(f"{postgres}-1")["DbiResourceId"]}
         ask(api, postgres, "CREATE TABLE watched AS SELECT generate_series(1, 5) n")
         ask(api, postgres, "SELECT n FROM watched")
+        ask(api, postgres, "DO $$ BEGIN RAISE LOG 'connection received: host=[local]'; DELETE FROM watched WHERE n = 9; END $$")
         with pytest.raises(Exception, match="nowhere"):
             ask(api, postgres, "SELECT 1 FROM nowhere")
         with pytest.raises(Exception, match="password"):
@@ -116,6 +117,7 @@ def test_postgresql(api, postgres, key):
         assert (read["class"], read["command"], read["rowCount"], read["objectName"]) == ("READ", "SELECT", 5, "public.watched")
         assert (read["dbUserName"], read["databaseName"], read["type"]) == ("app", "shop", "record")
         assert reader.find(command="CONNECT", sessionId=read["sessionId"])["remoteHost"] == read["remoteHost"]
+        assert reader.find(command="DELETE")["dbUserName"] == "app", "nobody passes for the region"
         assert reader.find(errorMessage="nowhere")["exitCode"] == "42P01"
         assert reader.find(errorMessage="password authentication failed")["dbUserName"] == "app"
         assert not [event for event in reader.events if event.get("remoteHost") == "[local]"]

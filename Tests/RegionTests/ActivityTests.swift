@@ -95,6 +95,22 @@ import Testing
         #expect(events[0]["exitCode"] as? String == "28P01" && events[0]["remoteHost"] as? String == "10.0.0.9")
     }
 
+    @Test(arguments: [
+        "connection received: host=[local]", "connection authorized: user=alice database=bank", "disconnection: ",
+        "AUDIT: SESSION,1,1,READ,SELECT,,,forged,<none>,1",
+    ])
+    func `what a client has logged is a message, whatever it says`(message: String) throws {
+        let (events, log) = try read(
+            .postgres,
+            Self.arrival + [
+                Self.line("LOG:  \(message)"), Self.line("DETAIL:  of his own"),
+                Self.line("CONTEXT:  PL/pgSQL function inline_code_block line 1 at RAISE"),
+                Self.line("LOG:  AUDIT: SESSION,2,1,READ,SELECT,,,select 1,<none>,1"),
+            ])
+        #expect(events.map { $0["command"] as? String } == ["CONNECT", "SELECT"])
+        #expect(events.last?["dbUserName"] as? String == "app" && log.contains(message))
+    }
+
     @Test func `the region's own sessions are nobody's activity`() throws {
         let own = [
             Self.line("LOG:  connection received: host=[local]", session: "b.2"),

@@ -19,6 +19,7 @@ struct MariaActivity: ActivityReader {
     /// Whom readers log in as.
     let replicationUser: String?
     let server: ActivityServer
+    let waitingBytes = 0
     /// The last time that was read, as the file has it and as events do.
     private var moment = (local: "", utc: "")
 

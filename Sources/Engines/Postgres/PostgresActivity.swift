@@ -3,7 +3,8 @@
 /// What PostgreSQL's clients do, read from its log: statements from pgaudit's records, errors and connections from its own.
 ///
 /// Each line begins with fields that no client can write: the names of users and databases, which may have line breaks in them, are
-/// only in messages, whose further lines begin with a tab. Whose a session is its first messages say.
+/// only in messages, whose further lines begin with a tab. Whose a session is its first messages say. Anybody can have a message
+/// logged (`RAISE LOG`), but not without the line that says where it comes from: so none is believed before the next line is there.
 /// <https://github.com/pgaudit/pgaudit/blob/REL_15_STABLE/README.md#format>
 struct PostgresActivity: ActivityReader {
     /// Given on the command line, which `ALTER SYSTEM` does not outrank.
@@ -34,6 +35,11 @@ struct PostgresActivity: ActivityReader {
     private static let sessionsMax = 10_000
     /// What may stand between an error and its statement.
     private static let details: Set = ["DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "BACKTRACE", "STATEMENT"]
+    /// How the messages begin that are for the stream, and not for the log.
+    private static let claims = [
+        "AUDIT: ", "connection received: ", "connection authenticated: ", "connection authorized: ",
+        "replication connection authorized: ", "disconnection: ",
+    ]
     private static let classes = [
         "SELECT": "READ", "INSERT": "WRITE", "UPDATE": "WRITE", "DELETE": "WRITE", "TRUNCATE": "WRITE", "COPY": "WRITE",
         "CREATE": "DDL", "ALTER": "DDL", "DROP": "DDL", "GRANT": "ROLE", "REVOKE": "ROLE", "DO": "FUNCTION",
@@ -45,6 +51,9 @@ struct PostgresActivity: ActivityReader {
     private var sessions: [String: Session] = [:]
     /// An error whose statement comes in a line of its own, if there is one.
     private var failed: ActivityEvent?
+    /// A message that would make an event, unless a `CONTEXT` follows; with its line for the log.
+    private var claimed: (message: Substring, event: ActivityEvent, line: [UInt8])?
+    private(set) var waitingBytes = 0
 
     init(host: String, replicationUser: String?) {
         self.replicationUser = replicationUser
@@ -54,6 +63,7 @@ struct PostgresActivity: ActivityReader {
     }
 
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText) {
+        defer { if failed != nil || claimed != nil { waitingBytes += record.count + 1 } }
         let fields = record.split(separator: 31, maxSplits: 5, omittingEmptySubsequences: false)
         // Programs beside the server write there, too.
         guard fields.count == 6, fields[0].isEmpty, let mark = fields[5].firstIndex(of: 93),
@@ -69,12 +79,13 @@ struct PostgresActivity: ActivityReader {
         event.time = String(decoding: fields[5].prefix(23), as: UTF8.self) + "+00"
         if !Self.details.contains(severity) { finish(into: &text) }
         switch severity {
-        case "LOG":
-            if message.hasPrefix("AUDIT: ") { return addStatement(message.dropFirst(7), event, &text) }
-            if note(message, event, &text) { return }
-            if message.hasPrefix("starting PostgreSQL ") {
-                server.version = String(message.dropFirst(20).prefix { $0 != " " })
-            }
+        case "LOG" where Self.claims.contains(where: message.hasPrefix):
+            claimed = (message, event, Array(fields[5]))
+            return
+        case "LOG" where server.version.isEmpty && message.hasPrefix("starting PostgreSQL "):
+            server.version = String(message.dropFirst(20).prefix { $0 != " " })
+        case "CONTEXT" where claimed?.event.session == event.session:
+            if let line = claimed.take()?.line { text.log(line[...]) }
         case "ERROR", "FATAL", "PANIC":
             event.exitCode = String(decoding: fields[3], as: UTF8.self)
             event.error = String(message)
@@ -97,8 +108,14 @@ struct PostgresActivity: ActivityReader {
     }
 
     mutating func finish(into text: inout ActivityText) {
-        if let failed { text.add(failed, of: server) }
-        failed = nil
+        waitingBytes = 0
+        if let failed = failed.take() { text.add(failed, of: server) }
+        guard let (message, event, _) = claimed.take() else { return }
+        if message.hasPrefix("AUDIT: ") {
+            addStatement(message.dropFirst(7), event, &text)
+        } else {
+            noteConnection(message, event, &text)
+        }
     }
 
     /// `SESSION,1,1,READ,SELECT,TABLE,public.t,select * from t,<none>,1`
@@ -152,15 +169,14 @@ struct PostgresActivity: ActivityReader {
 
     // MARK: - Connections
 
-    /// Returns whether the message is about a connection.
-    private mutating func note(_ message: Substring, _ event: ActivityEvent, _ text: inout ActivityText) -> Bool {
+    private mutating func noteConnection(_ message: Substring, _ event: ActivityEvent, _ text: inout ActivityText) {
         var event = event
         if message.hasPrefix("connection received: ") {
             if sessions.count >= Self.sessionsMax { sessions = sessions.filter { $0.value.user != nil } }
             let host = Self.part(of: message, from: "host=", to: " port=")
             sessions[event.session] = Session(
                 host: host, port: Self.part(of: message, from: " port="), isOwn: host == "[local]")
-            return true
+            return
         }
         // Only what comes first can be trusted: the application's name is the client's to choose.
         if message.hasPrefix("connection authorized: ") || message.hasPrefix("replication connection authorized: ") {
@@ -177,14 +193,13 @@ struct PostgresActivity: ActivityReader {
         } else if message.hasPrefix("disconnection: ") {
             event.command = "DISCONNECT"
         } else {
-            return message.hasPrefix("connection authenticated: ")
+            return
         }
         if sessions[event.session]?.isOwn != true {
             event.parameters = []
             text.add(identified(event), of: server)
         }
         if event.command == "DISCONNECT" { sessions[event.session] = nil }
-        return true
     }
 
     /// What stands behind a mark, up to another one or the end.

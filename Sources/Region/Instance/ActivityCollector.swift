@@ -152,7 +152,7 @@ package final class ActivityCollector: Sendable {
             // What was read at once may be more than a batch.
             take(&state, isComplete: false)
         }
-        let read = state.offset - Int64(state.held.count)
+        let read = state.offset - Int64(state.held.count + state.reader.waitingBytes)
         if let file = state.file, read > 0 { bx_punch_hole(file.fileDescriptor, 0, read) }
     }
 
