@@ -27,7 +27,7 @@ package struct IAMPattern: Sendable {
     /// Nil if a variable is not written as `${KEY}` or `${KEY, 'VALUE'}`.
     init?(_ text: String, _ reading: Reading) {
         var parts: [Part] = []
-        var rest = Array((reading.ignoresCase ? text.lowercased() : text).unicodeScalars)[...]
+        var rest = Self.scalars(text, ignoringCase: reading.ignoresCase)[...]
         while let scalar = rest.popFirst() {
             switch scalar {
             case "*" where reading.hasWildcards: parts.append(.any)
@@ -43,6 +43,11 @@ package struct IAMPattern: Sendable {
         }
         self.parts = parts
         ignoresCase = reading.ignoresCase
+    }
+
+    /// Names are looked up as Swift compares them, to which the Kelvin sign is a K. So it is here, or it would lead past a `Deny`.
+    private static func scalars(_ text: String, ignoringCase: Bool) -> [Unicode.Scalar] {
+        (ignoringCase ? text.lowercased() : text).unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }
     }
 
     /// - Parameter content: what is between the braces
@@ -71,7 +76,7 @@ package struct IAMPattern: Sendable {
     ///   with several, matches nothing.
     package func matches(_ text: String, in context: [String: [String]]) -> Bool {
         guard let parts = resolved(in: context) else { return false }
-        let text = Array((ignoresCase ? text.lowercased() : text).unicodeScalars)
+        let text = Self.scalars(text, ignoringCase: ignoresCase)
         var (part, position) = (0, 0)
         // Where to go on when what follows the last `*` does not fit: that one then stands for a character more.
         var retry: (part: Int, position: Int)?
@@ -103,9 +108,7 @@ package struct IAMPattern: Sendable {
             }
             let values = context[key] ?? []
             guard let value = values.isEmpty ? standard : values.first, values.count < 2 else { return nil }
-            for scalar in (ignoresCase ? value.lowercased() : value).unicodeScalars {
-                resolved.append(.character(scalar))
-            }
+            resolved += Self.scalars(value, ignoringCase: ignoresCase).map(Part.character)
         }
         return resolved
     }

@@ -20,15 +20,15 @@ package enum QueryCodec {
 
         /// Throws `MalformedInput` for what is no form, and when there is too much of it.
         package init(form bytes: some Collection<UInt8>) throws(AWSError) {
-            let pairs = PercentEncoding.form(bytes)
-            guard pairs.count <= QueryCodec.parametersMax else {
+            guard bytes.count(where: { $0 == UInt8(ascii: "&") }) < QueryCodec.parametersMax else {
                 throw .malformed("The request has more than \(QueryCodec.parametersMax) parameters.")
             }
-            for (name, value) in pairs {
+            for (name, value) in PercentEncoding.form(bytes) {
                 guard let name = String(validating: name, as: UTF8.self),
                     let value = String(validating: value, as: UTF8.self)
                 else { throw .malformed("The request is not UTF-8.") }
-                let parts = name.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
+                let parts = name.split(separator: ".", maxSplits: QueryCodec.depthMax, omittingEmptySubsequences: false)
+                    .map(String.init)
                 guard parts.count <= QueryCodec.depthMax else {
                     throw .malformed("The parameter name \(name.prefix(100)) is too deep.")
                 }

@@ -275,8 +275,11 @@ extension SignatureV4 {
 
         /// A header that is not signed could be anyone's: the host and all of AWS's own have to be.
         private func checkCoverage(_ request: HTTPRequestMessage) throws(AWSError) {
-            guard signedHeaders == signedHeaders.sorted(), signedHeaders.allSatisfy({ $0 == $0.lowercased() }) else {
-                throw Self.incomplete("SignedHeaders must be in lower case and sorted.")
+            // One that is named over and over would make gigabytes to hash.
+            guard zip(signedHeaders, signedHeaders.dropFirst()).allSatisfy({ $0 < $1 }),
+                signedHeaders.allSatisfy({ $0 == $0.lowercased() })
+            else {
+                throw Self.incomplete("SignedHeaders must be in lower case, sorted, and each there once.")
             }
             let covered = Set(signedHeaders)
             let own = request.headers.map(\.name).filter { $0 == "host" || $0.hasPrefix("x-amz-") }

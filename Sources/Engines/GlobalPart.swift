@@ -10,7 +10,7 @@ package struct GlobalPart: Codable, Hashable, Sendable {
     package var followers: [String]
     /// How many members there are in other regions, whether or not their addresses are known yet; nil: an older version has not said.
     package var otherMembers: Int?
-    /// The number of the newest failover that may have lost writes. What a secondary cluster has from before may never have been so:
+    /// Stands for the newest failover that may have lost writes. What a secondary cluster has from before may never have been so:
     /// it is filled anew.
     package var lossTerm: Int
 

@@ -11,7 +11,7 @@ struct S3Refusal: Error, CustomStringConvertible {
     var region: String?
 
     /// Whether it may say yes a moment later.
-    var isPassing: Bool { status >= 500 || status == 429 || status == 408 }
+    var isPassing: Bool { status >= 500 || status == 429 || status == 408 || code == "RequestTimeout" }
     /// Whether there is no such object.
     var isAbsence: Bool { status == 404 && code != "NoSuchBucket" }
 

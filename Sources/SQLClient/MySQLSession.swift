@@ -10,6 +10,7 @@ internal import ProxyCore
 final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a time; `end` reads what never changes.
     private static let payloadBytesMax = 16 << 20
     private static let syntaxError: UInt16 = 1064
+    private static let deadlock: UInt16 = 1213
 
     private let server: SQLServer
     private let login: SQLLogin
@@ -17,6 +18,8 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
     private let connectionID: UInt32
     private var buffer: ByteBuffer
     private var reader = MySQLPayloadReader(limit: MySQLSession.payloadBytesMax)
+    /// Whether the server has given the transaction up. Unlike PostgreSQL it would go on with the statements that follow.
+    private var isRolledBack = false
 
     init(_ server: SQLServer, _ login: SQLLogin) throws {
         let stream = try ServerStream(to: server)
@@ -87,9 +90,14 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         return first.result
     }
 
-    func begin() throws { try command("START TRANSACTION") }
+    func begin() throws {
+        // Also what follows a deadlock or an implicit commit waits for `finish`.
+        try command("SET autocommit = 0")
+        try command("START TRANSACTION")
+    }
 
     func finish(commits: Bool) throws -> Bool {
+        let commits = commits && !isRolledBack
         try command(commits ? "COMMIT" : "ROLLBACK")
         return commits
     }
@@ -197,7 +205,9 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
     private func answer() throws -> ByteBuffer {
         let payload = try receive()
         guard Self.first(payload) == 0xff else { return payload }
-        throw Self.failure(try MySQLServerError(reading: payload))
+        let error = try MySQLServerError(reading: payload)
+        if error.code == Self.deadlock { isRolledBack = true }
+        throw Self.failure(error)
     }
 
     private func receive() throws -> ByteBuffer {

@@ -6,7 +6,8 @@ internal import ProxyCore
 /// A statement with named parameters, as its server takes it: `:name` becomes `$1` for PostgreSQL, each time the same
 /// for a name, and `?` for MySQL.
 ///
-/// What is quoted or in a comment is left as it is, and so is what follows another colon, as in `::int`.
+/// What is quoted or in a comment is left as it is, and so is what follows another colon, as in `::int`. A number is a name, too, as
+/// Drizzle writes them, but not between square brackets, where it may end a slice: `x[1:2]`.
 package struct NamedStatement: Sendable, Equatable {
     package private(set) var text = ""
     /// Whose values the placeholders take, in their order.
@@ -21,12 +22,14 @@ package struct NamedStatement: Sendable, Equatable {
             case .postgres:
                 var scanner = SQLScanner(bytes)
                 rewrite(source, isNumbered: true) {
-                    (scanner.next() == .word, scanner.tokenStart..<scanner.index)
+                    let token = scanner.next()
+                    return (token == .word || token == .number, scanner.tokenStart..<scanner.index)
                 }
             case .mariadb:
                 var scanner = MySQLScanner(bytes)
                 rewrite(source, isNumbered: false) {
-                    (scanner.next() == .word, scanner.tokenStart..<scanner.index)
+                    let token = scanner.next()
+                    return (token == .word || token == .number, scanner.tokenStart..<scanner.index)
                 }
             }
         }
@@ -44,6 +47,7 @@ package struct NamedStatement: Sendable, Equatable {
         // Behind the newest colon, and where a name makes a parameter with it.
         var (afterColon, nameStart) = (-1, -1)
         var hasEnded = false
+        var brackets = 0
         while true {
             let (isWord, range) = next()
             guard let first = source[range].first else { break }
@@ -51,7 +55,9 @@ package struct NamedStatement: Sendable, Equatable {
             if symbol == UInt8(ascii: ":") {
                 nameStart = range.lowerBound == afterColon ? -1 : range.upperBound
                 afterColon = range.upperBound
-            } else if isWord, range.lowerBound == nameStart {
+            } else if symbol == UInt8(ascii: "[") || symbol == UInt8(ascii: "]") {
+                brackets += symbol == UInt8(ascii: "[") ? 1 : -1
+            } else if isWord, range.lowerBound == nameStart, brackets == 0 || !(48...57).contains(first) {
                 let name = String(decoding: source[range], as: UTF8.self)
                 if numbers[name] == nil || !isNumbered {
                     names.append(name)

@@ -202,6 +202,26 @@ def test_postgres_does_not_commit_what_has_failed(postgres_data):
     assert told["transactionStatus"] == "Rollback Complete"
 
 
+def test_maria_does_not_commit_the_rest_of_what_a_deadlock_has_ended(maria_data):
+    client, names = maria_data.client, maria_data.names
+    maria_data.run("CREATE TABLE locked (id INT PRIMARY KEY, n INT)")
+    maria_data.run("INSERT INTO locked VALUES (0, 0), (1, 0), (2, 0)")
+    both = [client.begin_transaction(**names)["transactionId"] for _ in range(2)]
+
+    def add(who, row):
+        return maria_data.run("UPDATE locked SET n = n + 1 WHERE id = :1", {"1": row}, transactionId=both[who])
+
+    for who in (0, 1):
+        add(who, who)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        errors = [call.exception() for call in [pool.submit(add, who, 1 - who) for who in (0, 1)]]
+    [victim] = [who for who in (0, 1) if "1213" in str(errors[who])]
+    add(victim, 2)
+    told = [client.commit_transaction(**names, transactionId=one)["transactionStatus"] for one in both]
+    assert (told[victim], told[1 - victim]) == ("Rollback Complete", "Transaction Committed")
+    assert maria_data.rows("SELECT n FROM locked ORDER BY id") == [[1], [1], [0]]
+
+
 def test_batches(data, table):
     def batch(*ids, **more):
         sets = [parameters(id=number, note=f"row {number}") for number in ids]

@@ -5,6 +5,7 @@ import base64
 import http.server
 import json
 import pathlib
+import socket
 import subprocess
 import tempfile
 import threading
@@ -43,6 +44,24 @@ def test_what_is_asked_for_is_there(etcd, etcd_api):
     assert not (etcd_api.region.directory / "control.sqlite").exists()
     etcd_api.rds.delete_db_subnet_group(DBSubnetGroupName=name)
     assert f"/borealis/one/doc/subnetGroup/{name}" not in keys(etcd, "/borealis/one/doc/")
+
+
+@pytest.mark.long
+def test_a_member_that_is_silent_holds_nobody_up(etcd):
+    """Nor does a name that begins with an accent, when it is read again."""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        members = etcd.replace("//", f"//127.0.0.1:{silent.getsockname()[1]},")
+        with running("--no-demo", "--state", f"{members}/silent") as api:
+            name = "\N{COMBINING ACUTE ACCENT}x"
+            api.client("cloudwatch").put_metric_alarm(
+                AlarmName=name, Namespace="AWS/RDS", MetricName="CPUUtilization", Statistic="Average", Period=60,
+                EvaluationPeriods=1, Threshold=1, ComparisonOperator="GreaterThanThreshold")
+            api.kill_control_plane()
+            api.wait_answers()
+            first = api.region.process("control")
+            with pytest.raises(AssertionError):
+                until("its lease runs out", lambda: api.region.process("control") != first, 15)
+            assert [alarm["AlarmName"] for alarm in api.client("cloudwatch").describe_alarms()["MetricAlarms"]] == [name]
 
 
 def test_the_place_is_fixed(etcd_api):

@@ -6,7 +6,7 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from conftest import ONCE
+from conftest import ONCE, PASSWORD
 from test_audit import found
 from test_protocol import code
 
@@ -117,6 +117,21 @@ def test_what_is_denied_explicitly(api, user):
     assert all(text.endswith(end) for text in refusals), refusals
 
 
+def test_no_name_leads_past_a_denial(api, user):
+    demo = api.cluster("demo")
+    guest = user(statement("Allow", "*"), statement("Deny", "*", [
+        demo["DBClusterArn"], "arn:aws:cloudwatch:*:*:alarm:prod-*", "arn:aws:iam::*:role/Keeper"]))
+    guest.refusal(guest.client("cloudwatch").disable_alarm_actions, AlarmNames=["test-lag", "prod-lag"])
+    guest.client("cloudwatch").disable_alarm_actions(AlarmNames=["test-lag"])
+    guest.refusal(guest.client("iam").delete_role, RoleName="\N{KELVIN SIGN}eeper")
+    decoy = demo["DbClusterResourceId"].lower()
+    api.rds.create_db_cluster(DBClusterIdentifier=decoy, Engine="aurora-postgresql", MasterUsername="app", MasterUserPassword=PASSWORD)
+    guest.refusal(
+        guest.client("rds").restore_db_cluster_to_point_in_time, DBClusterIdentifier=api.name(),
+        SourceDbClusterResourceId=demo["DbClusterResourceId"], UseLatestRestorableTime=True, RestoreType="copy-on-write")
+    api.rds.delete_db_cluster(DBClusterIdentifier=decoy, SkipFinalSnapshot=True)
+
+
 def test_keys_and_secrets(api, user):
     kms, secrets, name = api.client("kms"), api.client("secretsmanager"), api.name("app/db")
     keys = [kms.create_key()["KeyMetadata"] for _ in range(2)]
@@ -173,6 +188,9 @@ def test_conditions(api, user):
     group = {"DBSubnetGroupDescription": "d", "SubnetIds": SUBNETS}
     one.refusal(rds.create_db_subnet_group, DBSubnetGroupName=name, **group)
     one.refusal(rds.create_db_subnet_group, DBSubnetGroupName=name, Tags=[{"Key": "team", "Value": "web"}], **group)
+    twins = [{"Key": "env", "Value": "prod"}, {"Key": "ENV", "Value": "test"}]
+    other = user(statement("Allow", "*"), statement("Deny", "*", condition={"StringEquals": {"aws:RequestTag/env": "prod"}}))
+    other.refusal(other.client("rds").create_db_subnet_group, DBSubnetGroupName=name, Tags=twins, **group)
     rds.create_db_subnet_group(DBSubnetGroupName=name, Tags=[{"Key": "team", "Value": one.name}], **group)
     api.rds.create_db_subnet_group(DBSubnetGroupName=bare, **group)
     one.refusal(rds.delete_db_subnet_group, DBSubnetGroupName=bare)

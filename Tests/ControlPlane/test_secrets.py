@@ -59,6 +59,11 @@ def test_a_request_that_is_repeated_makes_no_second_secret(api):
     again = secrets.create_secret(**request)
     assert (again["ARN"], again["VersionId"]) == (made["ARN"], made["VersionId"])
     refused("ResourceExistsException", secrets.create_secret, **{**request, "SecretString": "two"})
+    secrets.put_secret_value(SecretId=name, SecretString="two")
+    late = {"SecretId": name, "ClientRequestToken": request["ClientRequestToken"]}
+    assert secrets.put_secret_value(**late, SecretString="one")["VersionId"] == made["VersionId"]
+    refused("ResourceExistsException", secrets.put_secret_value, **late, SecretString="three")
+    assert secrets.get_secret_value(SecretId=name)["SecretString"] == "two"
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
 
 

@@ -282,6 +282,16 @@ import Testing
         #expect(try Self.json(records[0]).contains(#""serviceEventDetails":{"omitted":3}"#))
     }
 
+    @Test func `padding hides nothing, and takes little room where the call is not allowed`() throws {
+        var record = Self.stranger()
+        let padding = AWSValue.string(String(repeating: "x", count: 1 << 20))
+        record.begin("DisableAlarmActions", ["AlarmNames": [padding, "shop-lag"]], of: .cloudWatch)
+        #expect(try Self.json(record).contains("shop-lag") && Self.json(record).utf8.count < 128 << 10)
+        let request = HTTPRequestMessage(method: "POST", path: "/", query: "", headers: [], body: [])
+        record.refuse(AWSError("AccessDenied", "No.", status: 403), request, to: .cloudWatch)
+        #expect(try Self.json(record).contains("shop-lag") && Self.json(record).utf8.count < 4 << 10)
+    }
+
     @Test func `strangers cannot fill the disk by being refused`() {
         var queue = AuditQueue()
         for _ in 0...AuditQueue.strangersPerHourMax { _ = queue.add(Self.stranger(), at: Self.noon) }

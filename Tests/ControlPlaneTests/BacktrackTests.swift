@@ -61,6 +61,9 @@ import Testing
         #expect(asked["Status"]?.string == "applying")
         #expect(fixture.keeper.state.clusters["c"]?.status.rawValue == "backtracking")
         #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")
+        #expect(
+            await refusal { try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"]) }
+                == "InvalidDBClusterStateFault")
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
         let moments = await plane.backtracks.values
         #expect(moments.count == 1 && abs((moments.first ?? .now).timeIntervalSince(Self.past(1800))) < 300)
@@ -78,6 +81,9 @@ import Testing
         _ = try await goBack(60)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
         #expect(fixture.keeper.state.backtracks.values.map(\.status) == [.failed])
+        // A snapshot that is asked for first has what was before.
+        _ = try await perform("CreateDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "before"])
+        #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")
     }
 
     @Test(.mustEnd) func `a window that is shorter than wanted is among the events until it is not`()

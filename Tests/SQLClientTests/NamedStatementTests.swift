@@ -13,6 +13,10 @@ import Testing
             ("SELECT 1 -- :a\n, /* :a /* :a */ :a */ :b", "SELECT 1 -- :a\n, /* :a /* :a */ :a */ $1", ["b"]),
             ("CALL f(x := :b)", "CALL f(x := $1)", ["b"]),
             ("SELECT :größe_1", "SELECT $1", ["größe_1"]),
+            (
+                "SELECT x[:2] FROM t WHERE a=:2 AND b IN (:1,:2)", "SELECT x[:2] FROM t WHERE a=$1 AND b IN ($2,$1)",
+                ["2", "1"]
+            ),
             ("", "", []),
         ] as [(String, String?, [String])])
     func `PostgreSQL's placeholders have numbers`(sql: String, text: String?, names: [String]) {
@@ -24,6 +28,7 @@ import Testing
     @Test(
         arguments: [
             ("SELECT :a, :b, :a", "SELECT ?, ?, ?", ["a", "b", "a"]),
+            ("SELECT :1, :2", "SELECT ?, ?", ["1", "2"]),
             ("SELECT ':a', '\\':a', \":a\", `:a`, :b", "SELECT ':a', '\\':a', \":a\", `:a`, ?", ["b"]),
             ("SELECT @v := :b # :a\n, 1 -- :a\n /* :a */", "SELECT @v := ? # :a\n, 1 -- :a\n /* :a */", ["b"]),
         ])

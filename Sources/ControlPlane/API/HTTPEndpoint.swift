@@ -46,7 +46,8 @@ struct HTTPEndpoint: Sendable {
 
     /// Serves until the task is cancelled.
     func run(onListening: @escaping @Sendable () -> Void) async throws {
-        let plain = HTTPServerBuilder.http1(configuration: .init(additionalChannelHandlers: filters()))
+        let plain = HTTPServerBuilder.http1(
+            configuration: .init(additionalChannelHandlers: filters(), idleTimeout: .minutes(2)))
         try await Application(
             responder: CallbackResponder<CallContext> { try await respond(to: $0, from: $1.source) },
             server: try place.map { try .tls(plain, tlsConfiguration: $0.tls()) } ?? plain,

@@ -34,6 +34,17 @@ struct Input: Sendable {
         return found
     }
 
+    /// Refuses texts that have more characters than they may, by their members' names.
+    func limit(_ lengths: KeyValuePairs<String, Int>) throws(AWSError) {
+        for (name, lengthMax) in lengths {
+            let texts = strings(name) ?? [string(name) ?? ""]
+            // One `Character` may have any length.
+            guard texts.allSatisfy({ $0.unicodeScalars.count <= lengthMax }) else {
+                throw .invalidValue("\(name) has at most \(lengthMax) characters.")
+            }
+        }
+    }
+
     /// The name of a new resource, in lower case: letters, digits and single hyphens, with a letter in front.
     func identifier(_ name: String, lengthMax: Int = 63) throws(AWSError) -> String {
         let text = try required(name)
@@ -79,19 +90,23 @@ struct Input: Sendable {
 
     func tags() throws(AWSError) -> [Tag] {
         var tags: [Tag] = []
-        for item in structures("Tags") ?? [] {
-            guard let key = item.string("Key"), (1...128).contains(key.count), !key.lowercased().hasPrefix("aws:")
+        let items = structures("Tags") ?? []
+        guard items.count <= Quota.tagsPerResource else { throw .invalidValue(TagChange.tooMany) }
+        for item in items {
+            guard let key = item.string("Key"), (1...128).contains(key.unicodeScalars.count),
+                !key.lowercased().hasPrefix("aws:")
             else {
                 throw .invalidValue("A tag's key has between 1 and 128 characters and does not begin with aws:.")
             }
             let text = item.string("Value") ?? ""
-            guard text.count <= 256 else { throw .invalidValue("A tag's value has at most 256 characters.") }
+            guard text.unicodeScalars.count <= 256 else {
+                throw .invalidValue("A tag's value has at most 256 characters.")
+            }
             guard !tags.contains(where: { $0.key == key }) else {
                 throw .invalidValue("Duplicate tag keys found: \(key).")
             }
             tags.append(Tag(key: key, value: text))
         }
-        guard tags.count <= Quota.tagsPerResource else { throw .invalidValue(TagChange.tooMany) }
         return tags
     }
 

@@ -20,6 +20,9 @@ package struct AuditRecord: Encodable, Sendable {
 
     /// Longer user agents and messages are cut, as CloudTrail does.
     private static let textLengthMax = 1024
+    /// Of the parameters of a call, and of one that its caller is not allowed.
+    private static let parametersBytesMax = 100 << 10
+    private static let refusedBytesMax = 2 << 10
     private static let noOperation = "Unknown"
     static let management = "Management"
     private static let data = "Data"
@@ -59,9 +62,13 @@ package struct AuditRecord: Encodable, Sendable {
         recipientAccountId = account.id
         sourceIPAddress = origin.address
         vpcEndpointId = origin.endpoint?.id
-        userAgent = request.header("user-agent").map { String($0.prefix(Self.textLengthMax)) }
+        userAgent = request.header("user-agent").map(Self.short)
         requestID = UUID().uuidString.lowercased()
         classify(model)
+    }
+
+    private static func short(_ text: String) -> String {
+        String(decoding: text.utf8.prefix(textLengthMax), as: UTF8.self)
     }
 
     private mutating func classify(_ model: ServiceModel) {
@@ -99,7 +106,8 @@ package struct AuditRecord: Encodable, Sendable {
         classify(model)
         eventName = operation
         readOnly = Self.isRead(operation)
-        requestParameters = AuditValue(input, as: model.operations[operation]?.input, of: model)
+        requestParameters = AuditValue(input, as: model.operations[operation]?.input, of: model).cut(
+            to: Self.parametersBytesMax)
     }
 
     /// Notes the answer to a call that changes something. RDS's answers have their one structure without its name there.
@@ -112,8 +120,10 @@ package struct AuditRecord: Encodable, Sendable {
     /// Notes why a request is refused, and what is known of one that could not be read.
     package mutating func refuse(_ error: AWSError, _ request: HTTPRequestMessage, to model: ServiceModel) {
         errorCode = error.code
+        // Whoever has a key could push the oldest records out with what he is not allowed to do.
+        if error.status == 403 { requestParameters = requestParameters.cut(to: Self.refusedBytesMax) }
         // What an engine says of a statement may have values of rows.
-        errorMessage = isData ? nil : String(error.message.prefix(Self.textLengthMax))
+        errorMessage = isData ? nil : Self.short(error.message)
         if eventName == Self.noOperation, let operation = WireCodec.operation(of: request, model) {
             eventName = operation.name
             readOnly = Self.isRead(operation.name)
@@ -153,6 +163,8 @@ package struct AuditValue: Encodable, Sendable {
     static let null = AuditValue(value: nil)
     /// In place of one that is too long.
     static let omitted = AuditValue(value: ["omitted": true])
+    /// What an item or a member gets at least of a value that is cut, or else it is left out.
+    private static let shareBytesMin = 64
 
     private let value: AWSValue?
 
@@ -172,6 +184,40 @@ package struct AuditValue: Encodable, Sendable {
             only.structure != nil
         else { return self }
         return AuditValue(value: only)
+    }
+
+    /// With about so many bytes at most. What is long gives way to what is short: no padding hides what a call was about.
+    func cut(to bytesMax: Int) -> AuditValue { AuditValue(value: value.map { Self.cut($0, to: bytesMax) }) }
+
+    private static func cut(_ value: AWSValue, to room: Int) -> AWSValue {
+        guard size(value) > room else { return value }
+        switch value {
+        case .string(let text): return .string(String(decoding: text.utf8.prefix(room), as: UTF8.self) + "…")
+        case .list(let items):
+            let kept = items.prefix(room / shareBytesMin)
+            return .list(kept.map { cut($0, to: room / kept.count) } + (kept.count < items.count ? ["…"] : []))
+        case .structure(let members):
+            let kept = members.sorted { $0.key < $1.key }.prefix(room / shareBytesMin)
+            return .structure(
+                Dictionary(
+                    kept.map {
+                        (
+                            String(decoding: $0.key.utf8.prefix(shareBytesMin), as: UTF8.self),
+                            cut($0.value, to: room / kept.count)
+                        )
+                    }
+                ) { $1 })
+        default: return value
+        }
+    }
+
+    private static func size(_ value: AWSValue) -> Int {
+        switch value {
+        case .string(let text): text.utf8.count + 3
+        case .list(let items): items.reduce(2) { $0 + size($1) }
+        case .structure(let members): members.reduce(2) { $0 + $1.key.utf8.count + 3 + size($1.value) }
+        default: 8
+        }
     }
 
     private static func show(_ value: AWSValue, _ shape: Shape, _ model: ServiceModel) -> AWSValue {

@@ -53,6 +53,13 @@ package struct ReaderScaler: Sendable {
         let isSettled = cluster.status == .available && members.allSatisfy { $0.status == .available }
         let last = target.activities.first
         if let activity = last, activity.ended == nil {
+            if let broken = readers.first(where: { $0.status == .incompatibleParameters }) {
+                return try await end(
+                    activity, of: id, failure: "\(broken.id) does not start with its parameters.", now: now)
+            }
+            if readers.count < activity.readers, activity.readers > target.readers.upperBound {
+                return try await end(activity, of: id, failure: "MaxCapacity has been lowered.", now: now)
+            }
             do {
                 guard try await !approach(activity.readers, from: readers, like: writer, cluster), isSettled else {
                     return

@@ -40,7 +40,10 @@ extension CloudWatchService {
 
     private func alarm(_ input: Input) throws(AWSError) -> AlarmRecord {
         let name = try input.required("AlarmName")
-        guard name.count <= 255 else { throw .invalidValue("AlarmName has at most 255 characters.") }
+        try input.limit(["AlarmName": 255, "AlarmDescription": 1024, "Namespace": 255, "MetricName": 255, "Unit": 255])
+        guard !name.utf8.contains(where: { $0 < 32 }) else {
+            throw .invalidValue("AlarmName has no control characters.")
+        }
         let statistic = try self.statistic(input)
         let period = try Self.period(input.integer("Period"))
         guard let threshold = input.double("Threshold"), threshold.isFinite else {
@@ -119,6 +122,7 @@ extension CloudWatchService {
         guard let wanted = AlarmRecord.State(rawValue: try input.required("StateValue")) else {
             throw AWSError.invalidValue("StateValue is OK, ALARM or INSUFFICIENT_DATA.")
         }
+        try input.limit(["StateReason": 1023, "StateReasonData": 4000])
         let (reason, data) = (input.string("StateReason") ?? "", input.string("StateReasonData"))
         if let data, (try? JSONSerialization.jsonObject(with: Data(data.utf8))) == nil {
             throw fault("InvalidFormatFault", "StateReasonData is not JSON.")

@@ -91,7 +91,9 @@ extension AlarmRecord {
         }
     }
 
-    func arn(_ account: Account) -> String { "arn:aws:cloudwatch:\(account.region):\(account.id):alarm:\(id)" }
+    func arn(_ account: Account) -> String { Self.arnPrefix(account) + id }
+
+    static func arnPrefix(_ account: Account) -> String { "arn:aws:cloudwatch:\(account.region):\(account.id):alarm:" }
 }
 
 extension DesiredState {

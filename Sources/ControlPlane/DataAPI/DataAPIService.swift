@@ -156,7 +156,7 @@ struct DataAPIService: AWSService {
         guard sql.contains(where: { !$0.isWhitespace }) else {
             throw fault("ValidationException", "There is no statement in sql.")
         }
-        guard sql.count <= Self.statementLengthMax else {
+        guard sql.unicodeScalars.count <= Self.statementLengthMax else {
             throw fault(
                 "ValidationException",
                 "Number of characters in SQLStatement is longer than \(Self.statementLengthMax)")

@@ -94,7 +94,9 @@ package actor GlobalReconciler {
         let writer = found?.writer
         // Where it was in what is thrown away means nothing.
         let counts = !part.isPrimary && !isNews && found?.isFilled == true
-        let progress = RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: writer?.lagMilliseconds)
+        // One that has lost its stream has a lag that grows for ever.
+        let lag = writer?.lagMilliseconds.flatMap { $0 < Self.catchUpSecondsMax * 1000 ? $0 : nil }
+        let progress = RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag)
         await link.note(counts ? progress : nil, of: global.id)
         guard global.primary == account.region else { return }
         if global.isHandingOver {

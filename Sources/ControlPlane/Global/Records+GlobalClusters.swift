@@ -51,7 +51,7 @@ package struct GlobalClusterRecord: StateRecord {
     package var tags: [Tag]
     package var term: Term
     package var revision = 0
-    /// The number of the newest term that began with a failover which may have lost writes; 0: there was none.
+    /// Tells the newest failover that may have lost writes from all others; 0: there was none.
     package var lossTerm = 0
     package var members: [Member] = []
     /// The primary cluster's region; nil: there is no member yet.
@@ -165,7 +165,8 @@ extension GlobalClusterRecord {
     package mutating func takeOver(in region: String) {
         transition = Transition(from: primary ?? region, to: region, allowsDataLoss: true, began: .now)
         begin(with: region, decidedBy: region)
-        lossTerm = term.number
+        // Another region may begin a term of this number at the same time.
+        lossTerm = term.number << 32 | Int(UInt32.random(in: 0 ... .max))
     }
 
     private mutating func begin(with region: String, decidedBy decider: String) {

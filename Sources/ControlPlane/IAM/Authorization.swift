@@ -104,7 +104,9 @@ struct Authorization: Sendable {
         var tagKeys = input.strings("TagKeys") ?? input.strings("tagKeys") ?? []
         for (key, value) in listed + ["Tags", "tags"].flatMap({ input.texts($0).map { ($0.key, $0.value) } }) {
             tagKeys.append(key)
-            for prefix in ["aws:requesttag/", "rds:req-tag/"] { context[prefix + key.lowercased()] = [value] }
+            for prefix in ["aws:requesttag/", "rds:req-tag/"] {
+                context[prefix + key.lowercased(), default: []].append(value)
+            }
         }
         context["aws:tagkeys"] = tagKeys
         return context

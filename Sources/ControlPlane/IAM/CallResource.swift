@@ -33,7 +33,7 @@ struct CallResource: Sendable {
         let second = isEC2 ? "ec2:resourcetag/" : "rds:\(parts.dropFirst(5).first ?? "")-tag/"
         var context = facts
         for (key, value) in tags {
-            for prefix in ["aws:resourcetag/", second] { context[prefix + key.lowercased()] = [value] }
+            for prefix in ["aws:resourcetag/", second] { context[prefix + key.lowercased(), default: []].append(value) }
         }
         return context
     }
@@ -60,6 +60,17 @@ extension SecretsService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard let name = input.string("SecretId") ?? input.string("Name") else { return [] }
         return [CallResource(secret: name, in: keeper.state, of: account)]
+    }
+}
+
+extension CloudWatchService {
+    /// The alarms that a call names. Metrics have no ARNs.
+    func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        let alarms = keeper.state.alarms
+        let prefix = AlarmRecord.arnPrefix(account)
+        let tagged = input.string("ResourceARN").map { String($0.trimmingPrefix(prefix)) }
+        let names = (input.strings("AlarmNames") ?? []) + [input.string("AlarmName"), tagged].compactMap(\.self)
+        return names.map { CallResource(arn: prefix + $0, tags: alarms[$0]?.tags ?? []) }
     }
 }
 

@@ -21,8 +21,13 @@ extension IAMService {
             context[try entry.required("ContextKeyName").lowercased()] = entry.strings("ContextKeyValues") ?? []
         }
         let resources = input.strings("ResourceArns") ?? ["*"]
+        let actions = input.strings("ActionNames") ?? []
+        try input.limit(["ActionNames": 128, "ResourceArns": 2048])
+        guard actions.count * resources.count <= 1000 else {
+            throw Self.invalid("One call simulates at most 1000 pairs of an action and a resource.")
+        }
         var results: [AWSValue] = []
-        for action in input.strings("ActionNames") ?? [] {
+        for action in actions {
             for resource in resources {
                 let decision =
                     switch policies.decide(IAMPolicy.Request(action, on: resource, context: context)) {

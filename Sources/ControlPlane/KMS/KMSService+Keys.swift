@@ -14,7 +14,7 @@ extension KMSService {
         "DisableKey": { try await $0.change($1, .disable) },
         "ScheduleKeyDeletion": { try await $0.scheduleDeletion($1) },
         "CancelKeyDeletion": { try await $0.cancelDeletion($1) },
-        "UpdateKeyDescription": { try await $0.change($1, .describe($1.string("Description") ?? "")) },
+        "UpdateKeyDescription": { try await $0.change($1, .describe(description($1))) },
     ]
 
     static let aliasHandlers: [String: Handler] = [
@@ -54,8 +54,13 @@ extension KMSService {
             throw fault("UnsupportedOperationException", "There is no other region to copy a key to.")
         }
         let made = try await key(
-            .create(description: input.string("Description") ?? "", tags: tags(input), policy: policy(input)))
+            .create(description: Self.description(input), tags: tags(input), policy: policy(input)))
         return ["KeyMetadata": metadata(made)]
+    }
+
+    private static func description(_ input: Input) throws -> String {
+        try input.limit(["Description": 8192])
+        return input.string("Description") ?? ""
     }
 
     private func describe(_ input: Input) async throws -> AWSValue {

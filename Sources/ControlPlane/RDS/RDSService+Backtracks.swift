@@ -34,6 +34,8 @@ extension RDSService {
             }
             guard record.backtrackWindow != nil else { throw refuse("backtrack is not enabled for it") }
             try checkAvailable(record)
+            // They would get what it has afterwards.
+            guard !state.isInUse(record) else { throw refuse("a snapshot or another cluster is being made of it") }
             let members = state.members(of: record.id)
             guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
                 throw refuse("every DB instance of it has to be available, and there has to be one")

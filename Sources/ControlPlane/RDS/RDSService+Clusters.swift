@@ -442,7 +442,7 @@ extension RDSService {
             }
             if let snapshot {
                 // Of a cluster that was to be new nothing is lost.
-                if record.origin != nil { try checkFilled(record) }
+                if record.origin != nil || record.restorable != nil { try checkFilled(record) }
                 try makeSnapshot(snapshot, of: record, tags: [], in: &state)
             }
             // Whoever has made the cluster does not know of these.

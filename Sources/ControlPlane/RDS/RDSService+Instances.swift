@@ -351,6 +351,12 @@ extension RDSService {
                     "FinalDBSnapshotIdentifier can not be specified when deleting a cluster instance.")
             }
             let heirs = state.members(of: cluster.id).filter { $0.id != record.id && $0.status != .deleting }
+            // Its new volume has no data before an instance has run on it.
+            guard !heirs.isEmpty || cluster.status != .backtracking else {
+                throw fault(
+                    "InvalidDBClusterStateFault",
+                    "The last instance of \(cluster.id) cannot be deleted while that is backtracking.")
+            }
             // A writer hands over first, and where instances are being stopped or started nobody can take over.
             guard
                 heirs.isEmpty || !state.isWriter(record, of: cluster)

@@ -34,7 +34,7 @@ extension RDSService {
                 "ValidUpgradeTarget": [], "ExportableLogTypes": AWSValue(offer.kind.logTypes),
                 "SupportsLogExportsToCloudwatchLogs": true, "SupportsReadReplica": false,
                 "SupportedEngineModes": ["provisioned"], "SupportedFeatureNames": [], "Status": "available",
-                "SupportsParallelQuery": false, "SupportsGlobalDatabases": .boolean(offer.kind == .postgres),
+                "SupportsParallelQuery": false, "SupportsGlobalDatabases": .boolean(!offer.isMySQL),
                 "SupportsBabelfish": false,
                 "SupportsLimitlessDatabase": false, "SupportsLocalWriteForwarding": false, "TagList": [],
                 "SupportedCACertificateIdentifiers": AWSValue(Self.authorities),
@@ -67,7 +67,7 @@ extension RDSService {
                 "SupportsPerformanceInsights": .boolean(isComplete), "AvailableProcessorFeatures": [],
                 "SupportedEngineModes": ["provisioned"], "SupportsStorageAutoscaling": false,
                 "SupportsKerberosAuthentication": false, "OutpostCapable": false,
-                "SupportsGlobalDatabases": .boolean(offer.kind == .postgres),
+                "SupportsGlobalDatabases": .boolean(!offer.isMySQL),
                 "SupportsClusters": true, "SupportedNetworkTypes": ["IPV4"], "SupportsHttpEndpoint": true,
             ]
         }

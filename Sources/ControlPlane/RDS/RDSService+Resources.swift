@@ -13,8 +13,7 @@ extension RDSService {
             "cluster",
             [
                 "DBClusterIdentifier", "DBClusterIdentifiers", "NewDBClusterIdentifier", "SourceDBClusterIdentifier",
-                "DbClusterResourceId", "SourceDbClusterResourceId", "ResourceArn", "DbClusterIdentifier",
-                "TargetDbClusterIdentifier",
+                "ResourceArn", "DbClusterIdentifier", "TargetDbClusterIdentifier",
             ]
         ),
         (
@@ -68,6 +67,13 @@ extension RDSService {
                 found += texts.filter { !$0.isEmpty }.map { resource(type, $0, in: state) }
             }
         }
+        // Not by names, for a cluster may be named as another one's resource ID. Of one that is gone there may be backups.
+        for id in ["DbClusterResourceId", "SourceDbClusterResourceId"].compactMap({ input.string($0)?.lowercased() })
+        where !id.isEmpty {
+            let clusters = state.clusters.values + state.retainedBackups.values.map(\.cluster)
+            let owner = clusters.first { $0.resourceID.lowercased() == id }
+            found.append(CallResource(arn: account.arn("cluster", owner?.id ?? id), tags: owner?.tags ?? []))
+        }
         // Tags are of whatever has an ARN.
         if let arn = input.string("ResourceName") {
             let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
@@ -90,10 +96,7 @@ extension RDSService {
     private func find(_ type: String, _ text: String, in state: DesiredState) -> (name: String, tags: [Tag])? {
         let id = text.lowercased()
         switch type {
-        case "cluster":
-            // Of one that is gone there may be backups.
-            let retained = state.retainedBackups.values.first { $0.cluster.resourceID.lowercased() == id }?.cluster
-            return ((try? cluster(text, in: state)) ?? retained).map { ($0.id, $0.tags) }
+        case "cluster": return (try? cluster(text, in: state)).map { ($0.id, $0.tags) }
         case "global-cluster": return (try? globalCluster(text, in: state)).map { ($0.name, $0.tags) }
         case "db": return (try? instance(text, in: state)).map { ($0.id, $0.tags) }
         case "cluster-snapshot": return (try? snapshot(text, in: state)).map { ($0.id, $0.tags) }

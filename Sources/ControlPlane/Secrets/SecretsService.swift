@@ -78,10 +78,14 @@ struct SecretsService: HandlerService {
 
     /// Whether the request for a secret is that which made `known`, from a client that did not hear the answer.
     private func isRepeated(_ made: SecretRecord, _ known: SecretRecord) throws -> Bool {
-        guard known.deletion == nil, let new = made.current, let old = known.current, new.id == old.id,
-            new.isBinary == old.isBinary
-        else { return false }
-        return try box.open(new.value, context: made.arn(account)) == box.open(old.value, context: known.arn(account))
+        guard known.deletion == nil, let new = made.current, let old = known.current, new.id == old.id else {
+            return false
+        }
+        return try value(new, of: made) == value(old, of: known)
+    }
+
+    private func value(_ version: SecretRecord.Version, of secret: SecretRecord) throws -> (String, isBinary: Bool) {
+        (try box.open(version.value, context: secret.arn(account)), version.isBinary)
     }
 
     private func put(_ input: Input) async throws -> AWSValue {
@@ -127,20 +131,33 @@ struct SecretsService: HandlerService {
         try await keeper.update { state in
             var secret = try live(input, in: state)
             try refuseManaged(secret)
-            if let version = try version(input, of: secret, .now), version.id != secret.current?.id {
+            let version = try version(input, of: secret, .now)
+            if let version, try !has(version, in: secret) {
                 secret.previous = secret.current
                 secret.current = version
             }
             try body(&secret)
             secret.changed = .now
             state.secrets[secret.id] = secret
+            // That of a call that is repeated may not be the current one any more.
+            if let version { secret.current = version }
             return answer(secret)
         }
+    }
+
+    /// Whether a call is repeated. Throws if its token is that of another value.
+    private func has(_ version: SecretRecord.Version, in secret: SecretRecord) throws -> Bool {
+        guard let known = secret.versions.first(where: { $0.version.id == version.id })?.version else { return false }
+        guard try value(known, of: secret) == value(version, of: secret) else {
+            throw fault("ResourceExistsException", "The version \(version.id) of the secret has another value.")
+        }
+        return true
     }
 
     private func version(
         _ input: Input, of secret: SecretRecord, _ now: Timestamp
     ) throws -> SecretRecord.Version? {
+        try input.limit(["Description": 2048, "ClientRequestToken": 64])
         let binary = input.bytes("SecretBinary")
         guard let text = input.string("SecretString") ?? binary.map({ Data($0).base64EncodedString() }) else {
             return nil

@@ -2,19 +2,29 @@
 
 internal import Foundation
 internal import NIOSSL
+internal import Synchronization
 
 /// The few calls of etcd's v3 API that the desired state takes, through etcd's JSON gateway
 /// (etcd.io/docs/v3.4/dev-guide/api_grpc_gateway).
 ///
-/// A call is one HTTP request on a connection of its own. Servers are tried in turn; a call that may be repeated with the
-/// same effect is all that is made here.
+/// A call is one HTTP request on a connection of its own. Servers are tried in turn, from the one that
+/// answered last.
 struct EtcdClient: Sendable {
-    /// Longer answers are refused. A page of documents is far below.
+    /// Longer answers are refused. A page of documents of the largest size that etcd takes is below.
     private static let answerBytesMax = 64 << 20
 
     let servers: [EtcdAddress.Server]
     /// Nil: in the clear.
     let tls: TLSConfiguration?
+    /// The index of that server.
+    private let answering = Answering()
+
+    private final class Answering: Sendable { let index = Atomic(0) }
+
+    init(servers: [EtcdAddress.Server], tls: TLSConfiguration?) {
+        self.servers = servers
+        self.tls = tls
+    }
 
     // MARK: - Calls
 
@@ -73,7 +83,7 @@ struct EtcdClient: Sendable {
             let answer: RangeAnswer = try await call(
                 "kv/range",
                 RangeRequest(
-                    key: Self.encode(start), rangeEnd: Self.end(of: prefix), limit: "500",
+                    key: Self.encode(start), rangeEnd: Self.end(of: prefix), limit: "25",
                     revision: revision.map(String.init)))
             revision = revision ?? answer.header.number
             let pairs = try (answer.kvs ?? []).map(Self.pair)
@@ -236,7 +246,11 @@ struct EtcdClient: Sendable {
         let body = try JSONEncoder().encode(request)
         var last = Failure(
             error: ControlError("no etcd server is named", remedy: "write etcd://host:port"), isCertain: true)
-        for server in servers {
+        let first = answering.index.load(ordering: .relaxed)
+        for index in servers.indices.map({ ($0 + first) % servers.count }) {
+            // The first might be carried out after the second, and after what follows that.
+            guard last.isCertain || path != "kv/txn" else { break }
+            let server = servers[index]
             let answer: HTTPCall.Answer
             let url = "\(tls == nil ? "http" : "https")://\(server.host):\(server.port)/v3/\(path)"
             let call = HTTPCall(url: url, tls: tls, answerBytesMax: Self.answerBytesMax)
@@ -261,6 +275,7 @@ struct EtcdClient: Sendable {
             guard let value = try? JSONDecoder().decode(Answer.self, from: answer.body) else {
                 throw Failure(error: Self.unclear(path), isCertain: false)
             }
+            answering.index.store(index, ordering: .relaxed)
             return value
         }
         throw last

@@ -103,11 +103,13 @@ package final class EtcdStateStore: StateStore {
         try await finishBatch()
         let start = "\(prefix)doc/"
         return try await client.all(prefix: start).map { pair in
-            let parts = pair.key.dropFirst(start.count).split(separator: "/", maxSplits: 1)
+            // A slash and an accent behind it are one `Character`.
+            let parts = pair.key.utf8.dropFirst(start.utf8.count).split(separator: UInt8(ascii: "/"), maxSplits: 1).map
+            { String(decoding: $0, as: UTF8.self) }
             guard parts.count == 2 else {
                 throw ControlError("etcd has the key \(pair.key), which cannot be", remedy: "remove it")
             }
-            return StoredDocument(key: StoreKey(kind: String(parts[0]), id: String(parts[1])), value: pair.value)
+            return StoredDocument(key: StoreKey(kind: parts[0], id: parts[1]), value: pair.value)
         }
     }
 
