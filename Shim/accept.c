@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Clients that come through an endpoint: the engine gets their own connections. The protocol is in borealis_client.h.
+// Those that come past the endpoints have to be on its list of guests, if it has one.
 #include "exports.h"
 
 #include "borealis_client.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>
+#include <stdio.h>
 
 static int mailbox = -1;
 static pthread_mutex_t taking = PTHREAD_MUTEX_INITIALIZER;
@@ -74,6 +76,26 @@ static bool is_knock(int fd, uint16_t *port) {
     return true;
 }
 
+// Whether the peer of `fd` is in a range of the file that BOREALIS_GUESTS names, as `10.0.0.0/8` on a line. Without that, everybody is.
+static bool is_guest(int fd) {
+    const char *path = getenv("BOREALIS_GUESTS");
+    struct sockaddr_in from;
+    socklen_t length = sizeof from;
+    if (!path || mailbox < 0 || getpeername(fd, (struct sockaddr *)&from, &length) != 0 || from.sin_family != AF_INET)
+        return true;
+    FILE *list = bx_real.fopen(path, "re");
+    if (!list) return false;
+    char text[INET6_ADDRSTRLEN];
+    unsigned bits;
+    struct in_addr first;
+    bool found = false;
+    while (!found && fscanf(list, " %45[^/]/%u", text, &bits) == 2)
+        found = bits <= 32 && inet_pton(AF_INET, text, &first) == 1 &&
+                (uint64_t)ntohl(first.s_addr ^ from.sin_addr.s_addr) >> (32 - bits) == 0;
+    fclose(list);
+    return found;
+}
+
 // What accept returns for `fd`: itself, or the client that it was a knock for.
 static int welcome(int fd, int flags, struct sockaddr *address, socklen_t *length, socklen_t room) {
     uint16_t port;
@@ -86,6 +108,8 @@ static int welcome(int fd, int flags, struct sockaddr *address, socklen_t *lengt
         return -1;
     }
     if (client < 0) {
+        // No error, after which PostgreSQL would let everybody wait for a tenth of a second.
+        if (!is_guest(fd)) shutdown(fd, SHUT_RDWR);
         bx_track_client(fd, -1);
         return fd;
     }

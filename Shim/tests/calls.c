@@ -226,6 +226,19 @@ static void check_clients(void) {
         MUST(theirs >= 0 && write(theirs, "!", 1) == 1 && read(direct, &byte, 1) == 1 && byte == '!');
         MUST(close(theirs) == 0 && close(direct) == 0);
     }
+    // With a list of guests, others are hung up on.
+    char guests[80];
+    snprintf(guests, sizeof guests, "%s.guests", mailbox);
+    FILE *list = fopen(guests, "w");
+    MUST(list && fputs("2001:db8::/32\n127.0.0.4/31\n", list) >= 0 && fclose(list) == 0 && setenv("BOREALIS_GUESTS", guests, 1) == 0);
+    for (int i = 0; i < 2; i++) {
+        int direct = socket_at(i ? "127.0.0.5" : "127.0.0.6", &from);
+        MUST(connect(direct, (struct sockaddr *)&engine, sizeof engine) == 0);
+        int theirs = accept(server, NULL, NULL);
+        MUST(theirs >= 0 && send(theirs, "!", 1, MSG_NOSIGNAL) == (i ? 1 : -1) && read(direct, &byte, 1) == i);
+        MUST(close(theirs) == 0 && close(direct) == 0);
+    }
+    MUST(unsetenv("BOREALIS_GUESTS") == 0 && unlink(guests) == 0);
     // Out of descriptors: the endpoint learns that its client is not taken.
     struct rlimit limit, tight;
     int client = socket_at("127.0.0.4", &from), knock = socket_at("127.0.0.2", &knocks[0]);

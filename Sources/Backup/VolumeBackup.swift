@@ -47,7 +47,7 @@ package final class VolumeBackup: Sendable {
     ///   - staging: a directory for layers on their way; made when it is needed, and removed
     ///   - historyBytes: of the log, that storage nodes retain
     package init(
-        _ volume: VolumeID, dataKey: DataKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64 = 1 << 30
+        _ volume: VolumeID, dataKey: DataKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64
     ) {
         self.historyBytes = historyBytes
         self.volume = volume

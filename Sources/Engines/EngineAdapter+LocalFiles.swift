@@ -16,6 +16,14 @@ extension EngineAdapter {
     }
 
     /// The engine's account may have put a link to a directory of root's in its place, which is refused.
+    /// Where the shim finds `EngineSettings.guests` for each connection; nil: there are none.
+    package var guestList: String? { settings.guests.map { _ in "\(settings.directory)/guests" } }
+
+    package func writeGuestList() throws {
+        guard let guestList, let guests = settings.guests else { return }
+        try writeOwn(guests.map { "\($0)\n" }.joined(), to: guestList)
+    }
+
     private func openDirectory(_ path: String) throws -> Int32 {
         let fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
         guard fd >= 0 else { throw failure("open the directory \(path)") }

@@ -23,6 +23,8 @@ package struct EngineSettings: Codable, Hashable, Sendable {
     /// The addresses of the region's machines, from which its endpoints lead clients here, and other instances replicate over TLS; nil: all
     /// of them are on this one.
     package var machines: [String]?
+    /// Who may connect to `host` itself, where that is a machine's: ranges as `10.0.0.0/8`. Nil: it is on loopback.
+    package var guests: [String]?
     /// The instance's name.
     package var name: String?
     /// What it shows to clients that want TLS; nil: they cannot have it.

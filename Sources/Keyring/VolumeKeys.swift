@@ -51,7 +51,7 @@ package final class VolumeKeys: VolumeKeySource {
     package static func context(_ volume: VolumeID) -> String { "volume \(volume)" }
 }
 
-/// The same key for every volume: for tests.
+/// The same key for whichever volume is asked for.
 package struct FixedVolumeKey: VolumeKeySource {
     private let key: SymmetricKey
     package init(_ key: SymmetricKey) { self.key = key }

@@ -62,7 +62,7 @@ extension DataDirectory {
         return settings.map { String($0.dropLast(".json".count)) }
     }
 
-    private static func names(in folder: String) -> [String] {
+    static func names(in folder: String) -> [String] {
         (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
     }
 

@@ -87,6 +87,9 @@ package struct DataDirectory: Sendable {
     /// Whether a region was ever started here.
     package var exists: Bool { FileManager.default.fileExists(atPath: "\(path)/format") }
 
+    /// Whether this machine takes orders from the supervisor of another one.
+    package var isOfHost: Bool { FileManager.default.fileExists(atPath: ownInvitation) }
+
     /// Whether there are metadata. An empty file is none: `sqlite3` leaves one where it is to look into a file that is gone. One
     /// that cannot be looked at is there: a copy would take its place, and may be older.
     var hasMetadata: Bool {
@@ -105,7 +108,8 @@ package struct DataDirectory: Sendable {
         }
         let text = String(decoding: data, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
         guard let found = Int(text) else {
-            throw RegionError("\(file) does not hold a number", remedy: "restore the directory from a backup")
+            throw RegionError(
+                "\(file) does not hold a number", remedy: "choose another --data, or restore this one from a backup")
         }
         guard found <= Self.format else {
             throw RegionError(
@@ -117,15 +121,23 @@ package struct DataDirectory: Sendable {
     /// Makes the directory itself. What is there already may be something else: before that is ruled out, nothing of it is
     /// touched, not even its mode.
     package func make() throws {
-        if access(path, F_OK) == 0, !exists {
+        if exists {
+            try checkFormat()
+        } else if access(path, F_OK) == 0 {
             guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
                 throw RegionError("cannot list \(path)", remedy: "run as its owner, or choose another --data")
             }
-            guard names.allSatisfy({ $0 == "lock" || $0 == "logs" }) else {
+            guard names.allSatisfy(isOfFirstStart) else {
                 throw RegionError("\(path) holds other files", remedy: "give --data an empty or a new directory")
             }
         }
         try make(path, mode: 0o711)
+    }
+
+    /// Whether an entry is what a first start leaves that ends before it has noted the format.
+    private func isOfFirstStart(_ name: String) -> Bool {
+        guard name == "logs" else { return name == "lock" || name.hasPrefix("format.") && name.hasSuffix(".new") }
+        return Self.names(in: "\(path)/logs").allSatisfy { $0.hasPrefix("region.log") }
     }
 
     /// For a directory that a user has named for something new: what is in it already would be taken for ours. Comes before

@@ -47,7 +47,11 @@ extension StorageHost {
             }
         }
         closeLayers(of: node)
-        removeTree(path)
+        // A user may have named the directory, and have put something there since.
+        for name in (try? listDirectory(path)) ?? [] where VolumeID(text: name) != nil || name == "probe" {
+            removeTree("\(path)/\(name)")
+        }
+        rmdir(path)
         if wasHosted { logger.notice("node removed", metadata: ["node": "\(node)"]) }
     }
 

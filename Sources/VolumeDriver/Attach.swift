@@ -69,6 +69,14 @@ extension VolumeDriver {
         }
     }
 
+    /// Finds the end of a log that has no writer, as its next writer would, so that the nodes know what is durable. Ends the driver.
+    ///
+    /// - Parameter goesOn: asked before each claim, and while it waits: a writer that has come meanwhile is not to be outbid
+    package func recoverAndDetach(while goesOn: () -> Bool) throws -> LSN {
+        defer { detach() }
+        return try recover(while: goesOn) { _ in }.vdl
+    }
+
     /// Where the log ends now: what is durable when this is called is at or below it, what is written after it returned is
     /// above. It may take a moment until it is durable itself.
     package func newestEnd() throws -> LSN { try survey(for: nil).end }
@@ -156,7 +164,7 @@ extension VolumeDriver {
 
     /// Claims the volume and finds the end of its log. Repeats with higher epochs while others claim too, unless it has had
     /// the volume: then the other one is its successor.
-    private func recover(progress: (String) -> Void) throws -> RecoveredVolume {
+    private func recover(while goesOn: () -> Bool = { true }, progress: (String) -> Void) throws -> RecoveredVolume {
         core.withLock { core in
             core.phase = .recovering
             core.replies = []
@@ -176,6 +184,7 @@ extension VolumeDriver {
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
             claiming: while true {
+                guard goesOn() else { throw DriverError("the recovery is given up") }
                 transport.send(pending.compactMap { order($0, of: epoch, payloads) })
                 for action in pending {
                     switch action {

@@ -67,7 +67,7 @@ enum Program {
             let help = Borealis.fullMessage(for: error).split(separator: "'").last { $0.hasSuffix(" --help") }
             text += " (see `\(help ?? "borealis --help")`)"
         }
-        FileHandle.standardError.write(Data("borealis: error: \(text)\n".utf8))
+        Terminal.note("error: \(text)")
     }
 }
 

@@ -139,7 +139,7 @@ struct ProxyRole: ParsableCommand {
                     rows += table.rows.map { [configuration.name] + $0 }
                 } catch {
                     // One that is down says nothing of the others.
-                    FileHandle.standardError.write(Data("\(configuration.name): \(error)\n".utf8))
+                    Terminal.note("\(configuration.name): \(error)")
                     isComplete = false
                 }
             }

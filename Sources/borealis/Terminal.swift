@@ -25,7 +25,10 @@ enum Terminal {
     }
 
     /// A line about what is going on.
-    static func note(_ text: String) { FileHandle.standardError.write(Data("borealis: \(text)\n".utf8)) }
+    static func note(_ text: String) {
+        // A pipe that nobody reads, or a full disk, is no reason to crash.
+        try? FileHandle.standardError.write(contentsOf: Data("borealis: \(text)\n".utf8))
+    }
 
     /// Logs go to stderr, which the supervisor appends to a file.
     static func bootstrapLogging() {

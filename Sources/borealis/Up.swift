@@ -201,7 +201,7 @@ struct Up: ParsableCommand {
 
     private func runForeground() throws -> StatusReport? {
         let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
-        if !takeOver, let role = try MachineRole(region.directory), case .host = role { try start.become(role) }
+        if !takeOver, region.directory.isOfHost { try start.become(.host) }
         let signals = SignalWaiter([SIGINT, SIGTERM])
         Terminal.bootstrapLogging()
         var logger = Logger(label: "borealis")

@@ -2,12 +2,14 @@
 """Backups: a cluster comes back as it was at a snapshot or at any moment, also when it, or its whole region, is gone."""
 
 import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import re
 import shutil
 import signal
+import sqlite3
 import time
 import urllib.parse
 
@@ -16,6 +18,7 @@ import pymysql
 import pytest
 from moto.server import ThreadedMotoServer
 
+from harness.commits import TABLE, Committer
 from harness.region import Failed, amcheck, children, free_port, is_alive, kill, timestamp, title, until
 
 
@@ -229,6 +232,29 @@ def test_without_a_retention_period(make_region):
         assert list(backups.glob("vol-*/points/*"))
         region.command("backup", "delete", "first")
         until("its data are gone", lambda: not list(backups.glob("vol-*")))
+
+
+@pytest.mark.parametrize("way", ["snapshot", "mount"])
+def test_a_crash_that_no_writer_has_followed(make_region, way):
+    """As when the last instance was being removed: nobody has told the nodes that the last commits are durable."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute(TABLE)
+    committer = Committer([region.url], pause=0)
+    committer.start()
+    committer.wait(50)
+    region.crash()
+    committer.stop()
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database, database:
+        database.execute("UPDATE instance SET isRunning = 0")
+    region.command("up", "--detach", "--no-api")
+    with contextlib.ExitStack() as stack:
+        if way == "snapshot":
+            region.command("backup", "create", "last")
+        url = restore(region, "back", "--snapshot", "last") if way == "snapshot" else stack.enter_context(region.opened())
+        with psycopg.connect(url) as connection:
+            assert set(committer.acknowledged) <= set(Committer.numbers(connection))
 
 
 def test_older_metadata(make_region, tmp_path):

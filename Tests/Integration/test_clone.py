@@ -162,6 +162,9 @@ def test_a_busy_cluster_goes_back_in_place(region, seed):
 
     # What it was before it went back is a moment like any other, and so is what it was in between.
     later = moment()
+    # No writer tells the nodes again what is durable of the former volume.
+    region.down()
+    region.up(environment=region.environment)
     go_back(region, "--undo")
     with region.connect() as connection, pytest.raises(psycopg.errors.UndefinedTable):
         connection.execute("SELECT * FROM big")

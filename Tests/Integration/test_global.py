@@ -4,6 +4,7 @@
 The tests build on each other: the primary cluster goes from one region to the other and comes back.
 """
 
+import contextlib
 import json
 
 import psycopg
@@ -122,6 +123,30 @@ def test_a_secondary_that_was_away_for_too_long_is_filled_anew(regions):
     with regions.connect(HOME) as connection:
         connection.execute("ALTER SYSTEM RESET wal_keep_size")
         connection.execute("SELECT pg_reload_conf()")
+
+
+@pytest.mark.long
+def test_a_secondary_that_somebody_has_promoted_is_filled_anew(regions):
+    volume = regions.status(AWAY)["volume"]
+    with regions.connect(AWAY) as connection, contextlib.suppress(psycopg.OperationalError):
+        connection.execute("SELECT pg_promote()")
+    until("it is filled anew", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
+    regions.wait_same()
+
+
+@pytest.mark.long
+def test_a_reader_of_a_secondary_cluster_moves_its_read_point(regions):
+    away = regions.by_name[AWAY]
+    regions.add_instance(AWAY, 2, "aurora-postgresql")
+
+    def read_point():
+        found = away.ask({"command": "instances"}, role="storage")["process"]["instances"]
+        return next(one["driver"]["vdl"] for one in found if one["id"] == "far-2")
+    first = read_point()
+    committer = regions.commit()
+    until("it has moved", lambda: read_point() > first, 60, context=regions.context)
+    committer.stop()
+    regions.wait_same()
 
 
 def test_a_removed_cluster_goes_on_by_itself(regions):

@@ -3,7 +3,10 @@
 
 import contextlib
 import json
+import socket
 import sqlite3
+import struct
+import urllib.parse
 
 import boto3
 import botocore.exceptions
@@ -63,6 +66,33 @@ def test_every_machine_leads_to_the_writer(machines):
         assert f"{address}:{cluster['port']}" in url
         with psycopg.connect(url, host=address, port=cluster["port"]) as client:
             assert client.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
+
+
+def test_nobody_comes_to_an_engine_past_its_security_groups(machines):
+    found = json.loads(machines.region.command("env", "--json").stdout)
+    ec2 = boto3.client(
+        "ec2", endpoint_url=found["AWS_ENDPOINT_URL"], region_name=found["AWS_REGION"],
+        aws_access_key_id=found["AWS_ACCESS_KEY_ID"], aws_secret_access_key=found["AWS_SECRET_ACCESS_KEY"])
+    [group] = ec2.describe_security_groups()["SecurityGroups"]
+    everybody = {"GroupId": group["GroupId"], "IpPermissions": group["IpPermissions"]}
+
+    def answers():
+        """To a stranger who asks each engine for TLS."""
+        heard = set()
+        for instance in instances(machines.region.cluster()):
+            place = urllib.parse.urlsplit(instance["url"])
+            with socket.create_connection((place.hostname, place.port), 10, ("127.0.0.9", 0)) as stranger:
+                try:
+                    stranger.sendall(struct.pack("!II", 8, 80877103))
+                    heard.add(stranger.recv(1))
+                except ConnectionError:
+                    heard.add(b"")
+        return heard
+    assert answers() == {b"S"}
+    ec2.revoke_security_group_ingress(**everybody)
+    until("he is hung up on", lambda: answers() == {b""}, 20)
+    ec2.authorize_security_group_ingress(**everybody)
+    until("he is heard again", lambda: answers() == {b"S"}, 20)
 
 
 def test_an_engine_on_another_machine_is_monitored(machines):

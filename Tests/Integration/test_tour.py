@@ -9,6 +9,7 @@ import socket
 import sqlite3
 import ssl
 import subprocess
+import sys
 import urllib.parse
 
 import psycopg
@@ -250,15 +251,32 @@ def test_data_directory_is_a_file(make_region, tmp_path):
     refuse(Region(path), "--detach", says=str(path))
 
 
-def test_data_directory_holds_other_files(make_region):
+@pytest.mark.parametrize("name, says", [
+    ("letter.txt", "other files"), ("logs/backup-1", "other files"), ("format", "does not hold a number")])
+def test_data_directory_holds_other_files(make_region, name, says):
     region = make_region()
-    region.directory.mkdir()
-    (region.directory / "letter.txt").write_text("dear reader")
+    file = region.directory / name
+    file.parent.mkdir(parents=True)
+    file.write_text("dear reader")
     region.directory.chmod(0o755)
     for how in [["--detach"], []]:
-        refuse(region, *how, "--port", region.port, says=["other files", "--data"])
-    assert [file.name for file in region.directory.iterdir()] == ["letter.txt"]
+        refuse(region, *how, "--port", region.port, says=[says, "--data"])
+    assert [found for found in region.directory.rglob("*") if found.is_file()] == [file]
     assert region.directory.stat().st_mode & 0o777 == 0o755
+
+
+def test_a_start_after_a_crash_within_a_write(make_region):
+    """First that of the note of its format, then one of its metadata."""
+    region = make_region()
+    region.directory.mkdir()
+    (region.directory / "format.123.new").touch()
+    region.command("up", "--detach", "--no-demo", "--no-api")
+    region.down()
+    half = "PRAGMA cache_size = 1; BEGIN; CREATE TABLE half AS SELECT zeroblob(1000000);"
+    dies = f"import os, sqlite3, sys; kept = sqlite3.connect(sys.argv[1]); kept.executescript('{half}'); os._exit(0)"
+    subprocess.run([sys.executable, "-c", dies, region.directory / "metadata.sqlite"], check=True)
+    assert (region.directory / "metadata.sqlite-journal").exists()
+    region.command("up", "--detach", "--no-demo", "--no-api")
 
 
 def test_unreadable_data_directory(make_region):
@@ -290,7 +308,7 @@ def test_no_room_for_a_new_region(make_region):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64k,mode=711", "borealis-test", region.directory], check=True)
     try:
         (region.directory / "logs").mkdir()
-        (region.directory / "logs" / "filler").write_bytes(b"x" * (40 << 10))
+        (region.directory / "logs" / "region.log.1").write_bytes(b"x" * (40 << 10))
         refuse(region, "--detach", "--port", region.port, says=[str(region.directory)])
     finally:
         subprocess.run(["umount", "-l", region.directory], check=True)

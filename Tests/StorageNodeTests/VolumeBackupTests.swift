@@ -215,7 +215,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             // So that there are several layers.
             let other = VolumeBackup(
                 Self.volume, dataKey: SymmetricKey(size: .bits256),
-                to: BackupCatalog(DirectoryStore("\(fixture.scratch)/other")), staging: "\(fixture.scratch)/layer")
+                to: BackupCatalog(DirectoryStore("\(fixture.scratch)/other")), staging: "\(fixture.scratch)/layer",
+                historyBytes: 1 << 30)
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             ring.enter(Int(BX_OP_SIZE), file: 1, offset: 1)
             for text in ["1", "2", "3"] {
@@ -347,7 +348,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             try fixture.catalog.store.put(name, JSONEncoder().encode(later))
             let other = VolumeBackup(
                 Self.volume, dataKey: SymmetricKey(size: .bits256), to: fixture.catalog,
-                staging: "\(fixture.scratch)/other")
+                staging: "\(fixture.scratch)/other", historyBytes: 1 << 30)
             #expect(throws: ObjectStoreError.self) { try other.take(fixture.reader) }
         }
     }

@@ -138,7 +138,8 @@ extension Backups {
     func masterKeysInUse() throws -> Set<String> {
         // In this order: what a cluster leaves is in the object store before the cluster is forgotten.
         var found = Set(try setup.metadata.volumes().map(\.dataKey.masterKey))
-        found.formUnion(try setup.metadata.clusters().compactMap(\.origin?.dataKey.masterKey))
+        found.formUnion(
+            try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey.masterKey))
         found.formUnion(try readSnapshots().values.map(\.cluster.dataKey.masterKey))
         // Of these only snapshots are left.
         let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= Self.now }.map(\.id)

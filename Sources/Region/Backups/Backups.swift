@@ -200,7 +200,8 @@ final class Backups: Sendable {
             if try catalog.note(of: id) == nil { try store.checkRoom(for: Self.layerBytes(reader)) }
             try claim(id, note)
         }
-        return try backup(of: id, note).take(reader, atLeast: lsn, claim: begin) { sent in
+        let end = try durableEnd(of: id, told: lsn)
+        return try backup(of: id, note).take(reader, atLeast: end, claim: begin) { sent in
             state.withLock { $0.volumes[id]?.sentBytes = sent }
         }
     }
@@ -219,7 +220,9 @@ final class Backups: Sendable {
         return state.withLock { state in
             let backup =
                 state.volumes[id]?.backup
-                ?? VolumeBackup(id, dataKey: key, to: catalog, staging: "\(setup.directory.run)/backup-\(id)")
+                ?? VolumeBackup(
+                    id, dataKey: key, to: catalog, staging: "\(setup.directory.run)/backup-\(id)",
+                    historyBytes: Self.historyBytes)
             state.volumes[id, default: Volume()].backup = backup
             return backup
         }

@@ -56,10 +56,12 @@ extension Supervisor {
             volume: "\(volume.id)", lsn: lsn, chunkBytes: volume.chunkBytes, configuration: try setup.base("backup"))
     }
 
-    private func newestPoint(of cluster: ClusterRecord) throws -> UInt64 {
+    /// Where all commits are that have been acknowledged.
+    func newestPoint(of cluster: ClusterRecord) throws -> UInt64 {
         let reader = try setup.reader(of: cluster.volume)
         defer { reader.close() }
-        return try reader.tail(reaching: durableEnd(of: cluster)).lsn.value
+        return try reader.tail(reaching: backups.durableEnd(of: cluster.volume, told: durableEnd(of: cluster))).lsn
+            .value
     }
 
     /// As a reader finds it. A reader that is not exact is soon mounted anew; a copy would stay as it is.
@@ -86,7 +88,7 @@ extension Supervisor {
 
 extension RoleConfiguration {
     /// For questions to the storage nodes from outside their processes.
-    func reader(of volume: VolumeID) throws -> VolumeReader {
-        try VolumeReader(volume: volume, access: .remote(PeerDirectory(try peerAddresses()), security))
-    }
+    func reader(of volume: VolumeID) throws -> VolumeReader { try VolumeReader(volume: volume, access: remoteAccess()) }
+
+    func remoteAccess() throws -> StorageAccess { .remote(PeerDirectory(try peerAddresses()), security) }
 }

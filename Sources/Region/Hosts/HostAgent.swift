@@ -93,7 +93,7 @@ package final class HostAgent: Sendable {
     /// The machine of a region that another one has taken over can become its host, with all that its storage nodes have.
     private static func retire(_ directory: DataDirectory, for path: String?) throws {
         // One that has an invitation is a host, whatever it was about to become when it ended.
-        if !FileManager.default.fileExists(atPath: directory.ownInvitation) {
+        if !directory.isOfHost {
             let authority = try? String(contentsOfFile: directory.authorityFile, encoding: .utf8)
             guard let path, try Invitation.load(path).authority == authority else {
                 throw RegionError(
@@ -105,7 +105,7 @@ package final class HostAgent: Sendable {
 
     /// The one that was given, which is kept for later starts, or the one that was kept.
     private static func accept(_ path: String?, in directory: DataDirectory) throws -> Invitation {
-        let isMember = FileManager.default.fileExists(atPath: directory.ownInvitation)
+        let isMember = directory.isOfHost
         guard let path else {
             guard isMember else {
                 throw RegionError(

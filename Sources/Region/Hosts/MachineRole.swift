@@ -12,12 +12,13 @@ package enum MachineRole: Sendable {
 
     /// Nil: it is no machine of such a region, or not yet.
     package init?(_ directory: DataDirectory) throws {
-        if FileManager.default.fileExists(atPath: directory.ownInvitation) {
+        if directory.isOfHost {
             self = .host
             return
         }
         guard directory.hasMetadata else { return nil }
-        let metadata = try MetadataStore(path: directory.metadata, isReadOnly: true)
+        // Not for reading alone: a crash may have left a transaction to roll back, or migrations to do.
+        let metadata = try MetadataStore(path: directory.metadata)
         guard try !metadata.hosts().isEmpty else { return nil }
         self = .supervisor(
             arguments: try metadata.setting(Self.argumentsSetting).map { try MetadataStore.document($0) } ?? [])

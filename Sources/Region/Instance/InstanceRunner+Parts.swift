@@ -57,13 +57,13 @@ extension InstanceRunner {
     }
 
     func mount(_ attachment: Attachment) -> EngineMount {
-        EngineMount(
-            root: attachment.root,
-            environment: [
-                "LD_PRELOAD": shim, "BOREALIS_RING": attachment.ringPath, "BOREALIS_ROOT": attachment.root,
-                "BOREALIS_LOCAL": engine.localNames.joined(separator: ":"),
-                "BOREALIS_CLIENTS": EngineSettings.mailbox(in: role.engine.directory),
-            ])
+        var environment = [
+            "LD_PRELOAD": shim, "BOREALIS_RING": attachment.ringPath, "BOREALIS_ROOT": attachment.root,
+            "BOREALIS_LOCAL": engine.localNames.joined(separator: ":"),
+            "BOREALIS_CLIENTS": EngineSettings.mailbox(in: role.engine.directory),
+        ]
+        environment["BOREALIS_GUESTS"] = engine.guestList
+        return EngineMount(root: attachment.root, environment: environment)
     }
 
     /// Whether the engine lets somebody in whom it asks about.

@@ -117,7 +117,7 @@ extension InstanceRunner {
     /// What PostgreSQL says of a stream that there will never be: the log is gone, or was never the primary cluster's.
     private static let hopeless = [
         "has already been removed", "is not in this server's history", "before current recovery point",
-        "ahead of the WAL flush position",
+        "ahead of the WAL flush position", "is behind recovery timeline",
     ]
 
     func tend(_ process: ChildProcess) {
@@ -245,6 +245,8 @@ extension InstanceRunner {
     private func tendReader(_ link: any EngineLink, _ process: ChildProcess, mustTell: Bool) throws {
         if mustTell, let replication = engine.settings.replication { try link.follow(replication) }
         // The writer's next commit is due about now: the moment at which it is seen here tells the lag, to a poll.
+        let vdl =
+            isSecondary && engine.settings.replication?.hasReaders == true ? driver?.status(isBrief: true).vdl : nil
         let first = try link.replicaState()
         notePosition(first)
         var found = first
@@ -262,7 +264,13 @@ extension InstanceRunner {
         guard found.dead == nil else { return }
         note(found, isNew: found.replayedMicroseconds != first.replayedMicroseconds)
         // What the volume has of a secondary cluster is where it replays.
-        guard role.part == .reader else { return }
+        guard role.part == .reader else {
+            // A page of the record that it was replaying may be in the volume, too.
+            if let vdl, engine.settings.engine.replicatesPages, let position = found.position {
+                state.withLock { $0.tending.mark = StreamMark(vdl: vdl, position: position + 1) }
+            }
+            return
+        }
         let beats = state.withLock { state in
             state.tending.beats += 1
             return state.tending.beats
@@ -329,10 +337,14 @@ extension InstanceRunner {
                 "a secondary cluster is restarted", metadata: ["instance": "\(role.id)", "reason": "\(divergence)"])
             state.withLock { $0.tending.divergedAt = place }
             restartEngine("it is restarted: \(divergence)")
+        } else if let dead = found.dead {
+            restartEngine("it is restarted: \(dead)")
         } else if tending.moved.duration(to: .now) > Self.deafPatience,
             let said = tellingLine(of: engine.logFile, from: tending.logBytes),
-            Self.hopeless.contains(where: said.contains)
+            Self.hopeless.contains(where: said.contains), let source = engine.settings.replication?.source,
+            Ports.isListening(source.port, host: source.host)
         {
+            // Not while the primary cluster is away: anybody can get such words into the log, and this may be the last copy.
             fillAnew(process, said)
         }
     }

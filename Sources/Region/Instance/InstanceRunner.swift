@@ -230,6 +230,7 @@ package final class InstanceRunner: Sendable {
             current.replication = new.replication
             current.identity = new.identity
             current.logins = new.logins
+            current.guests = new.guests
             let isNew = current != old
             // The engine knows it already.
             current.password = new.password
@@ -255,6 +256,7 @@ package final class InstanceRunner: Sendable {
             return restartEngine("it is restarted: \(reason)")
         }
         try engine.prepare()
+        try engine.writeGuestList()
         if let signal = engine.reloadSignal, state.withLock({ $0.phase }) == .available { process.signal(signal) }
     }
 
@@ -437,6 +439,7 @@ package final class InstanceRunner: Sendable {
         let engine = self.engine
         LogFile.rotate(engine.logFile)
         try engine.prepare()
+        try engine.writeGuestList()
         state.withLock { $0.tending.overrides = engine.settings.overrides }
         if isSecondary {
             try engine.prepareSecondary(root: attachment.root)

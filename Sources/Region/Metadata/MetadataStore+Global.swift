@@ -15,12 +15,13 @@ extension MetadataStore {
         }
     }
 
-    /// Has a cluster that was filled be filled once more, on the volume that `replaceVolume` gives it. Its backups are kept as if it had been
+    /// Has a cluster that was filled be filled once more, on another volume. Its backups are kept as if it had been
     /// removed: they may have what no other region has.
-    func beginAnew(_ cluster: ClusterRecord) throws {
+    func beginAnew(_ cluster: ClusterRecord, on volume: VolumeRecord) throws {
         try database.write { db in
             try Self.retire(volumeOf: cluster.id, keepingBackups: cluster.backupDays, db)
             try db.execute(sql: "UPDATE cluster SET state = 'creating' WHERE id = ?", arguments: [cluster.id])
+            try Self.replaceVolume(of: cluster.id, with: volume, db)
         }
     }
 }

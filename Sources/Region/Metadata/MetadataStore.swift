@@ -353,12 +353,14 @@ package final class MetadataStore: Sendable {
                 try Bool.fetchOne(
                     db, sql: "SELECT state = 'creating' FROM cluster WHERE id = ?", arguments: [cluster]) == true
             else { return }
-            try Self.remove(volumeOf: cluster, db)
-            try Self.insert(volume, db)
-            try db.execute(
-                sql: "UPDATE cluster SET volume = ? WHERE id = ?",
-                arguments: ["\(volume.id)", cluster])
+            try Self.replaceVolume(of: cluster, with: volume, db)
         }
+    }
+
+    static func replaceVolume(of cluster: String, with volume: VolumeRecord, _ db: Database) throws {
+        try remove(volumeOf: cluster, db)
+        try insert(volume, db)
+        try db.execute(sql: "UPDATE cluster SET volume = ? WHERE id = ?", arguments: ["\(volume.id)", cluster])
     }
 
     /// Stores a password that was wrapped again.

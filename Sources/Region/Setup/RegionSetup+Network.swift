@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import Endpoints
+internal import Engines
 internal import Glibc
 internal import NetworkModel
 
@@ -49,6 +50,20 @@ extension RegionSetup {
             (cluster, addresses.map { (id: EndpointRecord.id(machineOfZone: $0, of: cluster), host: $1) })
         }
         return Dictionary(uniqueKeysWithValues: clusters)
+    }
+
+    /// The addresses of the region's machines; nil: there is only this one.
+    var machineHosts: [String]? {
+        hosts.isEmpty ? nil : ([address].compactMap { $0 } + hosts.compactMap(\.address)).map(\.host).sorted()
+    }
+
+    /// Who may come to the ports that a cluster's engines have at their machines' addresses; nil: they are on loopback.
+    func guests(of cluster: ClusterRecord) -> [AddressRange]? {
+        guard let machineHosts else { return nil }
+        let own =
+            machineHosts + ["127.0.0.1", LocalSocket.regionHost]
+            + (isPublic && cluster.allowed == nil ? ["0.0.0.0/0"] : [])
+        return own.compactMap { AddressRange($0) } + (isPublic ? cluster.allowed ?? [] : [])
     }
 
     // MARK: - Who has which address

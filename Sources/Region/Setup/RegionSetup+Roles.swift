@@ -4,6 +4,7 @@ internal import Crypto
 internal import Engines
 internal import Foundation
 internal import Keyring
+internal import NetworkModel
 internal import VolumeModel
 
 extension RegionSetup {
@@ -66,6 +67,7 @@ extension RegionSetup {
         settings.engine.host = RegionDefaults.host
         settings.engine.otherHosts = nil
         settings.engine.machines = nil
+        settings.engine.guests = nil
         settings.engine.replication = nil
         settings.engine.isPublic = nil
         settings.engine.overrides[ActivityIdentity.setting] = nil
@@ -117,9 +119,8 @@ extension RegionSetup {
             superuser: cluster.superuser, password: Secret.text(password),
             overrides: try engineSettings(of: record, in: cluster))
         engine.name = record.id
-        if !hosts.isEmpty {
-            engine.machines = ([address].compactMap { $0 } + hosts.compactMap(\.address)).map(\.host).sorted()
-        }
+        engine.machines = machineHosts
+        engine.guests = guests(of: cluster)?.map { "\($0.address(at: 0))/\($0.bits)" }
         engine.identity = try serverIdentity(of: record)
         engine.gathersCommits = layout == .zones ? true : nil
         engine.isPublic = isPublic ? true : nil

@@ -335,11 +335,20 @@ struct RegionSetup {
 
     /// Points a cluster whose creation was interrupted at a fresh volume.
     func replaceIncompleteVolume(of cluster: String) throws {
+        try withFreshVolume(for: cluster) { try metadata.replaceVolume(of: cluster, with: $0) }
+    }
+
+    /// Gives a secondary cluster an empty volume, for a copy of the primary one.
+    func fillAnew(_ cluster: ClusterRecord) throws {
+        try withFreshVolume(for: cluster.id) { try metadata.beginAnew(cluster, on: $0) }
+    }
+
+    private func withFreshVolume(for cluster: String, _ record: (VolumeRecord) throws -> Void) throws {
         let id = try metadata.clusters().first { $0.id == cluster }?.volume
         let old = try metadata.volumes().first { $0.id == id }
         let volume = try newVolume(
             groupBytes: old?.groupBytes ?? RegionDefaults.groupBytes, under: old?.dataKey.masterKey)
-        try metadata.replaceVolume(of: cluster, with: volume)
+        try record(volume)
         try saveFirstGroup(volume.id)
     }
 

@@ -121,12 +121,11 @@ extension Supervisor {
         let masterKey = current.dataKey.masterKey
         try checkKeys([masterKey])
         if let source = volumes.first(where: { $0.id == span.volume }), try hasAllNodes(span) {
-            let end = durableEnd(of: cluster)
+            let end = try backups.durableEnd(of: source.id, told: span.until == nil ? durableEnd(of: cluster) : .zero)
             do {
                 var start = LSN.zero
                 let (volume, nodes) = try share(source, of: cluster.id, under: masterKey, emit: emit) { reader, nodes in
-                    let tail = try Self.place(
-                        of: moment, in: span, reader, nodes, end: span.until == nil ? end : .zero)
+                    let tail = try Self.place(of: moment, in: span, reader, nodes, end: end)
                     start = tail.lsn
                     return tail
                 }

@@ -24,8 +24,14 @@ extension Supervisor {
             try setup.metadata.setBackupDays(order.backupDays ?? 1, cluster: try named(order.cluster))
             try setup.saveCopies()
         case .setAllowed:
-            try setup.metadata.setAllowed(order.allowed, cluster: try named(order.cluster))
-            try setup.saveCopies()
+            let id = try named(order.cluster)
+            try setup.metadata.setAllowed(order.allowed, cluster: id)
+            guard !setup.hosts.isEmpty else {
+                try setup.saveCopies()
+                break
+            }
+            try setup.saveRoles()
+            try tellInstances(of: id)
         case .setLogins:
             let id = try named(order.cluster)
             try setup.setLogins(order.logins, of: id)
@@ -135,6 +141,10 @@ extension Supervisor {
         CrashPoint.pass("cluster-forgotten")
         try setup.saveRoles()
         backups.leftovers.signal()
+        // One of them has its addresses now, for tokens and certificates.
+        for heir in try setup.metadata.clusters() where setup.servesAtMachines && heir.port == cluster.port {
+            try tellInstances(of: heir.id)
+        }
     }
 
     private func setPassword(_ order: ClusterOrder) throws {

@@ -60,7 +60,7 @@ extension Supervisor {
             var endpoint = EndpointTopology.Endpoint(
                 id: EndpointRecord.id(instance: member.id), kind: .customAny, host: member.host,
                 port: member.port ?? cluster.port,
-                members: [member.id])
+                members: [member.id], allowed: setup.guests(of: cluster))
             endpoint.isShut = !isOver
             return endpoint
         }

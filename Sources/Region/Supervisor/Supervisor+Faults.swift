@@ -175,13 +175,13 @@ extension Supervisor {
     }
 
     /// Wakes what was frozen.
-    private func thaw() throws {
+    func thaw() throws {
         for id in frozen.withLock({ $0 }) {
             _ = try signalEngine(of: id, SIGCONT)
             keepers.first { $0.role == "instance-\(id)" }?.signal(SIGCONT)
             frozen.withLock { _ = $0.remove(id) }
             // What it missed: whom it has to follow.
-            guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { continue }
+            guard !isEnding, let record = try setup.metadata.instances().first(where: { $0.id == id }) else { continue }
             Thread.detachNewThread { [self] in follow(record) }
         }
     }

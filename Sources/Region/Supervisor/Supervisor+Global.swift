@@ -56,12 +56,12 @@ extension Supervisor {
         }
         let wasAwaited = setup.awaited.remove(id)
         if let known, !part.isPrimary {
-            if part.source != nil, known.lossTerm < part.lossTerm, cluster.state == .available {
+            if part.source != nil, known.lossTerm != part.lossTerm, cluster.state == .available {
                 logger.notice("a cluster is filled anew by its successor", metadata: ["cluster": "\(id)"])
                 var first = part
                 first.lossTerm = known.lossTerm
                 try setup.save(first, of: id)
-                try fillAnew(cluster)
+                try setup.fillAnew(cluster)
             } else if part.source == nil {
                 part.lossTerm = known.lossTerm
             }
@@ -77,18 +77,12 @@ extension Supervisor {
         try tellMembers(of: id)
     }
 
-    /// Gives a secondary cluster an empty volume, for a copy of the primary one.
-    private func fillAnew(_ cluster: ClusterRecord) throws {
-        try setup.metadata.beginAnew(cluster)
-        try setup.replaceIncompleteVolume(of: cluster.id)
-    }
-
-    /// The same for one whose instance has found that it cannot follow any more.
+    /// Has a secondary cluster filled anew whose instance has found that it cannot follow any more.
     func repeatCopy(of cluster: ClusterRecord, after volume: String) throws {
         try ordering.withLock { _ in
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
             logger.notice("a secondary cluster is filled anew", metadata: ["cluster": "\(cluster.id)"])
-            try fillAnew(cluster)
+            try setup.fillAnew(cluster)
             try tellMembers(of: cluster.id)
         }
     }

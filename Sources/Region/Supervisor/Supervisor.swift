@@ -81,7 +81,7 @@ package final class Supervisor: Sendable {
         case .held(let lock): self.lock = lock
         case .busy(let pid): throw RegionError.isRunning(pid)
         }
-        if options.takesOver, FileManager.default.fileExists(atPath: directory.ownInvitation) {
+        if options.takesOver, directory.isOfHost {
             try TakeOver.run(in: directory, logger: logger)
         } else if options.takesOver, !directory.hasMetadata {
             throw RegionError("\(directory.path) is not that of a host", remedy: "name its directory with --data")
@@ -220,6 +220,8 @@ package final class Supervisor: Sendable {
     package func stop() {
         isStopping.store(true, ordering: .releasing)
         sayGoodbye()
+        // What is frozen would not hear that it is to end.
+        try? thaw()
         backups.isEnding.store(true, ordering: .releasing)
         // First, so that nobody asks for anything any more.
         let services = keepers.filter {
@@ -322,7 +324,9 @@ package final class Supervisor: Sendable {
             let cluster = try clusterID(order.cluster)
             order.cluster = cluster
             reply.note = try client(forWriterOf: cluster)
-                .send(AdminRequest(.volume, volume: order), timeoutSeconds: 3600) { _ = emit($0) }.note
+                .send(AdminRequest(.volume, volume: order), timeoutSeconds: 3600) {
+                    guard emit($0) else { throw RegionError("nobody listens any more", remedy: "ask again") }
+                }.note
         case .rotateKeys:
             let version = try setup.keyring.rotate()
             try rewrapKeys()
@@ -382,7 +386,14 @@ package final class Supervisor: Sendable {
 
     /// Gives the path of the settings with which whoever asks for a mount runs it.
     private func makeMount(_ order: VolumeOrder) throws -> String {
-        try mounts.withLock { number in
+        var order = order
+        let id = try clusterID(order.cluster)
+        if order.at == nil,
+            let cluster = try setup.metadata.clusters().first(where: { $0.id == id && $0.state == .available })
+        {
+            order.at = try newestPoint(of: cluster)
+        }
+        return try mounts.withLock { [order] number in
             directory.removeKilledMounts()
             number += 1
             let role = "mount-\(number)-\(getpid())"

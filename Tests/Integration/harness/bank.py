@@ -452,7 +452,7 @@ class Bank:
                 continue
             mine = {serial: count for number, serial, count in rows if number == client.number}
             bound = before[client.number][0]
-            lost = sorted(s for s in client.acknowledged if s <= bound and s not in mine)
+            lost = sorted(s for s in client.acknowledged.copy() if s <= bound and s not in mine)
             early = sorted(s for s in mine if s > after[client.number][1])
             doubled = sorted(s for s, count in mine.items() if count > 1)
             refused = sorted(s for s in mine if s in client.refused)

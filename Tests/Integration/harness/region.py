@@ -150,11 +150,11 @@ class Region:
     def down(self):
         return self.command("down", "--timeout", "200")
 
-    def ask(self, request, timeout=30):
-        """What the supervisor answers where the program asks it."""
+    def ask(self, request, timeout=30, role="region"):
+        """What the supervisor, or another process, answers where the program asks it."""
         with socket.socket(socket.AF_UNIX) as client:
             client.settimeout(timeout)
-            client.connect(str(self.directory / "run/region.sock"))
+            client.connect(str(self.directory / f"run/{role}.sock"))
             client.sendall(json.dumps(request).encode() + b"\n")
             with client.makefile() as answers:
                 return json.loads(answers.readline())

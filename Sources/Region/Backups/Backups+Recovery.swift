@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Glibc
+internal import Keyring
+internal import StorageNode
+internal import Synchronization
+internal import VolumeDriver
+internal import VolumeModel
+
+/// Where a volume's log ends when no writer says so.
+///
+/// Storage nodes learn that a batch is durable from the next one, or from a heartbeat that they do not write down. So after a crash
+/// only a recovery tells that the last commits count: the next writer's, or one that is made here if there is not to be any.
+extension Backups {
+    /// How long a writer's recovery is waited for.
+    private static let recoveryPatience: Duration = .seconds(20)
+
+    /// An LSN that all acknowledged commits are at or below, once the nodes know that it is durable.
+    ///
+    /// - Parameter told: what the volume's writer has said of that; zero: nothing
+    /// - Throws: if there is no recovery, as with fewer than four nodes
+    func durableEnd(of volume: VolumeID, told: LSN) throws -> LSN {
+        guard told == .zero else { return told }
+        let reader = try setup.reader(of: volume)
+        defer { reader.close() }
+        let deadline = ContinuousClock.now + Self.recoveryPatience
+        var firstEnd: UInt64?
+        while true {
+            let known = try reader.tail(reaching: .zero).lsn
+            let copies = reader.segments(of: reader.survey().nodes).map(\.segment)
+            if !mayGetWriter(volume), copies.contains(where: { $0.scl > $0.vdl }), let end = try? recover(volume) {
+                return end
+            }
+            // Under a writer that is merely not heard the log goes on growing.
+            let end = copies.map(\.scl).max() ?? 0
+            firstEnd = firstEnd ?? end
+            if known.value >= min(end, firstEnd ?? end) { return known }
+            guard ContinuousClock.now < deadline, !isEnding.load(ordering: .relaxed) else {
+                throw RegionError(
+                    "\(volume) may have commits beyond the LSN \(known), and has not been recovered",
+                    remedy: "that takes four storage nodes, and the writer if it has one: see `borealis status`")
+            }
+            usleep(100_000)
+        }
+    }
+
+    /// Whether an instance runs on it, or is to. Also if that is not known.
+    private func mayGetWriter(_ volume: VolumeID) -> Bool {
+        guard let clusters = try? setup.metadata.clusters(), let instances = try? setup.metadata.instances() else {
+            return true
+        }
+        guard let cluster = clusters.first(where: { $0.volume == volume }), !cluster.isPaused else { return false }
+        return instances.contains { $0.cluster == cluster.id && $0.isRunning }
+    }
+
+    private func recover(_ volume: VolumeID) throws -> LSN? {
+        guard let record = try setup.metadata.volumes().first(where: { $0.id == volume }) else { return nil }
+        let key = try setup.keyring.unwrap(record.dataKey, context: VolumeKeys.context(volume))
+        let driver = try VolumeDriver(
+            DriverConfiguration(volume: volume, instance: "backup", directory: "", mode: .writer),
+            storage: setup.base("backup").remoteAccess(), keys: FixedVolumeKey(key), logger: logger)
+        let deadline = ContinuousClock.now + Self.recoveryPatience
+        return try driver.recoverAndDetach { ContinuousClock.now < deadline && !mayGetWriter(volume) }
+    }
+}
