@@ -210,12 +210,12 @@ private enum Server {
     }
 
     @Test(arguments: [true, false])
-    func `a variable that cannot be replayed pins, unless that is excused`(isExcused: Bool) throws {
+    func `a role and the like pin, also where variables are excused`(isExcused: Bool) throws {
         let relay = Relay()
         if isExcused { relay.client.excusedPins = .variableSets }
         try relay.say(.query, "SET ROLE reader")
         try relay.answer(Server.packets([Server.ok()]))
-        #expect(relay.client.pins == (isExcused ? [] : .unknownSetting))
+        #expect(relay.client.pins == (isExcused ? .processState : .unknownSetting))
         try relay.say(.query, "SET session_track_schema = 0")
         try relay.answer(Server.packets([Server.ok()]))
         #expect(relay.client.pins.contains(.processState))
