@@ -43,7 +43,7 @@ extension Simulation {
         spawn()
         let until = now + UInt64(random.pick(300...3000))
         while oracle.violation == nil, now < until, step() {}
-        loseDisk()
+        if random.chance(1, in: 2) { loseDisk() } else { loseZoneAndNode() }
     }
 
     private func heal() {

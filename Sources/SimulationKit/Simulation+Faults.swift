@@ -194,7 +194,7 @@ extension Simulation {
         return survives(header.group, only: header.end, without: [], rottenAt: index)
     }
 
-    private func forgetRepaired() {
+    func forgetRepaired() {
         rots.removeAll { node, header in
             guard let segment = nodes[node].segments[Int(header.group.value)] else { return false }
             return segment.machine.floor.lsn >= header.end || segment.readable.contains(header.end)
@@ -235,7 +235,7 @@ extension Simulation {
     }
 
     /// The sets of every membership that any segment of the group knows or a writer has proposed: one of them is in force.
-    private func memberships(of group: GroupID) -> [[NodeID]] {
+    func memberships(of group: GroupID) -> [[NodeID]] {
         var sets: [[NodeID]] = []
         for node in nodes {
             guard let segment = node.segments[Int(group.value)] else { continue }

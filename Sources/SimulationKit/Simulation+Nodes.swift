@@ -194,6 +194,7 @@ extension Simulation {
         if let replacement, node.id != replacement.old, node.id != replacement.new { totals.returnsInChange += 1 }
         scheduleTick(index)
         for segment in node.segments.compactMap({ $0 }) { inspect(segment) }
+        reinstate(index)
     }
 
     func copySnapshot(_ index: Int, _ life: Int, _ group: GroupID, _ source: Int) {

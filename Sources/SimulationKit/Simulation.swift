@@ -35,6 +35,8 @@ package final class Simulation {
     var groupsWanted = 1
     /// The storage node that is being replaced, and whether another driver is to take over in the middle of it.
     var replacement: Replacement?
+    /// The node that is to get empty segments of groups that have three copies left, and their members.
+    var reinstatement: (node: NodeID, groups: [Int], members: [NodeID])?
     var isRivalDue = false
     var totals = SimulationTotals()
     var digest: UInt64 = 0

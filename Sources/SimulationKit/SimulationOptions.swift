@@ -66,6 +66,8 @@ package struct SimulationTotals: Sendable, Hashable {
     package var lostDisks = 0
     /// Storage processes that lost the disks of all their nodes at once.
     package var lostProcesses = 0
+    /// A zone and one node more that did so.
+    package var lostWriteQuorums = 0
     package var replacements = 0
     package var reversals = 0
     /// Nodes that came back while another one was being replaced.
@@ -92,7 +94,8 @@ package struct SimulationTotals: Sendable, Hashable {
         ("slowNodes", \.slowNodes), ("powerFailures", \.powerFailures), ("tornRecords", \.tornRecords),
         ("failedFlushes", \.failedFlushes), ("fullDisks", \.fullDisks),
         ("rottenRecords", \.rottenRecords), ("lostDisks", \.lostDisks), ("lostProcesses", \.lostProcesses),
-        ("replacements", \.replacements), ("reversals", \.reversals), ("returnsInChange", \.returnsInChange),
+        ("lostWriteQuorums", \.lostWriteQuorums), ("replacements", \.replacements), ("reversals", \.reversals),
+        ("returnsInChange", \.returnsInChange),
         ("halfToldChanges", \.halfToldChanges), ("groups", \.groups), ("awaitedGroups", \.awaitedGroups),
         ("snapshots", \.snapshots), ("layered", \.layered), ("truncated", \.truncated), ("repaired", \.repaired),
         ("reads", \.reads),

@@ -174,3 +174,43 @@ def test_lost_metadata(region):
     region.up()
     with region.connect() as connection:
         assert connection.execute("SELECT count(*) FROM ballast").fetchone() == (12000,)
+
+
+@pytest.mark.parametrize("writer", ["stays", pytest.param("crashes", marks=pytest.mark.long)])
+def test_a_zone_and_a_node_lose_their_disks(make_region, seed, writer):
+    """Three copies are no write quorum, and they are enough to get one back."""
+    region = make_region(layout="zones", arguments=["--no-api", "--group-bytes", "8M"])
+    region.up(*SETTINGS)
+    with region.connect() as connection:
+        create(connection)
+    bank = Bank(region, seed, plain=3, two_phase=0, tables=0, databases=0)
+    bank.start()
+    try:
+        bank.wait_for_commits(50)
+        # What is committed now is on one of the three that stay, and no more.
+        region.fault("kill-az", "c")
+        bank.wait_for_commits(50)
+        region.fault("kill-az", "a")
+        region.fault("kill-node", "b1")
+        for path in ["storage-a", "storage-b/b1"]:
+            shutil.rmtree(region.directory / "storage" / path)
+        # Or it would begin again from its zone's journal.
+        (region.directory / "storage/storage-b/b1").touch()
+        if writer == "crashes":
+            region.crash()
+            region.command("up", "--detach", "--no-api", "--timeout", 3, check=False)
+        else:
+            region.command("fault", "heal", check=False)
+        region.wait_nodes("up", ["a1", "a2", "b2", "c1", "c2"])
+        region.wait_nodes("failed", ["b1"])
+        assert "volume replace a1" in region.command("status").stdout
+        assert "replace a1 first" in region.command("volume", "replace", "b1", check=False).stderr
+        for node in ["a1", "a2", "b1"]:
+            region.command("volume", "replace", node)
+            bank.wait_for_commits(10)
+        bank.pause()
+        bank.check()
+    finally:
+        bank.stop()
+    region.wait_caught_up()
+    assert json.loads(region.command("volume", "verify", "--json").stdout.splitlines()[-1])["isSound"]

@@ -58,6 +58,12 @@ extension Supervisor {
             guard joining.replaces == old.id else { throw joining.refusal(toReplace: old.id) }
             return (old.id, joining.id)
         }
+        if let last = try withLastCopies({ _, groups in groups.first { !$0.empty.contains(old.id) } }) {
+            throw RegionError(
+                "only three copies of \(last.volume) are left, and \(old.id) cannot be the fourth",
+                remedy: last.empty.first.map { "replace \($0) first" }
+                    ?? "start a zone that has no copy any more with an empty directory, and replace its nodes first")
+        }
         let number = known.filter { $0.id.zone == old.id.zone }.map { UInt8($0.id.value & 0xff) }.max() ?? 0
         guard number < UInt8.max else {
             throw RegionError("zone \(old.id.zoneName) has no name left for a node", remedy: "make a new region")
@@ -69,6 +75,17 @@ extension Supervisor {
         try setup.metadata.save([new])
         logger.notice("node replacement begins", metadata: ["old": "\(old.id)", "new": "\(new.id)"])
         return (old.id, new.id)
+    }
+
+    /// Finds the clusters' protection groups that have lost their write quorum for good.
+    @discardableResult
+    private func withLastCopies<T>(_ body: (VolumeReader, [VolumeReader.LastCopies]) -> T?) throws -> T? {
+        // Nodes lack the segments of a volume that is being made as well.
+        let volumes = try setup.metadata.clusters().filter { $0.state == .available }.map(\.volume)
+        guard let any = volumes.first else { return nil }
+        let reader = try setup.reader(of: any)
+        defer { reader.close() }
+        return body(reader, reader.lastCopies().filter { volumes.contains($0.volume) })
     }
 
     /// Turns a replacement that is under way round: the old node joins again in the place of the new one.
@@ -89,6 +106,7 @@ extension Supervisor {
     /// Notes memberships, and takes the next step of a replacement, until the region stops.
     func watchNodes() {
         var noted: [VolumeID: Set<GroupMembers>] = [:]
+        var nextSurvey = ContinuousClock.now
         while !isEnding {
             let seen = nodeOrders.value
             var isBusy = false
@@ -96,6 +114,12 @@ extension Supervisor {
                 try noteGroups(instances(), &noted)
                 isBusy = try advanceReplacement()
                 try removeLeaving()
+                if nextSurvey <= .now,
+                    let old = try setup.metadata.nodes().first(where: { $0.state == .joining })?.replaces
+                {
+                    try withLastCopies { $0.reinstate(old, in: $1) }
+                    nextSurvey = .now + .milliseconds(Self.quietMilliseconds)
+                }
             } catch {
                 logger.error("cannot look after the storage nodes", metadata: ["error": "\(error)"])
             }

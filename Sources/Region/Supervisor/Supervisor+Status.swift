@@ -152,12 +152,16 @@ extension Supervisor {
 
     private func nodes(_ answers: [String: ProcessStatus]) -> [StatusReport.Node] {
         guard let records = try? setup.metadata.nodes() else { return [] }
+        let hasData = (try? setup.metadata.clusters().contains { $0.state == .available }) == true
         return records.map { record in
             let keeper = keepers.first { $0.role == record.role }
             let detail = answers[record.role]?.nodes.first { $0.node == record.id }
+            let isEmpty =
+                hasData && record.state == .member && detail?.state == "up" && detail?.segments.isEmpty == true
+            let advice = isEmpty ? "it has lost its copies (run `borealis volume replace \(record.id)`)" : nil
             return StatusReport.Node(
                 id: "\(record.id)", az: record.id.zoneName, pid: keeper?.pid, state: detail?.state ?? "down",
-                scl: detail?.scl, reason: detail?.reason ?? (detail == nil ? keeper?.reason : nil), detail: detail
+                scl: detail?.scl, reason: detail == nil ? keeper?.reason : detail?.reason ?? advice, detail: detail
             )
         }
     }

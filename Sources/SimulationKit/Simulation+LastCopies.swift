@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import SegmentCore
+internal import VolumeModel
+
+/// A zone and one node more lose their disks, and one of them takes part again with nothing, as `VolumeReader+LastCopies` has it.
+extension Simulation {
+    /// If all groups have their six copies, on the same nodes.
+    func loseZoneAndNode() {
+        forgetRepaired()
+        let groups = (0..<Self.groupsMax).filter { place in nodes.contains { $0.segments[place] != nil } }
+        guard rots.isEmpty, replacement == nil, let members = memberships(of: .namespace).first,
+            groups.allSatisfy({ memberships(of: GroupID(UInt32($0))) == [members] })
+        else { return }
+        let hosts = members.compactMap(index(of:))
+        guard hosts.allSatisfy({ host in groups.allSatisfy { nodes[host].segments[$0]?.flushed ?? 0 > 0 } }) else {
+            return
+        }
+        // The worst ones to lose: those that have most.
+        let best = hosts.sorted {
+            nodes[$0].segments[0]?.machine.scl ?? .zero > nodes[$1].segments[0]?.machine.scl ?? .zero
+        }
+        let zone = nodes[best[0]].id.zone
+        let others = best.filter { nodes[$0].id.zone != zone }
+        let lost = best.filter { nodes[$0].id.zone == zone } + [others[0]]
+        totals.lostWriteQuorums += 1
+        for index in lost { destroy(index) }
+        reinstatement = (nodes[lost[0]].id, groups, members)
+        // A takeover comes while the only one is away that may have the last batches.
+        crash(others[1], for: 100_000)
+        spawn()
+        let until = now + 80_000
+        while oracle.violation == nil, now < until, step() {}
+    }
+
+    /// Whenever the node is up again: it may have crashed before it had them on disk.
+    func reinstate(_ index: Int) {
+        guard let (node, groups, members) = reinstatement, node == nodes[index].id else { return }
+        let tenure = Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [members]))
+        for place in groups where nodes[index].segments[place]?.machine.tenure.revision ?? 0 == 0 {
+            let (group, id) = (GroupID(UInt32(place)), nodes[index].id)
+            note("\(id) takes part in \(group) again")
+            nodes[index].segments[place] = SimulatedSegment(
+                volume: Self.volume, group: group, node: id, rules: options.rules)
+            deliver(.install(tenure), to: index, group, payload: 0, from: .node(id))
+        }
+    }
+}
