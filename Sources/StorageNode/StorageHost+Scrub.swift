@@ -21,7 +21,8 @@ extension StorageHost {
     func runScrub() {
         bx_thread_is_background()
         while !isStopping.load(ordering: .acquiring) {
-            let ids = state.withLock { state in state.segments.keys.sorted() }
+            // A process that never lives through a whole pass would never get to the last ones.
+            let ids = state.withLock { state in state.segments.keys.shuffled() }
             let pause = Int32(clamping: configuration.scrubSeconds * 1000 / max(1, ids.count))
             rest(milliseconds: pause)
             for id in ids where !isStopping.load(ordering: .acquiring) {

@@ -41,7 +41,8 @@ extension NodeStatus.Segment {
         let (machine, layers) = (segment.machine, segment.layers.statistics)
         self.init(
             volume: segment.id.volume.description, group: segment.id.group.value, scl: machine.scl.value,
-            vdl: machine.knownVDL.value, layered: segment.layers.layeredLSN.value, layers: layers.layers,
+            vdl: max(machine.knownVDL, machine.floor.lsn).value, layered: segment.layers.layeredLSN.value,
+            layers: layers.layers,
             bytes: Int64(layers.bytes), promised: machine.promised.value, membership: machine.membership.epoch.value,
             isMember: machine.isMember, sets: machine.membership.sets)
     }

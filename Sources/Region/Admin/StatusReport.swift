@@ -94,8 +94,8 @@ package struct StatusReport: Codable, Sendable {
         @NullCodable package var pid: Int32?
         /// At its own address.
         package var url: String
-        /// A reader's distance from the writer, end to end; left out while it is not known.
-        package var lagMs: Int?
+        /// A reader's distance from the writer, end to end; null while it is not known.
+        @NullCodable package var lagMs: Int?
         /// In a secondary cluster: how far the primary one's log is replayed; left out if it takes writes.
         package var replayed: UInt64?
         package var restarts: Int?

@@ -38,7 +38,9 @@ extension Backups {
             guard ContinuousClock.now < deadline, !isEnding.load(ordering: .relaxed) else {
                 throw RegionError(
                     "\(volume) may have commits beyond the LSN \(known), and has not been recovered",
-                    remedy: "that takes four storage nodes, and the writer if it has one: see `borealis status`")
+                    remedy:
+                        "that takes four storage nodes, and its writer if it has one; `--at \(known)` exports or opens it without"
+                )
             }
             usleep(100_000)
         }

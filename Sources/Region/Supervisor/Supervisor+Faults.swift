@@ -30,7 +30,14 @@ extension Supervisor {
             }
         switch fault.kind {
         case .heal, .crashWriter, .corrupt, .startNode, .killInstance: break
-        case .killAZ, .killNode, .slowDisk, .partition, .freezeWriter, .partitionWriter:
+        case .slowDisk:
+            // The zones of the layout compact have one disk.
+            let former = setup.layout == .zones ? "slow-disk \(fault.zone ?? "") " : "slow-disk "
+            faults.withLock { state in
+                state.texts.removeAll { $0.hasPrefix(former) }
+                if fault.milliseconds != 0 { state.texts.append(fault.text) }
+            }
+        case .killAZ, .killNode, .partition, .freezeWriter, .partitionWriter:
             faults.withLock { $0.texts.append(fault.text) }
         }
         logger.warning("fault injected", metadata: ["fault": "\(fault.text)"])

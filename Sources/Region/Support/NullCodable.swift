@@ -17,3 +17,10 @@ package struct NullCodable<Value: Codable & Sendable>: Codable, Sendable {
         if let wrappedValue { try container.encode(wrappedValue) } else { try container.encodeNil() }
     }
 }
+
+extension KeyedDecodingContainer {
+    /// An older region leaves some of them out.
+    func decode<Value>(_ type: NullCodable<Value>.Type, forKey key: Key) throws -> NullCodable<Value> {
+        try decodeIfPresent(type, forKey: key) ?? NullCodable(wrappedValue: nil)
+    }
+}
