@@ -11,7 +11,7 @@ SEEDS ?= 1..2000
 MINUTES ?= 10
 ENGINE ?= postgres
 
-.PHONY: run setup build shim test unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
+.PHONY: run setup build shim test test-long unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
 
 ## Install what is missing, build, start a region with a cluster of each engine, print a psql and a mysql line.
 run: setup build
@@ -36,6 +36,12 @@ test: setup build
 	$(MAKE) --no-print-directory -s -C Shim check
 	scripts/test-unit
 	scripts/test
+
+## The suites with real engines in full: also the tests that CI leaves out, and more of everything random.
+test-long: setup build
+	Tests/Integration/run --long
+	Tests/Integration/run mariadb --long
+	Tests/ControlPlane/run-api .
 
 ## Unit tests and the simulator's short form alone: make unit ARGS="--filter SnapshotTests"
 unit: build

@@ -190,10 +190,15 @@ def test_partition_below_quorum(region, bank):
 
 @pytest.mark.long
 def test_slow_disk(region, bank):
-    region.fault("slow-disk", "c", "--ms", "50")
-    bank.wait_for_commits(10)
-    assert any("slow-disk c" in fault for fault in region.status()["faults"])
-    region.heal()
+    for zone in "abc":
+        region.fault("slow-disk", zone, "--ms", "200")
+    assert "slow-disk c --ms 200" in region.status()["faults"]
+    with region.connect() as connection:
+        began = time.monotonic()
+        connection.execute("CREATE TABLE slow (n int); DROP TABLE slow")
+        assert time.monotonic() - began >= 0.2, "a commit waits for a flush"
+    for zone in "abc":
+        region.fault("slow-disk", zone, "--ms", "0")
     assert region.status()["faults"] == []
 
 

@@ -49,7 +49,6 @@ class Account:
         return self.do(BOREALIS, "down")
 
 
-@pytest.mark.long("caller")
 @pytest.mark.parametrize("who", ["caller", "ordinary"])
 def test_make_run(make_region, who):
     if who == "ordinary":

@@ -136,7 +136,10 @@ def test_power_loss(make_region, library, rng, seed, is_long, layout, tmp_path):
     bank.start()
     total_lost = 0
     try:
-        for round_number in range(1, 12 if is_long else 4):
+        for round_number in range(1, 20):
+            # A round now and then finds nothing at risk.
+            if round_number > (11 if is_long else 3) and total_lost > 0:
+                break
             bank.resume()
             bank.wait_for_commits(rng.randint(20, 150))
             time.sleep(rng.uniform(0, 0.2))
@@ -155,8 +158,7 @@ def test_power_loss(make_region, library, rng, seed, is_long, layout, tmp_path):
             bank.pause()
             region.wait_available()
             bank.check()
-        # A round now and then finds nothing at risk; the amount is printed, and a long run must find something.
-        assert total_lost > 0 or not is_long
+        assert total_lost > 0, "no round has torn anything off"
         epoch = region.cluster()["epoch"]
         region.command("volume", "detach-cache")
         region.wait("it is attached again", lambda s: s["clusters"][0]["status"] == "available" and s["clusters"][0]["epoch"] > epoch)

@@ -14,13 +14,12 @@ means the record before it), and the volume is opened at each. A mount at x must
 
 import contextlib
 import threading
-import time
 
 import psycopg
 import pytest
 
-from harness.bank import SETTINGS, Bank, create, invariants
-from harness.region import amcheck, redacted
+from harness.bank import KINDS, SETTINGS, Bank, create, invariants
+from harness.region import amcheck, redacted, until
 
 
 class Sampler(threading.Thread):
@@ -80,10 +79,8 @@ def test_prefix_oracle(make_region, rng, seed, is_long, layout, arguments):
         bank.start()
         sampler.start()
         bank.wait_for_commits(4000 if is_long else 300)
-        # Every kind of statement has run.
-        deadline = time.monotonic() + 120
-        while time.monotonic() < deadline and any(c.serial < 6 for c in bank.clients):
-            time.sleep(0.1)
+        until("every kind of statement has run", lambda: all(c.rounds >= KINDS for c in bank.clients))
+        assert not any(c.errors for c in bank.clients), [c.errors for c in bank.clients]
         # One mount beside the running workload.
         low, high = sampler.samples[0][0], sampler.samples[-1][0]
         check(region, sampler, rng.randint(low, high))

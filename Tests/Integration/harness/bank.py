@@ -21,6 +21,8 @@ import time
 
 import psycopg
 
+# In so many rounds a client has done each kind of its work.
+KINDS = 6
 ACCOUNTS = 60
 OPENING = 1000
 
@@ -61,6 +63,8 @@ class Client(threading.Thread):
         self.bank = bank
         self.rng = random.Random(f"{seed} client {number}")
         self.serial = 0
+        # Of `work`, without an error.
+        self.rounds = 0
         self.acknowledged = set()
         self.doubtful = set()
         self.refused = set()
@@ -82,6 +86,7 @@ class Client(threading.Thread):
                     self.connection = self.bank.open()
                     self.connected()
                 self.work()
+                self.rounds += 1
             except (psycopg.Error, OSError) as error:
                 name = type(error).__name__
                 self.errors[name] = self.errors.get(name, 0) + 1
@@ -102,6 +107,10 @@ class Client(threading.Thread):
     def next(self):
         self.serial += 1
         return self.serial
+
+    def choose(self):
+        """From 0 to 1: the first rounds go through all that there is to choose, then it is random."""
+        return (self.rounds + 0.05) / KINDS if self.rounds < KINDS else self.rng.random()
 
     def transfer(self, cursor, serial):
         source, target = self.rng.sample(range(1, ACCOUNTS + 1), 2)
@@ -219,13 +228,13 @@ class TableClient(Client):
     def work(self):
         table = f"t{self.number}_{self.next()}"
         rows = self.rng.randint(1, 1500)
-        method, column = self.rng.choice([
-            ("btree", "id"), ("gin", "words"), ("gist", "span"), ("hash", "body"), ("brin", "id"), ("btree", "body")])
+        indexes = [("btree", "id"), ("gin", "words"), ("gist", "span"), ("hash", "body"), ("brin", "id"), ("btree", "body")]
+        method, column = indexes[int(self.choose() * len(indexes))]
         self.statement(
             table, f"""CREATE TABLE {table} AS SELECT i AS id, ARRAY['a' || i % 7, 'b' || i % 11] AS words,
                 int4range(i, i + 5) AS span, md5(i::text) AS body FROM generate_series(1, {rows}) i""", rows)
         self.connection.execute(f"CREATE INDEX ON {table} USING {method} ({column})")
-        choice = self.rng.random()
+        choice = self.choose()
         if choice < 0.3:
             self.statement(table, f"TRUNCATE {table}", 0)
         elif choice < 0.6:
@@ -265,7 +274,7 @@ class DatabaseClient(Client):
         self.doubtful_databases.clear()
 
     def work(self):
-        choice = self.rng.random()
+        choice = self.choose()
         if choice < 0.4:
             self.make_database()
         elif choice < 0.7:
