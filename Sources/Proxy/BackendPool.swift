@@ -269,7 +269,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     /// with other flags, or on another loop.
     private func yieldPlace() {
         guard group.shared.budget.isTight, let id = machine.oldestIdle, let oldest = connections[id],
-            group.shared.budget.isWanted(place(on: oldest.target), now: Clock.now())
+            group.shared.budget.isWanted(
+                place(on: oldest.target), poolMost: machine.limits.connections, now: Clock.now())
         else { return }
         closeIdle { $0.id == id }
     }

@@ -115,15 +115,11 @@ final class ConnectionBudget: Sendable {
     private static func less(_ count: Int?) -> Int? { count.flatMap { $0 > 1 ? $0 - 1 : nil } }
 
     /// Whether somebody wants the place of a connection that nobody uses.
-    func isWanted(_ place: Place, now: Int64) -> Bool {
+    func isWanted(_ place: Place, poolMost: Int, now: Int64) -> Bool {
         state.withLock { state in
             state.cramped = state.cramped.mapValues { $0.filter { now - $0.value.said < Self.wishNanoseconds } }.filter
             { !$0.value.isEmpty }
-            // Once for each time that it is said.
-            if let other = state.cramped[place.pool]?.keys.first(where: { $0 != place.part }) {
-                state.cramped[place.pool]?[other] = nil
-                return true
-            }
+            if state.used[place.pool, default: 0] >= poolMost, state.poorest(beside: place, now) != nil { return true }
             state.targets[place.target]?.forgetOldWishes(now)
             let isWanted = state.targets[place.target]?.wishes.contains { $0.key != place.pool } ?? false
             if state.cramped.isEmpty, state.targets.values.allSatisfy(\.wishes.isEmpty) {

@@ -482,8 +482,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             move()
             return drive()
         }
-        // A table, column or routine of one is gone or forbidden, and the client would never get a connection again.
-        if [1054, 1142, 1143, 1146, 1305].contains(error.code), session.forgetPrepared() { return drive() }
+        // A database, table, column or routine of one is gone or forbidden, and the client would never get a connection again.
+        if [1046, 1054, 1142, 1143, 1146, 1305, 1370].contains(error.code), session.forgetPrepared() { return drive() }
         refuse(error)
     }
 

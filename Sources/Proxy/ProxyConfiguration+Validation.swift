@@ -39,10 +39,18 @@ extension ProxyConfiguration.Group {
         // A region's proxy may have nobody to let in for a while; it looks after its targets all the same.
         guard !users.isEmpty || healthPassword != nil else { throw .init("\(path).users", "is empty") }
         var names: Set<String> = []
+        var passwords: [String: Secret] = [:]
         for (index, user) in users.enumerated() {
             let path = "\(path).users[\(index)]"
             guard names.insert(user.name).inserted else { throw .init(path, "names \(user.name) a second time") }
             try user.validate(path, engine)
+            // They share their pools.
+            let account = user.backendUser ?? user.name
+            if let password = user.backendPassword ?? user.password,
+                passwords.updateValue(password, forKey: account) ?? password != password
+            {
+                throw .init(path, "has another password for \(account) on the targets than a user before it")
+            }
             guard user.method != .iam || listeners.contains(where: { $0.tls != nil }) else {
                 throw .init("\(path).method", "IAM needs a listener with tls, as tokens are taken over TLS only")
             }

@@ -16,11 +16,11 @@ extension MySQLClientSession {
         if effects.flags.contains(.definition) { registry.forgetAll() }
         if effects.flags.contains(.dropsDatabase) { droppedDatabase = true }
         if effects.flags.contains(.oneShot), succeeded { oneShot = true }
-        if effects.flags.contains(.setsTransaction), succeeded { awaitsTransaction = true }
+        if effects.flags.contains(.setsTransaction), succeeded { pin(.nextTransaction) }
         if effects.flags.contains(.setsRole) {
             backend.hasRole = true
             // Never excused either: the next client would have its rights.
-            if !isPinned { pin(.processState) }
+            if !pins.contains(.unknownSetting) { pin(.processState) }
         }
         if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables, .releasesLock]) { needsAudit = true }
         if effects.flags.contains(.changesInsertID) { needsInsertID = true }

@@ -109,8 +109,6 @@ public final class MySQLClientSession {
     public var excusedPins: PinReasons = []
     /// State the server has and no replay brings back, which passes by itself.
     var oneShot = false
-    /// SET TRANSACTION has been said, and no transaction has begun or ended since.
-    var awaitsTransaction = false
     var openCursors: Set<UInt32> = []
     var longData: Set<UInt32> = []
     var lockNames: Set<String> = []
@@ -182,7 +180,7 @@ public final class MySQLClientSession {
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
     /// Held without a transaction and without a pin.
     var isHeld: Bool { hasPassingState || bodyRemaining > 0 || bodyContinues }
-    private var hasPassingState: Bool { oneShot || awaitsTransaction || !openCursors.isEmpty || !longData.isEmpty }
+    private var hasPassingState: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty }
 
     public func append(_ bytes: ByteBuffer) {
         if detour != nil {
@@ -252,7 +250,6 @@ public final class MySQLClientSession {
         pins = []
         pinnedBy = ""
         oneShot = false
-        awaitsTransaction = false
         openCursors = []
         longData = []
         lockNames = []
@@ -383,8 +380,8 @@ public final class MySQLClientSession {
             apply(effects, report, on: backend)
         }
         if oneShot, !effects.flags.contains(.oneShot), !backend.isInTransaction { oneShot = false }
-        if awaitsTransaction, backend.isInTransaction || effects.shortcut == .commit || effects.shortcut == .rollback {
-            awaitsTransaction = false
+        if backend.isInTransaction || effects.shortcut == .commit || effects.shortcut == .rollback {
+            pins.remove(.nextTransaction)
         }
         current = Command()
         if report.error != nil || report.owesTrack {

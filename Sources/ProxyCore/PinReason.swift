@@ -36,6 +36,8 @@ public struct PinReasons: OptionSet, Sendable, Hashable, CustomStringConvertible
     public static let largeUnnamed = PinReasons(rawValue: 2048)
     /// The server could not be asked what state the session has (PostgreSQL).
     public static let unknownState = PinReasons(rawValue: 4096)
+    /// SET TRANSACTION, until one begins or ends: the server does not tell whether a single statement has used it up (MySQL).
+    public static let nextTransaction = PinReasons(rawValue: 8192)
 
     /// What a statement that sets variables may pin for: AWS's filter EXCLUDE_VARIABLE_SETS.
     public static let variableSets: PinReasons = [.userVariable, .unknownSetting]
@@ -46,7 +48,7 @@ public struct PinReasons: OptionSet, Sendable, Hashable, CustomStringConvertible
         (.largeStatement, "statement too large to keep"), (.tableLock, "table lock"),
         (.userVariable, "user variable"), (.sequence, "sequence value"), (.unknownSetting, "unknown setting"),
         (.distributedTransaction, "XA transaction"), (.largeUnnamed, "unnamed statement too large to read"),
-        (.unknownState, "unknown state"),
+        (.unknownState, "unknown state"), (.nextTransaction, "SET TRANSACTION"),
     ]
 
     public var description: String {

@@ -112,6 +112,14 @@ groups:
         new.replace(self.config)
         self.proxy.send_signal(signal.SIGHUP)
 
+    def reconfigure(self, text):
+        """The same for a file that is good, until it is in force."""
+        def times():
+            return (self.directory / "proxy.log").read_text().count("configuration read again")
+        before = times()
+        self.reload_proxy(text)
+        assert until(lambda: times() > before, 10)
+
     def stop_proxy(self):
         if self.proxy:
             self.proxy.terminate()

@@ -193,7 +193,7 @@ def test_a_target_whose_name_has_two_addresses(cluster):
         with cluster.connect() as c:
             assert until(lambda: c.execute("SELECT 1").fetchone()[0] == 1, 10)
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
 
 
 def test_a_waiting_query_can_be_cancelled(cluster):

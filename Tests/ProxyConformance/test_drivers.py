@@ -288,6 +288,6 @@ def test_metrics_of_what_has_left(cluster):
             assert cluster.metric("MaxDatabaseConnectionsAllowed") == 4
         assert not cluster.metric("DatabaseConnections", **stranger)
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
     assert until(lambda: cluster.metric("AvailabilityPercentage") == 100, 10)
     assert cluster.metric("MaxDatabaseConnectionsAllowed", **target) == 0

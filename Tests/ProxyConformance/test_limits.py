@@ -15,9 +15,7 @@ def limited(cluster):
     text = cluster.config.read_text()
 
     def reload(top="", pool=""):
-        read = (cluster.directory / "proxy.log").read_text().count("configuration read again")
-        cluster.reload_proxy(text.replace("name: test", f"name: test\n{top}", 1).replace("pool: {", f"pool: {{{pool}", 1))
-        assert until(lambda: (cluster.directory / "proxy.log").read_text().count("configuration read again") > read, 10)
+        cluster.reconfigure(text.replace("name: test", f"name: test\n{top}", 1).replace("pool: {", f"pool: {{{pool}", 1))
         return cluster
     yield reload
     reload()
@@ -173,9 +171,8 @@ def test_a_kill_that_another_proxy_does_not_answer(maria):
     """The client hears of it after five seconds."""
     text = maria.config.read_text()
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        maria.reload_proxy(text.replace("name: test", f"name: test\npeers: {{1: {{host: 127.0.0.1, port: {silent.getsockname()[1]}}}}}"))
+        maria.reconfigure(text.replace("name: test", f"name: test\npeers: {{1: {{host: 127.0.0.1, port: {silent.getsockname()[1]}}}}}"))
         try:
-            assert until(lambda: "read again" in (maria.directory / "proxy.log").read_text(), 10)
             with maria.connect() as c:
                 began = time.time()
                 with pytest.raises(pymysql.err.OperationalError, match="did not answer"):
@@ -183,7 +180,7 @@ def test_a_kill_that_another_proxy_does_not_answer(maria):
                 assert 4 < time.time() - began < 8
                 assert maria.value(c, "SELECT 3") == 3
         finally:
-            maria.reload_proxy(text)
+            maria.reconfigure(text)
 
 
 def test_the_metrics_port_hangs_up_on_what_is_no_request(cluster):

@@ -73,7 +73,7 @@ def test_the_initial_query_outlasts_clients(maria):
                 run(c, statement)
             assert shown() == 77, statement
     finally:
-        maria.reload_proxy(text)
+        maria.reconfigure(text)
     assert until(lambda: shown() != 77, 10)
 
 
@@ -342,6 +342,15 @@ def test_prepared_texts_are_of_their_database(maria):
         c.close()
 
 
+def test_a_prepared_text_whose_database_is_dropped(maria):
+    maria.primary.run("CREATE DATABASE brief", "GRANT ALL ON brief.* TO app@'%'", "CREATE TABLE brief.t (x int)")
+    with maria.connect(database="brief") as c:
+        run(c, "PREPARE s FROM 'SELECT x FROM t'")
+        maria.primary.run("DROP DATABASE brief")
+        seen_by_others(maria, "SELECT 1")
+        assert one(c, "SELECT 1") == 1
+
+
 @pytest.mark.parametrize("text", [
     "DROP TEMPORARY TABLE IF EXISTS own; CREATE TEMPORARY TABLE own (x int)",
     "CALL makes(TRUE, @out)", "CALL makes(FALSE, @out)",
@@ -370,6 +379,8 @@ def test_set_transaction_waits_for_one(maria):
     with maria.connect() as c, maria.connect() as other:
         run(c, "CREATE TABLE written (x int)", "SET TRANSACTION READ ONLY", "SELECT 1")
         run(other, "INSERT INTO written VALUES (1)")
+        assert maria.reasons() == ["SET TRANSACTION"]
         with pytest.raises(pymysql.err.OperationalError, match="1792"):
             run(c, "BEGIN", "INSERT INTO written VALUES (2)")
         run(c, "ROLLBACK", "DROP TABLE written")
+        assert maria.no_pins()

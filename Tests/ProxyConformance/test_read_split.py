@@ -77,6 +77,17 @@ def test_a_reader_that_lags_is_not_asked(pair):
     assert c.execute("SELECT count(*) FROM lag").fetchone()[0] == 1
 
 
+def test_a_reader_that_is_cut_off_falls_behind(pair):
+    def lag():
+        return max(float(row["lag_seconds"]) for row in pair.show("targets"))
+    with pair.standby.connect() as standby:
+        source = standby.execute("SHOW primary_conninfo").fetchone()[0]
+        for value, is_so in ("", lambda: lag() > 1), (source, lambda: lag() == 0):
+            standby.execute(psycopg.sql.SQL("ALTER SYSTEM SET primary_conninfo = {}").format(value))
+            standby.execute("SELECT pg_reload_conf()")
+            assert until(is_so, 20)
+
+
 def test_pipelined_reads_and_writes_keep_their_order(pair):
     c = split(pair)
     c.execute("CREATE TABLE piped (x int)")
@@ -96,7 +107,7 @@ def test_connections_opened_ahead_end_with_their_clients(pair):
             assert until(lambda: port_of(c) == cluster.standby.port, 10)
         assert until(lambda: not [p for p in cluster.show("pools") if p["user"] == "app"], 15), cluster.show("pools")
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
 
 
 def test_a_lost_reader_is_not_noticed(pair):

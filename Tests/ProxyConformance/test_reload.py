@@ -40,7 +40,7 @@ def test_other_users_and_pools_without_losing_a_client(cluster):
         assert stays.execute("SHOW statement_timeout").fetchone()[0] == "77s"
         assert {row["limit"] for row in ask(cluster, "pools")} == {"3"}
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
     assert until(lambda: not gets_in(cluster, user="more", password="other"), 10)
     assert stays.execute("SHOW work_mem").fetchone()[0] == "9MB"
     stays.close()
@@ -55,7 +55,7 @@ def test_a_file_that_is_no_good_changes_nothing(cluster):
         with cluster.connect() as c:
             assert c.execute("SELECT 1").fetchone()[0] == 1
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
 
 
 def said(cluster, text):
@@ -81,7 +81,7 @@ def test_a_port_or_certificate_that_cannot_be_had_changes_nothing(cluster, tmp_p
                 with pytest.raises(psycopg.OperationalError, match="no reader"):
                     cluster.connect(port=cluster.reader_port).execute("SELECT 1")
             finally:
-                cluster.reload_proxy(text)
+                cluster.reconfigure(text)
         log = (cluster.directory / "proxy.log").read_text()
         assert f"the listener taken cannot listen at 127.0.0.1:{port}" in log
         assert "the listener new cannot use its certificate" in log and f"{tmp_path}/none.pem" in log
@@ -132,7 +132,7 @@ def test_listeners_come_and_go(cluster):
         assert until(hung_up, 10)
         assert not gets_in(cluster, port=cluster.reader_port)
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
 
 
 def test_the_command_line_shows_pins(cluster):
@@ -183,7 +183,7 @@ def test_users_share_what_a_target_has(cluster):
         # Connections that are being closed are still counted by the server for a moment.
         assert max(most) <= 3 + 2 + 3, max(most)
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
 
 
 def test_clients_stay_when_passwords_change(cluster):
@@ -203,7 +203,7 @@ def test_clients_stay_when_passwords_change(cluster):
             assert stays.execute("SELECT 1").fetchone() == (1,)
         finally:
             change("app", "pw")
-            cluster.reload_proxy(text)
+            cluster.reconfigure(text)
             assert until(lambda: gets_in(cluster), 10)
 
 

@@ -59,7 +59,7 @@ def test_the_initial_query_outlasts_clients(cluster):
                 c.execute(statement)
             assert shown() == "7MB", statement
     finally:
-        cluster.reload_proxy(text)
+        cluster.reconfigure(text)
     assert until(lambda: shown() == "4MB", 10)
 
 

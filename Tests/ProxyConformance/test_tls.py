@@ -39,7 +39,7 @@ def test_tls_can_be_required(tls_cluster):
     with tls_cluster.connect(sslmode="require") as c:
         assert c.execute("SELECT 1").fetchone()[0] == 1
     assert clear.execute("SELECT 1").fetchone()[0] == 1
-    tls_cluster.reload_proxy(text)
+    tls_cluster.reconfigure(text)
     assert until(lambda: refusal(tls_cluster, sslmode="disable") == "", 10)
 
 
@@ -68,7 +68,7 @@ def test_certificates_by_name_and_of_clients(tls_cluster, tmp_path):
         assert refusal(tls_cluster, sslmode="require") != ""
         assert "requires TLS" in refusal(tls_cluster, sslmode="disable")
     finally:
-        tls_cluster.reload_proxy(text)
+        tls_cluster.reconfigure(text)
     assert until(lambda: refusal(tls_cluster, sslmode="require") == "", 10)
 
 
@@ -106,7 +106,7 @@ def test_the_way_to_the_server_is_encrypted_later(tls_cluster):
         finally:
             tls_cluster.reload_proxy(young)
         assert until(lambda: not is_encrypted(), 20)
-    tls_cluster.reload_proxy(text)
+    tls_cluster.reconfigure(text)
 
 
 def test_a_target_has_to_show_a_certificate_of_its_authority(tls_cluster, tmp_path):

@@ -224,6 +224,16 @@ private enum Server {
         #expect(relay.client.pins.contains(.tableLock))
     }
 
+    @Test func `a role outlasts a pin that was there before it`() throws {
+        let relay = Relay()
+        relay.client.excusedPins = .variableSets
+        for text in ["LOCK TABLES t READ", "SET ROLE reader", "UNLOCK TABLES"] {
+            try relay.say(.query, text)
+            try relay.answer(Server.packets([Server.ok()]))
+        }
+        #expect(relay.client.pins == .processState && relay.releases == 0)
+    }
+
     @Test func `commit and rollback without a transaction need no backend`() throws {
         let relay = Relay()
         try relay.say(.query, "ROLLBACK")

@@ -25,6 +25,18 @@ import Testing
         #expect(machine.request(3, now: 5) { _ in 0 } == .lease(9))
     }
 
+    @Test func `connections beyond a lowered limit are closed as they come back`() {
+        var machine = pool(2)
+        for id in 1...2 {
+            machine.willOpen()
+            #expect(machine.opened(id, now: 0) == .park)
+            #expect(machine.request(id, now: 0) { _ in 0 } == .lease(id))
+        }
+        machine.limits.connections = 1
+        #expect(machine.release(1, openedAt: 0, now: 1) == .close)
+        #expect(machine.release(2, openedAt: 0, now: 1) == .park)
+    }
+
     @Test func `a connection with the client's settings is preferred`() {
         var machine = pool(3)
         for id in 1...3 {

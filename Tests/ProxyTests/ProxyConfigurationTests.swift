@@ -82,6 +82,10 @@ import Testing
         (file(group: "target_ca: ca.pem"), "groups[0].target_ca: needs target_tls"),
         (file(group: "engine: ORACLE"), "groups[0].engine: is ORACLE"),
         (file(group: "health: {user: other}"), "groups[0].health: has no password"),
+        (
+            file(user: "name: a, password: a}, {name: b, password: b, backend_user: a"),
+            "groups[0].users[1]: has another password"
+        ),
         (file(group: "pool: [20]"), "groups[0].pool: is not a mapping"),
         (file(listener: "port: 65536"), "groups[0].listeners[0].port: is 65536, and not from 0 to 65535"),
         (file(listener: "name: rw"), "groups[0].listeners[0].port: is missing"),
