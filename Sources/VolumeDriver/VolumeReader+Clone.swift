@@ -57,9 +57,10 @@ extension VolumeReader {
         try holding(tail.lsn) {
             let map = try groups(upTo: tail, from: nodes).map { GroupPlacement(group: $0, nodes: nodes) }
             for group in map.map(\.group) {
+                // Revision 1 is that of a node which has forgotten all: see `reinstate`.
                 let tenure = Tenure(
                     membership: Membership(epoch: MembershipEpoch(1), sets: [nodes]),
-                    groups: group == .namespace ? map : [])
+                    groups: group == .namespace ? map : [], revision: 2)
                 let end = tail.ends[group] ?? .zero
                 try askEach(of: nodes, at: tail.lsn, progress) { node in
                     .clone(

@@ -10,7 +10,7 @@ package import VolumeModel
 /// A node that has lost its disk stays out, for it has forgotten its promises, and its replacement takes a write quorum of the old
 /// members. But two write quorums share two nodes, so one that has forgotten all is no harm (Verbitski et al., SIGMOD 2017, section
 /// 2.1: the read quorum rebuilds the write quorum). Where three are left, one gets an empty segment under its old name, which gossip
-/// fills. That makes four, so there is no second.
+/// fills. That waits until the three have the same: then a second one, should another of them fail, hides nothing either.
 extension VolumeReader {
     /// A protection group of which only three copies are left.
     package struct LastCopies: Sendable {
@@ -19,6 +19,8 @@ extension VolumeReader {
         package var members: [NodeID]
         /// Those of the others that run, on an empty disk.
         package var empty: [NodeID]
+        /// Each of the three has what the others have.
+        package var agree: Bool
     }
 
     /// Such groups, of whichever volume. Not those of which a member is merely away: it may come back with its copy.
@@ -26,26 +28,30 @@ extension VolumeReader {
         let nodes = survey().nodes
         let up = nodes.filter { $0.state == "up" }
         let failed = nodes.filter { $0.state == "failed" }.map(\.node)
-        let copies = up.flatMap { status in status.segments.filter(\.isMember).map { (node: status.node, segment: $0) }
+        let copies = up.flatMap { status in
+            status.segments.filter(\.isMember).map { (node: status.node, segment: $0) }
         }
         return Dictionary(grouping: copies) { "\($0.segment.volume)/\($0.segment.group)" }.values.compactMap { copies in
-            guard let newest = copies.map(\.segment).max(by: { $0.membership < $1.membership }), newest.sets.count == 1,
-                let volume = VolumeID(text: newest.volume)
+            // During a replacement the old members have to have a quorum, too.
+            guard let newest = copies.map(\.segment).max(by: { $0.membership < $1.membership }),
+                let members = newest.sets.first, let volume = VolumeID(text: newest.volume)
             else { return nil }
-            let lost = newest.sets[0].filter { member in !copies.contains { $0.node == member } }
+            let lost = members.filter { member in !copies.contains { $0.node == member } }
             let empty = lost.filter { member in up.contains { $0.node == member } }
             guard lost.count == Membership.copies - Membership.readQuorum,
                 lost.allSatisfy({ empty.contains($0) || failed.contains($0) })
             else { return nil }
-            return LastCopies(volume: volume, group: GroupID(newest.group), members: newest.sets[0], empty: empty)
+            let ends = Set(copies.filter { members.contains($0.node) }.map(\.segment.scl))
+            return LastCopies(
+                volume: volume, group: GroupID(newest.group), members: members, empty: empty, agree: ends.count == 1)
         }
     }
 
-    /// Has a node that is among their `empty` ones take part again. It is not answered for: `lastCopies` tells.
+    /// Has a node that is among their `empty` ones take part again, where they agree. It is not answered for: `lastCopies` tells.
     package func reinstate(_ node: NodeID, in groups: [LastCopies]) {
         transport.send(
-            groups.filter { $0.empty.contains(node) }.map { last in
-                // Older than any that a writer has made, so its peers send it theirs.
+            groups.filter { $0.agree && $0.empty.contains(node) }.map { last in
+                // Older than any that a writer or a clone has made, so its peers send it theirs.
                 let tenure = Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [last.members]))
                 return SegmentOrder(
                     id: SegmentID(volume: last.volume, group: last.group, node: node), message: .install(tenure),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A storage node whose disk is lost is replaced for good, under load, and the map of protection groups follows."""
 
+import contextlib
 import json
 import shutil
 import sqlite3
@@ -115,23 +116,27 @@ def test_replace_a_lost_node(region, bank):
         assert connection.execute("SELECT count(*), count(DISTINCT body) FROM ballast").fetchone() == (12000, 12000)
 
 
+@contextlib.contextmanager
+def replacing(region, old, new):
+    """The command of a replacement that has begun. The replacement outlives it."""
+    line = [BOREALIS, "volume", "replace", old, "--data", str(region.directory)]
+    with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as command:
+        try:
+            region.wait(f"{new} is joining", lambda s: new in [n["id"] for n in s["nodes"]], 30)
+            yield command
+        finally:
+            command.kill()
+
+
 def test_call_a_replacement_off(region, bank):
     """As long as the new node cannot be filled, the old one can have its place back."""
     if region.layout == "compact":
         pytest.skip("a zone that cannot be reached is a process of its own; the machine's reversal has unit tests")
     region.fault("kill-az", "c")
-    replacing = subprocess.Popen(
-        [BOREALIS, "volume", "replace", "c1", "--data", str(region.directory)], stdout=subprocess.DEVNULL,
-        stderr=subprocess.PIPE, stdin=subprocess.DEVNULL, text=True)
-    try:
-        region.wait("c3 is joining", lambda s: "c3" in [n["id"] for n in s["nodes"]], 30)
+    with replacing(region, "c1", "c3") as command:
         bank.wait_for_commits(20)
         region.command("volume", "replace", "c1", "--undo")
-        assert replacing.wait(60) != 0
-    finally:
-        replacing.kill()
-        replacing.wait()
-        replacing.stderr.close()
+        assert command.wait(60) != 0
     region.heal()
     region.wait("c3 is gone", lambda s: "c3" not in [n["id"] for n in s["nodes"]], 60)
     region.wait_nodes("up", ["c1", "c2"])
@@ -176,8 +181,9 @@ def test_lost_metadata(region):
         assert connection.execute("SELECT count(*) FROM ballast").fetchone() == (12000,)
 
 
-@pytest.mark.parametrize("writer", ["stays", pytest.param("crashes", marks=pytest.mark.long)])
-def test_a_zone_and_a_node_lose_their_disks(make_region, seed, writer):
+@pytest.mark.long("crash", "at once")
+@pytest.mark.parametrize("case", ["in a replacement", "crash", "at once"])
+def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
     """Three copies are no write quorum, and they are enough to get one back."""
     region = make_region(layout="zones", arguments=["--no-api", "--group-bytes", "8M"])
     region.up(*SETTINGS)
@@ -196,7 +202,10 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, writer):
             shutil.rmtree(region.directory / "storage" / path)
         # Or it would begin again from its zone's journal.
         (region.directory / "storage/storage-b/b1").touch()
-        if writer == "crashes":
+        if case == "in a replacement":
+            with replacing(region, "b1", "b3") as command:
+                assert command.poll() is None
+        if case == "crash":
             region.crash()
             region.command("up", "--detach", "--no-api", "--timeout", 3, check=False)
         else:
@@ -205,7 +214,13 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, writer):
         region.wait_nodes("failed", ["b1"])
         assert "volume replace a1" in region.command("status").stdout
         assert "replace a1 first" in region.command("volume", "replace", "b1", check=False).stderr
-        for node in ["a1", "a2", "b1"]:
+        left = ["a1", "a2", "b1"]
+        if case == "in a replacement":
+            # It brings the quorum back, though the other replacement may keep this one from beginning.
+            is_replaced = region.command("volume", "replace", "a1", check=False).returncode == 0
+            region.wait("b1 is replaced", lambda s: "b1" not in [n["id"] for n in s["nodes"]])
+            left = ["a2"] if is_replaced else ["a1", "a2"]
+        for node in left:
             region.command("volume", "replace", node)
             bank.wait_for_commits(10)
         bank.pause()

@@ -20,7 +20,7 @@ extension Supervisor {
     /// Begins, or ends, what the order says, and reports until it is done.
     /// - Returns: a remark, and the node that is there now
     func replace(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (note: String, node: String) {
-        let (old, new) = try order.undo ? callOff(order) : begin(order)
+        let (old, new) = try order.undo ? callOff(order) : begin(order, emit: emit)
         try setup.saveRoles()
         nodeOrders.signal()
         var last = ""
@@ -47,22 +47,16 @@ extension Supervisor {
         )
     }
 
-    private func begin(_ order: NodeOrder) throws -> (old: NodeID, new: NodeID) {
-        let known = try setup.metadata.allNodes()
-        guard
-            let old = known.first(where: { "\($0.id)" == order.node && ($0.state == .member || $0.state == .joining) })
+    private func begin(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (old: NodeID, new: NodeID) {
+        guard let old = try setup.metadata.nodes().first(where: { "\($0.id)" == order.node && $0.state != .leaving })
         else {
             throw RegionError("there is no node \(order.node)", remedy: "`borealis status` lists them")
         }
+        try regainWriteQuorum(by: old.id, emit: emit)
+        let known = try setup.metadata.allNodes()
         if let joining = known.first(where: { $0.state == .joining }) {
             guard joining.replaces == old.id else { throw joining.refusal(toReplace: old.id) }
             return (old.id, joining.id)
-        }
-        if let last = try withLastCopies({ _, groups in groups.first { !$0.empty.contains(old.id) } }) {
-            throw RegionError(
-                "only three copies of \(last.volume) are left, and \(old.id) cannot be the fourth",
-                remedy: last.empty.first.map { "replace \($0) first" }
-                    ?? "start a zone that has no copy any more with an empty directory, and replace its nodes first")
         }
         let number = known.filter { $0.id.zone == old.id.zone }.map { UInt8($0.id.value & 0xff) }.max() ?? 0
         guard number < UInt8.max else {
@@ -77,15 +71,30 @@ extension Supervisor {
         return (old.id, new.id)
     }
 
-    /// Finds the clusters' protection groups that have lost their write quorum for good.
-    @discardableResult
-    private func withLastCopies<T>(_ body: (VolumeReader, [VolumeReader.LastCopies]) -> T?) throws -> T? {
+    /// Where only three copies of a protection group are left, has the node be the fourth: no replacement gets on without.
+    private func regainWriteQuorum(by node: NodeID, emit: (AdminReply) -> Bool) throws {
         // Nodes lack the segments of a volume that is being made as well.
-        let volumes = try setup.metadata.clusters().filter { $0.state == .available }.map(\.volume)
-        guard let any = volumes.first else { return nil }
+        let volumes = try setup.metadata.clusters().filter { $0.state != .creating }.map(\.volume)
+        guard let any = volumes.first else { return }
         let reader = try setup.reader(of: any)
         defer { reader.close() }
-        return body(reader, reader.lastCopies().filter { volumes.contains($0.volume) })
+        while true {
+            let groups = reader.lastCopies().filter { volumes.contains($0.volume) }
+            guard let last = groups.first else { return }
+            let trouble = "only three copies of \(last.volume) are left"
+            guard groups.contains(where: { $0.empty.contains(node) }) else {
+                throw RegionError(
+                    "\(trouble), and \(node) cannot be the fourth",
+                    remedy: last.empty.first.map { "replace \($0) first" }
+                        ?? "start a zone that has no copy any more with an empty directory, and replace its nodes first"
+                )
+            }
+            guard !isEnding, emit(.progress("\(trouble): \(node) is filled under its old name")) else {
+                throw RegionError(trouble, remedy: "run `borealis volume replace \(node)` again")
+            }
+            reader.reinstate(node, in: groups)
+            sleep(1)
+        }
     }
 
     /// Turns a replacement that is under way round: the old node joins again in the place of the new one.
@@ -106,7 +115,6 @@ extension Supervisor {
     /// Notes memberships, and takes the next step of a replacement, until the region stops.
     func watchNodes() {
         var noted: [VolumeID: Set<GroupMembers>] = [:]
-        var nextSurvey = ContinuousClock.now
         while !isEnding {
             let seen = nodeOrders.value
             var isBusy = false
@@ -114,12 +122,6 @@ extension Supervisor {
                 try noteGroups(instances(), &noted)
                 isBusy = try advanceReplacement()
                 try removeLeaving()
-                if nextSurvey <= .now,
-                    let old = try setup.metadata.nodes().first(where: { $0.state == .joining })?.replaces
-                {
-                    try withLastCopies { $0.reinstate(old, in: $1) }
-                    nextSurvey = .now + .milliseconds(Self.quietMilliseconds)
-                }
             } catch {
                 logger.error("cannot look after the storage nodes", metadata: ["error": "\(error)"])
             }
