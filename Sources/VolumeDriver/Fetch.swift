@@ -81,13 +81,12 @@ extension VolumeDriver {
             let until = min(end, (chunk + 1) * configuration.chunkBytes)
             let (group, lsn, complete, nodes) = core.withLock { core in place(of: file, chunk: chunk, &core) }
             let count = UInt32((until - at + block - 1) / block)
-            let body = try ask(
-                { node in
-                    .blocks(
-                        volume: self.configuration.volume, group: group, node: node, file: file, first: at / block,
-                        count: count, at: lsn, complete: complete)
-                }, nodes: nodes, patience: patience)
-            try BlockAnswer.read(body, into: .init(rebasing: buffer[Int(at - offset)..<Int(until - offset)]))
+            let part = UnsafeMutableRawBufferPointer(rebasing: buffer[Int(at - offset)..<Int(until - offset)])
+            try fill(part, from: nodes, patience: patience) { node in
+                .blocks(
+                    volume: self.configuration.volume, group: group, node: node, file: file, first: at / block,
+                    count: count, at: lsn, complete: complete)
+            }
             at = until
         }
     }
@@ -105,22 +104,28 @@ extension VolumeDriver {
         )
     }
 
-    /// The first answer that a node gives.
-    private func ask(_ call: (NodeID) -> ServiceCall, nodes: [NodeID], patience: Int64) throws -> ByteBuffer {
+    /// With the blocks of the first node whose answer arrives whole.
+    private func fill(
+        _ buffer: UnsafeMutableRawBufferPointer, from nodes: [NodeID], patience: Int64,
+        asking call: (NodeID) -> ServiceCall
+    ) throws {
         let deadline = bx_monotonic_ns() + patience
         var failures: [String] = []
         repeat {
             let order = core.withLock { $0.preference.order(nodes, now: bx_monotonic_ns()) }
-            let found = transport.answers(from: order, to: call) { node, answer in (node: node, answer: answer) }
+            let found = transport.answers(from: order, to: call) { node, answer in
+                try BlockAnswer.read(answer, into: buffer)
+                return node
+            }
             let first = found.good.first
             core.withLock { core in
                 // Those that were asked before have failed, or are slow.
-                for node in order.prefix(while: { $0 != first?.node }) {
+                for node in order.prefix(while: { $0 != first }) {
                     core.preference.failed(node, now: bx_monotonic_ns())
                 }
-                if let first { core.preference.answered(first.node) }
+                if let first { core.preference.answered(first) }
             }
-            if let first { return first.answer }
+            if first != nil { return }
             failures = found.failures
             // No node can answer now; one may be catching up.
             let seen = changes.value
