@@ -18,7 +18,7 @@ extension Backups {
     /// An LSN that all acknowledged commits are at or below, once the nodes know that it is durable.
     ///
     /// - Parameter told: what the volume's writer has said of that; zero: nothing
-    /// - Throws: if there is no recovery, as with fewer than four nodes
+    /// - Throws: if there is no recovery, as with fewer than four nodes or a disabled key
     func durableEnd(of volume: VolumeID, told: LSN) throws -> LSN {
         guard told == .zero else { return told }
         let reader = try setup.reader(of: volume)
@@ -35,6 +35,9 @@ extension Backups {
             let end = copies.map(\.scl).max() ?? 0
             firstEnd = firstEnd ?? end
             if known.value >= min(end, firstEnd ?? end) { return known }
+            // Its writer does not start.
+            let cluster = try setup.metadata.clusters().first { $0.volume == volume }
+            if let obstacle = cluster.flatMap(setup.keyObstacle) { throw obstacle }
             guard ContinuousClock.now < deadline, !isEnding.load(ordering: .relaxed) else {
                 throw RegionError(
                     "\(volume) may have commits beyond the LSN \(known), and has not been recovered",
