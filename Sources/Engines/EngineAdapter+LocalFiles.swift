@@ -15,7 +15,6 @@ extension EngineAdapter {
         if fchmod(fd, 0o700) != 0 { throw failure("set the mode of \(path)") }
     }
 
-    /// The engine's account may have put a link to a directory of root's in its place, which is refused.
     /// Where the shim finds `EngineSettings.guests` for each connection; nil: there are none.
     package var guestList: String? { settings.guests.map { _ in "\(settings.directory)/guests" } }
 
@@ -24,6 +23,7 @@ extension EngineAdapter {
         try writeOwn(guests.map { "\($0)\n" }.joined(), to: guestList)
     }
 
+    /// The engine's account may have put a link to a directory of root's in its place, which is refused.
     private func openDirectory(_ path: String) throws -> Int32 {
         let fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
         guard fd >= 0 else { throw failure("open the directory \(path)") }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Foundation
 internal import Glibc
 
@@ -39,7 +40,7 @@ package struct EngineProcesses: Sendable {
             for pid in left { kill(pid, SIGKILL) }
             usleep(2000)
             waited += 2
-            left = left.filter { isAlive($0) }
+            left.removeAll(where: bx_has_ended)
             if left.isEmpty { left = list() }
         }
         return first.count
@@ -63,13 +64,6 @@ package struct EngineProcesses: Sendable {
         guard let found = realpath(directory, nil) else { return directory }
         defer { free(found) }
         return String(cString: found)
-    }
-
-    /// Whether the process exists and is no zombie.
-    private func isAlive(_ pid: pid_t) -> Bool {
-        guard let text = Self.read("/proc/\(pid)/stat"), let end = text.lastIndex(of: ")") else { return false }
-        let state = text[end...].dropFirst(2).first
-        return state != "Z" && state != "X"
     }
 
     private func isInside(_ pid: pid_t, _ place: String) -> Bool {
