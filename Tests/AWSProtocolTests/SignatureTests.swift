@@ -139,6 +139,9 @@ import Testing
                 method: "GET", path: "/", query: "", headers: Self.host + [date, ("authorization", header)], body: [])
             expect("IncompleteSignature", 400, request)
         }
+        expect(
+            "IncompleteSignature", 400,
+            Self.request(headers: Self.host, signedHeaders: "host;host;x-amz-date", signature: Self.vanilla))
     }
 
     /// Seeded mutations of a good request: each is refused, and none traps.

@@ -105,6 +105,16 @@ import Testing
         #expect(fixture.keeper.state.instances["w"] != nil)
     }
 
+    @Test func `an activity ends when the most readers allowed become fewer than it is after`() async throws {
+        try await fixture.keeper.update { state in
+            state.scalableTargets["c"]?.activities[0].readers = 5
+            state.scalableTargets["c"]?.activities[0].ended = nil
+            state.scalableTargets["c"]?.readers = 1...2
+        }
+        #expect(try await readers(at: 1) == 1)
+        #expect(activities.map(\.failure) == ["MaxCapacity has been lowered."])
+    }
+
     @Test func `a sample of the readers that there were before counts for nothing`() async throws {
         try await fixture.keeper.update { $0.scalableTargets["c"]?.policies[0].outCooldownSeconds = 0 }
         #expect(try await readers(at: 1, connections: 20, alarm: "High") == 2)

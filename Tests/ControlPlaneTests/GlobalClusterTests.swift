@@ -103,6 +103,7 @@ import Testing
         first.learn([one, other])
         second.learn([other, one])
         #expect(first.globalClusters == second.globalClusters)
+        #expect(one.lossTerm != other.lossTerm, "what the other one has written meanwhile is thrown away")
     }
 
     @Test func `an invitation is good for one region`() {

@@ -27,8 +27,9 @@ def reader(region):
 def is_replicated(region, table):
     with region.connect() as connection:
         connection.execute(f"CREATE TABLE shop.{table} (n INT PRIMARY KEY)")
+    tables = "SELECT table_name FROM information_schema.tables WHERE table_schema = 'shop'"
     with Connection(reader(region)["url"]) as connection:
-        return until("the reader has it", lambda: (table,) in connection.execute("SHOW TABLES FROM shop"), 30)
+        return until("the reader has it", lambda: (table,) in connection.execute(tables), 30)
 
 
 def test_a_reader_follows(region):
