@@ -7,18 +7,22 @@ internal import VolumeModel
 ///
 /// One node at a time takes the place of another, under a name that was never used. Every driver is told of it again and again;
 /// when no group has the old node any more, its process removes it. A node that has lost its disk is replaced only because somebody
-/// orders it; if the new one loses its disk half-way, the order is called off, and the old one is a member until the next order.
+/// orders it; if the new one loses its disk half-way, the order is called off, and the old one is a member until the next order;
+/// or a third one takes the place of both.
 extension Simulation {
     struct Replacement {
         var old: NodeID
         var new: NodeID
+        /// Those that were to take the place of `old`, and are gone.
+        var givenUp: [NodeID] = []
     }
 
     /// Tells a driver of the replacement under way. What the wanted one then says of its groups decides how it goes on.
     func tendNodes(_ driver: SimulatedDriver) {
         guard !driver.isStopped else { return }
         if let replacement {
-            perform(driver.replacements.replace(replacement.old, by: replacement.new, in: &driver.writer), of: driver)
+            let old = [replacement.old] + replacement.givenUp
+            perform(driver.replacements.replace(old, by: replacement.new, in: &driver.writer), of: driver)
         }
         guard driver.id == wanted, let writer = driver.writer else { return }
         guard let replacement else {
@@ -30,7 +34,13 @@ extension Simulation {
             return sets.count == 1 && sets[0].contains(replacement.new) && !sets[0].contains(replacement.old)
         }
         if isDone {
-            remove(replacement.old)
+            guard remove(replacement.old) else { return }
+            for node in [replacement.old] + replacement.givenUp {
+                for driver in drivers { driver.replacements.forget(node) }
+            }
+            self.replacement = nil
+        } else if hasLostAll(replacement.new), random.chance(1, in: 2) {
+            replaceAgain(replacement)
         } else if isStuck(replacement, writer) {
             callOff()
         }
@@ -39,6 +49,10 @@ extension Simulation {
     private func hasLost(_ node: NodeID, _ group: GroupID) -> Bool {
         guard let index = index(of: node) else { return false }
         return nodes[index].hasLostDisk && nodes[index].segments[Int(group.value)] == nil
+    }
+
+    private func hasLostAll(_ node: NodeID) -> Bool {
+        (0..<Self.groupsMax).allSatisfy { hasLost(node, GroupID(UInt32($0))) }
     }
 
     private func lostMember(of writer: WriterMachine) -> NodeID? {
@@ -68,12 +82,20 @@ extension Simulation {
     func callOff() {
         guard let order = replacement else { return }
         note("\(order.old) is to have its place back from \(order.new)")
-        replacement = Replacement(old: order.new, new: order.old)
+        replacement = Replacement(old: order.new, new: order.old, givenUp: order.givenUp)
+    }
+
+    /// A zone has room for three nodes here, so the one without a disk goes at once.
+    private func replaceAgain(_ order: Replacement) {
+        guard let index = index(of: order.new), remove(order.new) else { return }
+        totals.thirdNodes += 1
+        note("\(nodes[index].id) is to take the place of \(order.old) and \(order.new)")
+        replacement = Replacement(old: order.old, new: nodes[index].id, givenUp: order.givenUp + [order.new])
     }
 
     /// The node's process, once it runs, removes it with its files, and has room for another one.
-    private func remove(_ node: NodeID) {
-        guard let index = index(of: node), nodes[index].isUp else { return }
+    private func remove(_ node: NodeID) -> Bool {
+        guard let index = index(of: node), nodes[index].isUp else { return false }
         note("\(node) is removed")
         let last = nodes.filter { $0.id.zone == node.zone }.map(\.id).max() ?? node
         let next = SimulatedNode(id: NodeID(last.value + 1))
@@ -82,7 +104,6 @@ extension Simulation {
         nodes[index] = next
         rots.removeAll { $0.0 == index }
         scheduleTick(index)
-        for driver in drivers { driver.replacements.forget(node) }
-        replacement = nil
+        return true
     }
 }

@@ -70,6 +70,8 @@ package struct SimulationTotals: Sendable, Hashable {
     package var lostWriteQuorums = 0
     package var replacements = 0
     package var reversals = 0
+    /// Nodes that took the place of one which lost its disk while it was joining.
+    package var thirdNodes = 0
     /// Nodes that came back while another one was being replaced.
     package var returnsInChange = 0
     /// Takeovers that began while a change of members had been told to some of them.
@@ -95,7 +97,7 @@ package struct SimulationTotals: Sendable, Hashable {
         ("failedFlushes", \.failedFlushes), ("fullDisks", \.fullDisks),
         ("rottenRecords", \.rottenRecords), ("lostDisks", \.lostDisks), ("lostProcesses", \.lostProcesses),
         ("lostWriteQuorums", \.lostWriteQuorums), ("replacements", \.replacements), ("reversals", \.reversals),
-        ("returnsInChange", \.returnsInChange),
+        ("thirdNodes", \.thirdNodes), ("returnsInChange", \.returnsInChange),
         ("halfToldChanges", \.halfToldChanges), ("groups", \.groups), ("awaitedGroups", \.awaitedGroups),
         ("snapshots", \.snapshots), ("layered", \.layered), ("truncated", \.truncated), ("repaired", \.repaired),
         ("reads", \.reads),

@@ -31,19 +31,23 @@ extension VolumeReader {
         let copies = up.flatMap { status in
             status.segments.filter(\.isMember).map { (node: status.node, segment: $0) }
         }
-        return Dictionary(grouping: copies) { "\($0.segment.volume)/\($0.segment.group)" }.values.compactMap { copies in
-            // During a replacement the old members have to have a quorum, too.
+        let groups = Dictionary(grouping: copies) { "\($0.segment.volume)/\($0.segment.group)" }.values
+        return groups.flatMap { copies -> [LastCopies] in
             guard let newest = copies.map(\.segment).max(by: { $0.membership < $1.membership }),
-                let members = newest.sets.first, let volume = VolumeID(text: newest.volume)
-            else { return nil }
-            let lost = members.filter { member in !copies.contains { $0.node == member } }
-            let empty = lost.filter { member in up.contains { $0.node == member } }
-            guard lost.count == Membership.copies - Membership.readQuorum,
-                lost.allSatisfy({ empty.contains($0) || failed.contains($0) })
-            else { return nil }
-            let ends = Set(copies.filter { members.contains($0.node) }.map(\.segment.scl))
-            return LastCopies(
-                volume: volume, group: GroupID(newest.group), members: members, empty: empty, agree: ends.count == 1)
+                let volume = VolumeID(text: newest.volume)
+            else { return [] }
+            // During a replacement the old members and the new ones each have to have a quorum.
+            return newest.sets.compactMap { members in
+                let lost = members.filter { member in !copies.contains { $0.node == member } }
+                let empty = lost.filter { member in up.contains { $0.node == member } }
+                guard lost.count == Membership.copies - Membership.readQuorum,
+                    lost.allSatisfy({ empty.contains($0) || failed.contains($0) })
+                else { return nil }
+                let ends = Set(copies.filter { members.contains($0.node) }.map(\.segment.scl))
+                return LastCopies(
+                    volume: volume, group: GroupID(newest.group), members: members, empty: empty, agree: ends.count == 1
+                )
+            }
         }
     }
 

@@ -95,7 +95,8 @@ extension Volume {
             abstract: "Put a fresh storage node in the place of one whose disk is lost, in every volume.",
             discussion: """
                 The new node is made in the same zone, under a name of its own, and is filled from its peers while writing \
-                goes on. The old one is fenced for good and its files are removed. ^C leaves it going on in the background.
+                goes on. The old one is fenced for good and its files are removed. ^C leaves it going on in the background. If the new \
+                node loses its disk before the end, replace that one.
                 """)
 
         @Argument(help: "The node to replace, such as b2.") var node: String

@@ -54,6 +54,13 @@ def recorded_groups(region):
         return {number: json.loads(sets) for number, sets in rows}
 
 
+def lose(region, node):
+    region.fault("kill-node", node)
+    region.wait_nodes("down", [node])
+    for path in region.directory.glob(f"storage/*/{node}"):
+        shutil.rmtree(path)
+
+
 def test_every_group_is_recorded(region):
     # Groups go on being opened while the engine writes its checkpoint: ask until the two agree.
     until("the metadata has every group", lambda: len(recorded_groups(region)) == region.cluster()["driver"]["groups"], 30)
@@ -67,10 +74,7 @@ def test_every_group_is_recorded(region):
 
 def test_replace_a_lost_node(region, bank):
     """Killed, its directory erased, replaced while clients commit; then the new node is needed for the quorum."""
-    region.fault("kill-node", "b2")
-    region.wait_nodes("down", ["b2"])
-    for path in region.directory.glob("storage/*/b2"):
-        shutil.rmtree(path)
+    lose(region, "b2")
     answer = json.loads(region.command("volume", "replace", "b2", "--json").stdout)
     assert answer["node"] == "b3" and answer["replaced"] == "b2"
     bank.wait_for_commits(30)
@@ -179,6 +183,36 @@ def test_lost_metadata(region):
     region.up()
     with region.connect() as connection:
         assert connection.execute("SELECT count(*) FROM ballast").fetchone() == (12000,)
+
+
+@pytest.mark.long("zones")
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_the_new_node_is_lost_before_the_end(make_region, layout):
+    """One cluster has b3 by then, and one that does not run still has b2."""
+    region = make_region(layout=layout, arguments=["--no-api", "--group-bytes", "8M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
+    region.command("clone", "twin")
+
+    def has_no_instance():
+        region.order("removeInstance", instance="twin-1")
+        return not (region.directory / "instances/twin-1").exists()
+    until("twin has no instance", has_no_instance)
+    [place] = region.directory.glob("storage/*/b2")
+    lose(region, "b2")
+    assert "directory of b2" in region.command("volume", "replace", "b2", "--directory", place, check=False).stderr
+    with replacing(region, "b2", "b3"):
+        until("demo has b3", lambda: all(g["sets"] == [["a1", "a2", "b1", "b3", "c1", "c2"]] for g in stat(region)["groups"]))
+    assert "replace b3" in region.command("volume", "replace", "a1", check=False).stderr
+    lose(region, "b3")
+    with replacing(region, "b3", "b4") as command:
+        region.command("instance", "add", "--cluster", "twin")
+        assert command.wait(120) == 0
+    until("b2 and b3 are gone", lambda: node_names(region) == ["a1", "a2", "b1", "b4", "c1", "c2"])
+    for cluster in "demo", "twin":
+        verified = json.loads(region.command("volume", "verify", "--cluster", cluster, "--json").stdout.splitlines()[-1])
+        assert verified["isSound"] and verified["copies"]["b4"] == verified["copies"]["a1"] > 0
 
 
 @pytest.mark.long("crash", "at once")

@@ -11,11 +11,11 @@ import VolumeModel
     @Test func `a wish is pursued in every group, and ends with the opposite one`() {
         var machine: WriterMachine? = writer(groups: 2)
         var wishes = NodeReplacements()
-        let begun = wishes.replace(sixNodes[0], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
+        let begun = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
         #expect(begun.count == 2, "each group's segment is made")
-        let again = wishes.replace(sixNodes[0], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
+        let again = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
         #expect(again == [])
-        let turned = wishes.replace(spareNode, by: sixNodes[0], in: &machine) + wishes.pursue(in: &machine)
+        let turned = wishes.replace([spareNode], by: sixNodes[0], in: &machine) + wishes.pursue(in: &machine)
         #expect(turned == [])
         machine?.acknowledge(0, 0, sixNodes)
         _ = machine?.install(0, [spareNode])
@@ -25,7 +25,7 @@ import VolumeModel
     @Test func `sixteen groups change at once, and the next one when one has got so far`() throws {
         var machine: WriterMachine? = writer(groups: 40)
         var wishes = NodeReplacements()
-        _ = wishes.replace(sixNodes[0], by: spareNode, in: &machine)
+        _ = wishes.replace([sixNodes[0]], by: spareNode, in: &machine)
         let begun = wishes.pursue(in: &machine)
         #expect(begun.count == 16, "each group's segment is made")
         #expect(wishes.pursue(in: &machine) == [])
@@ -35,6 +35,29 @@ import VolumeModel
         #expect(machine?.membership(of: .namespace)?.sets == [Self.next])
         let tenure = try #require(machine?.tenure(of: GroupID(16)))
         #expect(wishes.pursue(in: &machine) == [.create(GroupID(16), spareNode, tenure)])
+    }
+
+    @Test func `a third node takes the place of whichever of two a group has`() {
+        var machine: WriterMachine? = writer(groups: 2)
+        var wishes = NodeReplacements()
+        _ = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
+        for group: UInt32 in 0...1 { machine?.acknowledge(group, 0, sixNodes) }
+        _ = machine?.install(0, [spareNode])
+        _ = machine?.install(1, [spareNode])
+        _ = machine?.install(1, sixNodes + [spareNode])
+        _ = machine?.install(1, Self.next)
+        #expect([0, 1].map { machine?.membership(of: GroupID($0))?.sets } == [[sixNodes, Self.next], [Self.next]])
+
+        let third = NodeID(spareNode.value + 1)
+        let survivors = Array(sixNodes.dropFirst())
+        _ = wishes.replace([sixNodes[0], spareNode], by: third, in: &machine)
+        for _ in 0..<8 {
+            _ = wishes.pursue(in: &machine)
+            for group: UInt32 in 0...1 { _ = machine?.install(group, survivors + [third]) }
+        }
+        for group in [GroupID(0), GroupID(1)] {
+            #expect(machine?.membershipInForce(of: group)?.sets == [(survivors + [third]).sorted()])
+        }
     }
 
     @Test func `a change that a takeover carries on goes back if it was called off`() {
@@ -47,7 +70,7 @@ import VolumeModel
                 groups: [.init(group: .namespace, tenure: tenure, end: LSN(10))]), lal: 100)
         machine?.acknowledge(0, 10, sixNodes)
         var wishes = NodeReplacements()
-        _ = wishes.replace(spareNode, by: sixNodes[0], in: &machine)
+        _ = wishes.replace([spareNode], by: sixNodes[0], in: &machine)
         #expect(machine?.membership(of: .namespace)?.sets == [sixNodes, Self.next])
         _ = wishes.pursue(in: &machine)
         #expect(machine?.membership(of: .namespace)?.sets == [sixNodes])

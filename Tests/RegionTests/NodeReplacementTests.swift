@@ -39,11 +39,22 @@ import VolumeModel
         }
     }
 
-    @Test func `who wants the new node replaced is told how to go back to the old one`() {
-        let joining = NodeRecord(
-            id: Self.b3, role: "storage", host: "127.0.0.1", port: 1, state: .joining, replaces: Self.b2)
-        #expect(joining.refusal(toReplace: Self.b3).remedy.contains("`borealis volume replace b2 --undo`"))
-        #expect(joining.refusal(toReplace: NodeID("a1")!).remedy.hasPrefix("wait for it"))
+    @Test(arguments: [false, true])
+    func `a node that was replaced half-way leaves with the one before it`(isCalledOff: Bool) throws {
+        try withMetadata { metadata throws in
+            let b4 = try #require(NodeID("b4"))
+            try metadata.save([
+                NodeRecord(id: Self.b3, role: "storage", host: "127.0.0.1", port: 1, replaces: Self.b2),
+                NodeRecord(id: b4, role: "storage", host: "127.0.0.1", port: 1, state: .joining, replaces: Self.b3),
+            ])
+            #expect(try !metadata.endReplacement(of: Self.b2, by: Self.b3, isCalledOff: false))
+            if isCalledOff { #expect(try metadata.endReplacement(of: Self.b3, by: b4, isCalledOff: true)) }
+            let (old, new) = isCalledOff ? (b4, Self.b3) : (Self.b3, b4)
+            #expect(try metadata.nodes().placement == [new])
+            #expect(try metadata.endReplacement(of: old, by: new, isCalledOff: false))
+            #expect(try metadata.nodes().filter { $0.state == .leaving }.map(\.id) == [Self.b2, old])
+            #expect(try metadata.nodes().replaced == [])
+        }
     }
 
     @Test func `a replacement that has ended cannot be called off`() throws {

@@ -46,7 +46,7 @@ import VolumeModel
 
     @Test func `a volume is not made on a node that is being replaced`() throws {
         try withDriver { driver, _ throws in
-            driver.replace(Self.nodes[3], by: NodeID(zone: Self.nodes[3].zone, number: 3))
+            driver.replace([Self.nodes[3]], by: NodeID(zone: Self.nodes[3].zone, number: 3))
             #expect(try !driver.createVolume())
         }
     }

@@ -239,6 +239,8 @@ package struct NodeOrder: Codable, Hashable, Sendable {
     package var node: String
     /// The node that takes its place; the supervisor chooses it.
     package var by: String?
+    /// Those whose place `node` had begun to take: they leave with it.
+    package var others: [String]?
     /// Where the new node keeps its segments; nil: in the storage process's directory.
     package var directory: String?
     /// Calls the replacement off, or takes it back.

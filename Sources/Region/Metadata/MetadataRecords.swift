@@ -127,7 +127,7 @@ package struct NodeRecord: Sendable {
     package var host: String
     package var port: Int
     package var state = State.member
-    /// The node whose place it is to take, while it is joining.
+    /// The node whose place it is to take, while it is joining; or had begun to take, while it is replaced itself.
     package var replaces: NodeID?
     /// Where its segments are; nil: in its process's directory.
     package var directory: String?
@@ -156,28 +156,17 @@ package struct NodeRecord: Sendable {
         self.directory = directory
     }
 
-    /// Why no other node can be replaced while this one is joining, and what to do.
-    package func refusal(toReplace node: NodeID) -> RegionError {
-        let old = replaces.map { "\($0)" } ?? "a node"
-        guard node == id else {
-            return RegionError(
-                "\(id) is still taking the place of \(old)", remedy: "wait for it, or call it off with --undo")
-        }
-        return RegionError(
-            "\(id) is taking the place of \(old), and no third node can do that instead",
-            remedy: """
-                if the disk of \(id) is lost, run `borealis volume replace \(old) --undo`; if that does not end, the disk of \(old) \
-                is lost too: bring the files of either node back, or dump the clusters into a new region; they go on with five \
-                copies until then
-                """)
-    }
+    /// Whether its segments are at that path of its machine.
+    func has(_ path: String) -> Bool { directory.map { $0 == path } ?? path.hasSuffix("/\(role)/\(id)") }
 }
 
 extension [NodeRecord] {
+    /// Those that leave at the end of the replacement that is under way.
+    package var replaced: [NodeID] { compactMap(\.replaces) }
+
     /// The six nodes that a new volume is put on, sorted: one that is being replaced has given way already.
     package var placement: [NodeID] {
-        let replaced = compactMap(\.replaces)
-        return filter { [.member, .joining].contains($0.state) && !replaced.contains($0.id) }.map(\.id).sorted()
+        filter { [.member, .joining].contains($0.state) && !replaced.contains($0.id) }.map(\.id).sorted()
     }
 }
 

@@ -447,20 +447,29 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Ends a replacement that is under way: the new node is a member, and the old one leaves or, if it was called off, joins again
-    /// in the place of the new one.
+    /// Ends a replacement that is under way: the new node is a member, and those that it replaces leave or, if it was called off,
+    /// the old one joins again in its place.
     /// - Returns: false if it had ended before
     package func endReplacement(of old: NodeID, by new: NodeID, isCalledOff: Bool) throws -> Bool {
-        let state = isCalledOff ? NodeRecord.State.joining : .leaving
-        let replaces = isCalledOff ? "\(new)" : nil
-        return try database.write { db in
+        try database.write { db in
+            let names: StatementArguments = ["old": "\(old)", "new": "\(new)"]
             try db.execute(
-                sql: "UPDATE node SET state = 'member', replaces = NULL WHERE id = ? AND replaces = ?",
-                arguments: ["\(new)", "\(old)"])
+                sql: "UPDATE node SET state = 'member' WHERE id = :new AND replaces = :old AND state = 'joining'",
+                arguments: names)
             guard db.changesCount > 0 else { return false }
-            try db.execute(
-                sql: "UPDATE node SET state = ?, replaces = ? WHERE id = ?",
-                arguments: [state.rawValue, replaces, "\(old)"])
+            if isCalledOff {
+                try db.execute(
+                    sql: """
+                        UPDATE node SET replaces = (SELECT replaces FROM node WHERE id = :old) WHERE id = :new;
+                        UPDATE node SET state = 'joining', replaces = :new WHERE id = :old
+                        """, arguments: names)
+            } else {
+                try db.execute(
+                    sql: """
+                        UPDATE node SET state = 'leaving' WHERE id IN (SELECT replaces FROM node);
+                        UPDATE node SET replaces = NULL
+                        """)
+            }
             return true
         }
     }

@@ -334,9 +334,10 @@ package final class RoleProcess: Sendable {
             return peers.remove(node)
         }
         let new = try RoleConfiguration.node(order.by ?? "")
-        if let host, host.nodes.contains(node) { try host.addNode(new, directory: order.directory) }
-        peers.add(new, beside: node)
-        for instance in instances where instance.role.localAt == nil { instance.driver?.replace(node, by: new) }
+        let old = try [node] + (order.others ?? []).map(RoleConfiguration.node)
+        if let host, old.contains(where: host.nodes.contains) { try host.addNode(new, directory: order.directory) }
+        for node in old { peers.add(new, beside: node) }
+        for instance in instances where instance.role.localAt == nil { instance.driver?.replace(old, by: new) }
     }
 
     /// Frees a volume's space on the nodes here. Repeatable.

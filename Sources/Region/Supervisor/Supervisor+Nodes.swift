@@ -12,7 +12,8 @@ internal import VolumeModel
 /// A new node joins under a name of its own, in the zone and the process of the one it replaces; each protection group goes
 /// through a membership of two overlapping sets; when no group has the old node any more it is removed, and its name is never
 /// given again. What is wished for stands in the metadata, and one thread brings the region there: so it goes on after a
-/// restart of anything, and can be called off as long as the old node is there.
+/// restart of anything, and can be called off as long as the old node is there. A new node can be replaced before it is complete:
+/// the third one then takes the place of both, and the first one leaves in any case.
 extension Supervisor {
     private static let busyMilliseconds: Int32 = 200
     private static let quietMilliseconds: Int32 = 2000
@@ -20,12 +21,17 @@ extension Supervisor {
     /// Begins, or ends, what the order says, and reports until it is done.
     /// - Returns: a remark, and the node that is there now
     func replace(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (note: String, node: String) {
-        let (old, new) = try order.undo ? callOff(order) : begin(order, emit: emit)
+        let (old, new) = try order.undo ? replacing.withLock { _ in try callOff(order) } : begin(order, emit: emit)
         try setup.saveRoles()
         nodeOrders.signal()
-        var last = ""
+        var (last, surveyed) = ("", ContinuousClock.now)
         while let joining = try setup.metadata.nodes().first(where: { $0.id == new && $0.state == .joining }) {
             guard joining.replaces == old else { break }
+            // A node that did not answer before may turn out to be lost.
+            if !order.undo, surveyed.duration(to: .now) > .milliseconds(Self.quietMilliseconds) {
+                try regainWriteQuorum(by: try RoleConfiguration.node(order.node), emit: emit)
+                surveyed = .now
+            }
             let text = progress(of: joining, replacing: old)
             if text != last, !emit(.progress(text)) { break }
             last = text
@@ -38,7 +44,7 @@ extension Supervisor {
             throw RegionError("the replacement of \(old) was called off", remedy: "see `borealis volume stat`")
         case .member:
             throw RegionError(
-                "the replacement of \(old) by \(new) goes on without this command", remedy: "see `borealis volume stat`"
+                "the replacement of \(old) goes on without this command", remedy: "see `borealis volume stat`"
             )
         }
         return (
@@ -48,25 +54,42 @@ extension Supervisor {
     }
 
     private func begin(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (old: NodeID, new: NodeID) {
-        guard let old = try setup.metadata.nodes().first(where: { "\($0.id)" == order.node && $0.state != .leaving })
-        else {
-            throw RegionError("there is no node \(order.node)", remedy: "`borealis status` lists them")
-        }
-        try regainWriteQuorum(by: old.id, emit: emit)
+        guard let node = try setup.metadata.nodes().first(where: { "\($0.id)" == order.node && $0.state != .leaving })
+        else { throw RegionError("there is no node \(order.node)", remedy: "`borealis status` lists them") }
+        try regainWriteQuorum(by: node.id, emit: emit)
+        return try replacing.withLock { _ in try beginReplacing(node.id, directory: order.directory) }
+    }
+
+    private func beginReplacing(_ node: NodeID, directory: String?) throws -> (old: NodeID, new: NodeID) {
         let known = try setup.metadata.allNodes()
-        if let joining = known.first(where: { $0.state == .joining }) {
-            guard joining.replaces == old.id else { throw joining.refusal(toReplace: old.id) }
-            return (old.id, joining.id)
+        guard var old = known.first(where: { $0.id == node }), [.member, .joining].contains(old.state) else {
+            throw RegionError("\(node) has been replaced just now", remedy: "see `borealis status`")
+        }
+        if let joining = known.first(where: { $0.state == .joining }), joining.id != node, let last = joining.replaces {
+            guard known.replaced.contains(node) else {
+                throw RegionError(
+                    "\(joining.id) is still taking the place of \(last)",
+                    remedy: "wait for it, or call it off with --undo; if its own disk is lost, replace \(joining.id)")
+            }
+            return (last, joining.id)
         }
         let number = known.filter { $0.id.zone == old.id.zone }.map { UInt8($0.id.value & 0xff) }.max() ?? 0
         guard number < UInt8.max else {
             throw RegionError("zone \(old.id.zoneName) has no name left for a node", remedy: "make a new region")
         }
-        if let path = order.directory { try machine(ofRole: old.role).makeNodeDirectory(path) }
+        if let directory {
+            // An empty one may be that of a node whose disk is lost, which takes its files with it when it leaves.
+            if let owner = known.first(where: { $0.state != .retired && $0.host == old.host && $0.has(directory) }) {
+                throw RegionError(
+                    "\(directory) is the directory of \(owner.id)", remedy: "give another one, or one in it")
+            }
+            try machine(ofRole: old.role).makeNodeDirectory(directory)
+        }
         let new = NodeRecord(
             id: NodeID(zone: old.id.zone, number: number + 1), role: old.role, host: old.host, port: old.port,
-            state: .joining, replaces: old.id, directory: order.directory)
-        try setup.metadata.save([new])
+            state: .joining, replaces: old.id, directory: directory)
+        old.state = .member
+        try setup.metadata.save([old, new])
         logger.notice("node replacement begins", metadata: ["old": "\(old.id)", "new": "\(new.id)"])
         return (old.id, new.id)
     }
@@ -80,15 +103,16 @@ extension Supervisor {
         defer { reader.close() }
         while true {
             let groups = reader.lastCopies().filter { volumes.contains($0.volume) }
-            guard let last = groups.first else { return }
-            let trouble = "only three copies of \(last.volume) are left"
-            guard groups.contains(where: { $0.empty.contains(node) }) else {
+            guard let own = groups.first(where: { $0.empty.contains(node) }) else {
+                // Another group may be one that is just being made.
+                guard let last = groups.first(where: { $0.group == .namespace }) else { return }
                 throw RegionError(
-                    "\(trouble), and \(node) cannot be the fourth",
+                    "only three copies of \(last.volume) are left, and \(node) cannot be the fourth",
                     remedy: last.empty.first.map { "replace \($0) first" }
                         ?? "start a zone that has no copy any more with an empty directory, and replace its nodes first"
                 )
             }
+            let trouble = "only three copies of \(own.volume) are left"
             guard !isEnding, emit(.progress("\(trouble): \(node) is filled under its old name")) else {
                 throw RegionError(trouble, remedy: "run `borealis volume replace \(node)` again")
             }
@@ -100,11 +124,14 @@ extension Supervisor {
     /// Turns a replacement that is under way round: the old node joins again in the place of the new one.
     private func callOff(_ order: NodeOrder) throws -> (old: NodeID, new: NodeID) {
         let nodes = try setup.metadata.nodes()
-        guard let new = nodes.first(where: { $0.state == .joining && "\($0.replaces ?? $0.id)" == order.node }),
-            let old = new.replaces, try setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: true)
-        else {
+        guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else {
             throw RegionError(
                 "no replacement of \(order.node) is under way", remedy: "a node that has left cannot come back")
+        }
+        guard "\(old)" == order.node, try setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: true) else {
+            throw RegionError(
+                "\(order.node) cannot have its place back",
+                remedy: "only the replacement of \(old) by \(new.id) can be called off")
         }
         logger.notice("node replacement called off", metadata: ["old": "\(old)", "new": "\(new.id)"])
         return (new.id, old)
@@ -151,6 +178,7 @@ extension Supervisor {
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else { return false }
         var order = NodeOrder(node: "\(old)")
         order.by = "\(new.id)"
+        order.others = nodes.replaced.filter { $0 != old }.map { "\($0)" }
         order.directory = new.directory
         // The host of the node first: others may send to it as soon as they know of it.
         let hosts = volumeKeepers.filter { $0.role == new.role } + volumeKeepers.filter { $0.role != new.role }
@@ -165,23 +193,25 @@ extension Supervisor {
         }
         // Nobody is told of the new node any more once the old one leaves.
         guard isKnown else { return true }
+        replacementTrouble.withLock { $0 = nil }
         // Asked only now: a writer that has not known that a replacement was called off would say that nothing is left to be done.
         let instances = instances()
-        // Under this lock a cluster's first instance gets its volume's nodes and its record.
-        let isOver = try ordering.withLock { _ in
-            // It may have been called off while the processes were told.
-            try pending(old, new.id, instances).isEmpty
-                && setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: false)
+        let isOver = try replacing.withLock { _ in
+            // Under this lock a cluster's first instance gets its volume's nodes and its record.
+            try ordering.withLock { _ in
+                // It may have been called off while the processes were told.
+                try pending(new.id, instances).isEmpty
+                    && setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: false)
+            }
         }
         guard isOver else { return true }
         try setup.saveRoles()
-        replacementTrouble.withLock { $0 = nil }
         logger.notice("node replaced", metadata: ["old": "\(old)", "new": "\(new.id)"])
         return true
     }
 
-    /// What still keeps the old node: clusters whose groups are not known, and groups that have it or lack the new one.
-    private func pending(_ old: NodeID, _ new: NodeID, _ instances: [InstanceStatus]) throws -> [String] {
+    /// What still keeps the old node: clusters whose groups are not known, and groups that are changing or lack the new one.
+    private func pending(_ new: NodeID, _ instances: [InstanceStatus]) throws -> [String] {
         let known = try setup.metadata.instances()
         return try setup.metadata.clusters().flatMap { cluster -> [String] in
             // Its volume is empty, and its first instance gets one on the nodes that there are then.
@@ -192,7 +222,7 @@ extension Supervisor {
             else {
                 return ["\(cluster.id) is not running"]
             }
-            return groups.filter { $0.sets.count != 1 || $0.sets[0].contains(old) || !$0.sets[0].contains(new) }
+            return groups.filter { $0.sets.count != 1 || !$0.sets[0].contains(new) }
                 .map { "\(cluster.id) g\($0.group)\($0.sets.count > 1 ? " (being filled)" : "")" }
         }
     }
@@ -225,7 +255,7 @@ extension Supervisor {
 
     /// Where a replacement is, in a few words.
     private func progress(of new: NodeRecord, replacing old: NodeID) -> String {
-        let waiting = (try? pending(old, new.id, instances())) ?? []
+        let waiting = (try? pending(new.id, instances())) ?? []
         let trouble = replacementTrouble.withLock { $0 }.map { "; \($0)" } ?? ""
         guard !waiting.isEmpty else { return "\(new.id) takes the place of \(old)\(trouble)" }
         let more = waiting.count > 4 ? " and \(waiting.count - 4) more" : ""

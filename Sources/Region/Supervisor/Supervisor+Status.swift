@@ -158,7 +158,13 @@ extension Supervisor {
             let detail = answers[record.role]?.nodes.first { $0.node == record.id }
             let isEmpty =
                 hasData && record.state == .member && detail?.state == "up" && detail?.segments.isEmpty == true
-            let advice = isEmpty ? "it has lost its copies (run `borealis volume replace \(record.id)`)" : nil
+            let remedy =
+                if records.replaced.contains(record.id), let new = records.first(where: { $0.state == .joining })?.id {
+                    "\(new) is taking its place; if that one's disk is lost too, run `borealis volume replace \(new)`"
+                } else {
+                    "run `borealis volume replace \(record.id)`"
+                }
+            let advice = isEmpty ? "it has lost its copies (\(remedy))" : nil
             return StatusReport.Node(
                 id: "\(record.id)", az: record.id.zoneName, pid: keeper?.pid, state: detail?.state ?? "down",
                 scl: detail?.scl, reason: detail == nil ? keeper?.reason : detail?.reason ?? advice, detail: detail

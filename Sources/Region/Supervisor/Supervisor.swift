@@ -60,6 +60,8 @@ package final class Supervisor: Sendable {
     let storeRequests = Atomic<Int>(0)
     /// Signalled when a storage node is to be replaced.
     let nodeOrders = EventCount()
+    /// Serialises the beginnings, reversals and ends of nodes' replacements. It is taken before `ordering`.
+    let replacing = Mutex<Void>(())
     /// Why a replacement does not get on.
     let replacementTrouble = Mutex<String?>(nil)
 
