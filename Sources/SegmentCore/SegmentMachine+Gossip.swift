@@ -58,7 +58,7 @@ extension SegmentMachine {
     func summary() -> SegmentSummary {
         SegmentSummary(
             scl: scl, knownVDL: knownVDL, stamp: tenure.stamp,
-            held: loose.prefix(Self.gossipBatches).map(\.header.end))
+            held: loose.prefix(Self.heldMax).map(\.header.end))
     }
 
     mutating func answer(_ summary: SegmentSummary, from peer: Peer, into actions: inout [SegmentAction]) {
@@ -84,6 +84,8 @@ extension SegmentMachine {
         for entry in chain.suffix(from: start) + loose where entry.header.end > summary.scl {
             guard count < Self.gossipBatches, bytes < Self.gossipBytes else { return }
             while let first = held.first, first < entry.header.end { held.removeFirst() }
+            // Beyond the end of a full list it has much, if not all.
+            if held.isEmpty, summary.held.count == Self.heldMax, count > 0 { return }
             // What it has is not sent, nor what may still be lost here, nor what is so new that it may be on its way to it.
             guard held.first != entry.header.end, entry.token <= tickTokens.previous else { continue }
             actions.append(.sendBatch(.node(node), entry.header))

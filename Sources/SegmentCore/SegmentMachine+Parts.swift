@@ -142,13 +142,13 @@ extension SegmentMachine {
                 if !isInChain(entry.header) { actions.append(.discard(entry.header)) }
             } else {
                 // Sorted by end: what begins beyond a hole is followed only by what lies further on.
-                kept.append(entry)
                 if entry.header.previous > end { break }
+                kept.append(entry)
             }
             index += 1
         }
-        if index < loose.count { kept.append(contentsOf: loose[(index + 1)...]) }
-        loose = kept
+        // In place: while a long hole is filled, all that has come since waits here.
+        if kept.count < index { loose.replaceSubrange(..<index, with: kept) }
         settle()
     }
 

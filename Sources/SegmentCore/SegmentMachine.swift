@@ -22,9 +22,12 @@ public struct SegmentMachine: Sendable {
     public let node: NodeID
     public let rules: SafetyRules
 
-    /// The most batches, and the most payload bytes, that one summary is answered with.
-    public static let gossipBatches = 64
+    /// The most batches, and the most payload bytes, that one summary is answered with. At ten summaries a second a segment
+    /// catches up on small commits faster than they were made.
+    public static let gossipBatches = 1024
     public static let gossipBytes = 1 << 20
+    /// The most parts beyond a hole that a summary names.
+    public static let heldMax = 64
 
     public internal(set) var promised = VolumeEpoch.none
     var claimant: UInt64 = 0

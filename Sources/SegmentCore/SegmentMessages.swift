@@ -103,7 +103,7 @@ public struct SegmentSummary: Hashable, Sendable {
     public var scl: LSN
     public var knownVDL: LSN
     public var stamp: Tenure.Stamp
-    /// Ends of the parts it holds beyond a hole, ascending, at most ``SegmentMachine/gossipBatches`` of them.
+    /// Ends of the parts it holds beyond a hole, ascending, at most ``SegmentMachine/heldMax`` of them.
     public var held: [LSN]
     /// The receiver is to send its own summary back.
     public var isQuestion: Bool

@@ -184,6 +184,19 @@ private struct Counting: RandomNumberGenerator {
             ])
     }
 
+    @Test(arguments: [(500, 500), (2000, SegmentMachine.gossipBatches)])
+    func `a long hole is filled in few rounds, and what the peer has beyond it is not sent`(hole: Int, sent: Int) {
+        var segment = F()
+        for start in 0..<UInt64(3000) { _ = segment.append(F.part(1, start, start + 1), vdl: 0) }
+        _ = segment.flush()
+        var random = Counting()
+        var actions: [SegmentAction] = []
+        for _ in 0..<2 { segment.machine.tick(random: &random, into: &actions) }
+        let held = (1...SegmentMachine.heldMax).map { LSN(UInt64(hole + $0)) }
+        let summary = SegmentSummary(scl: .zero, knownVDL: .zero, stamp: segment.machine.tenure.stamp, held: held)
+        #expect(segment.tell(.summary(summary), from: .node(F.nodes[3])).count == sent)
+    }
+
     @Test func `a peer behind our floor is told so and copies layers`() {
         var segment = filled(vdl: 20)
         var actions: [SegmentAction] = []
