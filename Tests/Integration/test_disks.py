@@ -8,7 +8,7 @@ import subprocess
 import psycopg
 import pytest
 
-from harness.bank import SETTINGS, Bank, create
+from harness.bank import SETTINGS, transfers
 from harness.region import amcheck
 
 # More than a layer's worth of log.
@@ -95,12 +95,7 @@ def test_a_node_disk_takes_the_node_out(make_region, seed, case):
     disk.mount()
     try:
         region.up(*SETTINGS)
-        with region.connect() as connection:
-            create(connection)
-        bank = Bank(region, seed, plain=3, two_phase=0, tables=0, databases=0)
-        bank.start()
-        try:
-            bank.wait_for_commits(20)
+        with transfers(region, seed) as bank:
             disk.break_it()
             with region.connect() as connection:
                 connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
@@ -126,8 +121,6 @@ def test_a_node_disk_takes_the_node_out(make_region, seed, case):
             bank.check()
             region.wait_caught_up()
             assert region.command("volume", "verify").returncode == 0
-        finally:
-            bank.stop()
     finally:
         region.destroy(keep=True)
         disk.close()

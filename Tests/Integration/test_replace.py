@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from harness.bank import SETTINGS, Bank, create
+from harness.bank import SETTINGS, create, transfers
 from harness.region import BOREALIS, until
 
 BALLAST = "SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, 12000) i"
@@ -28,14 +28,8 @@ def region(request, make_region):
 
 @pytest.fixture
 def bank(region, seed):
-    with region.connect() as connection:
-        connection.execute("DROP TABLE IF EXISTS account, ledger, notebook")
-        create(connection)
-    bank = Bank(region, seed, plain=3, two_phase=0, tables=0, databases=0)
-    bank.start()
-    bank.wait_for_commits(20)
-    yield bank
-    bank.stop()
+    with transfers(region, seed) as bank:
+        yield bank
 
 
 def node_names(region):
@@ -221,12 +215,7 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
     """Three copies are no write quorum, and they are enough to get one back."""
     region = make_region(layout="zones", arguments=["--no-api", "--group-bytes", "8M"])
     region.up(*SETTINGS)
-    with region.connect() as connection:
-        create(connection)
-    bank = Bank(region, seed, plain=3, two_phase=0, tables=0, databases=0)
-    bank.start()
-    try:
-        bank.wait_for_commits(50)
+    with transfers(region, seed) as bank:
         # What is committed now is on one of the three that stay, and no more.
         region.fault("kill-az", "c")
         bank.wait_for_commits(50)
@@ -248,18 +237,15 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
         region.wait_nodes("failed", ["b1"])
         assert "volume replace a1" in region.command("status").stdout
         assert "replace a1 first" in region.command("volume", "replace", "b1", check=False).stderr
-        left = ["a1", "a2", "b1"]
-        if case == "in a replacement":
-            # It brings the quorum back, though the other replacement may keep this one from beginning.
-            is_replaced = region.command("volume", "replace", "a1", check=False).returncode == 0
-            region.wait("b1 is replaced", lambda s: "b1" not in [n["id"] for n in s["nodes"]])
-            left = ["a2"] if is_replaced else ["a1", "a2"]
-        for node in left:
-            region.command("volume", "replace", node)
-            bank.wait_for_commits(10)
+
+        def are_replaced():
+            # a1 brings the quorum back, also where a replacement of b1 keeps its own from beginning.
+            for node in "a1", "b1", "a2":
+                region.command("volume", "replace", node, check=False)
+            return node_names(region) == ["a3", "a4", "b2", "b3", "c1", "c2"]
+        until("all three are replaced", are_replaced)
+        bank.wait_for_commits(10)
         bank.pause()
         bank.check()
-    finally:
-        bank.stop()
     region.wait_caught_up()
     assert json.loads(region.command("volume", "verify", "--json").stdout.splitlines()[-1])["isSound"]

@@ -492,6 +492,21 @@ class Bank:
         return problems
 
 
+@contextlib.contextmanager
+def transfers(region, seed):
+    """A new bank, whose three clients do nothing but move money, and have begun to."""
+    with region.connect() as connection:
+        connection.execute("DROP TABLE IF EXISTS account, ledger, notebook")
+        create(connection)
+    bank = Bank(region, seed, plain=3, two_phase=0, tables=0, databases=0)
+    bank.start()
+    try:
+        bank.wait_for_commits(20)
+        yield bank
+    finally:
+        bank.stop()
+
+
 def invariants(connection):
     """What has to hold at every moment of the bank's life, as a list of what does not."""
     problems = []
