@@ -82,7 +82,8 @@ final class Link: Sendable {
     func receive(_ take: ([Frame]) -> Bool) {
         var received = ByteBuffer()
         var frames: [Frame] = []
-        var hasMore = false
+        // The handshake may have read ahead: `poll` would not know of the first frames.
+        var hasMore = true
         while true {
             if !hasMore { wait() }
             let progress = state.withLock { state in
