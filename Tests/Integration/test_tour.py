@@ -15,7 +15,7 @@ import urllib.parse
 import psycopg
 import pytest
 
-from harness.region import BOREALIS, Region, check_tuning, free_port, is_alive, kill, until
+from harness.region import BOREALIS, DEADLINE, Region, check_tuning, free_port, is_alive, kill, until
 
 
 @pytest.fixture(scope="module")
@@ -373,16 +373,42 @@ def test_layout_is_remembered_and_fixed(region):
     assert region.status()["layout"] == "compact"
 
 
+def storage_client(region, certificate):
+    """A TLS context that shows the certificate, and a connection to the storage process."""
+    context = ssl.create_default_context(cafile=region.directory / "tls/authority.pem")
+    context.check_hostname = False
+    context.load_cert_chain(certificate, certificate.with_suffix(".key"))
+    port = json.loads((region.directory / "run/storage.json").read_text())["storage"]["listenPort"]
+    return context, socket.create_connection(("127.0.0.1", port), timeout=DEADLINE)
+
+
+def test_a_question_that_comes_with_the_handshake_is_answered(region):
+    context, plain = storage_client(region, region.directory / "tls/storage.pem")
+    received, unsent = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context.wrap_bio(received, unsent)
+
+    def complete(step):
+        while True:
+            try:
+                return step()
+            except ssl.SSLWantReadError:
+                plain.sendall(unsent.read())
+                assert received.write(plain.recv(1 << 16))
+    with plain:
+        # Its last message stays unsent until the hello and a call for the inventory are behind it.
+        complete(tls.do_handshake)
+        tls.write(bytes.fromhex("06000000 01 01000000 03  0a000000 04 0100000000000000 05"))
+        assert b'"node":"a1"' in complete(lambda: tls.read(1 << 14))
+
+
 def test_the_engines_certificate_opens_no_storage(region):
     """It is in the engine's own directory, so whoever takes the engine over has it."""
     [server] = region.directory.glob("tls/engine-demo-1-*.pem")
-    storage = json.loads((region.directory / "run/storage.json").read_text())
 
     def answer(certificate):
-        context = ssl.create_default_context(cafile=region.directory / "tls/authority.pem")
-        context.check_hostname = False
-        context.load_cert_chain(certificate, certificate.with_suffix(".key"))
-        with socket.create_connection(("127.0.0.1", storage["storage"]["listenPort"]), timeout=2) as plain:
+        context, plain = storage_client(region, certificate)
+        with plain:
+            plain.settimeout(2)
             with context.wrap_socket(plain) as connection:
                 return connection.recv(1)  # TLS 1.3 says here what it thinks of the client's certificate
     with pytest.raises(TimeoutError):
