@@ -5,6 +5,7 @@
 #include "shim.h"
 
 #include <sched.h>
+#include <signal.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -63,10 +64,25 @@ static bx_fetch *claim_free_slot(uint64_t count) {
     return NULL;
 }
 
+// One whose answer nobody takes any more, as when a program that the engine runs is interrupted; NULL if there is none.
+static bx_fetch *claim_abandoned_slot(void) {
+    for (bx_fetch *slot = bx.fetches; slot < bx.fetches + bx.ring->fetch_slots; slot++) {
+        uint32_t pid = bx_load(&slot->pid);
+        if (kill((pid_t)pid, 0) == 0 || errno != ESRCH) continue;
+        // Whoever asks signs first, so an answer is the dead one's if his name is there still.
+        uint32_t state = bx_load(&slot->state);
+        if ((state == BX_FETCH_DONE || state == BX_FETCH_ERROR) &&
+            __atomic_compare_exchange_n(&slot->pid, &pid, bx.pid, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+            return slot;
+    }
+    return NULL;
+}
+
 static bx_fetch *claim_slot(void) {
     struct timespec pause = {0, 50000};
     for (uint32_t round = 0;; round++) {
         bx_fetch *slot = claim_free_slot(bx.ring->fetch_slots);
+        if (!slot && round % 16 == 0) slot = claim_abandoned_slot();
         if (slot) return slot;
         if (round % 20000 == 19999 && bx_driver_is_dead()) {
             errno = EIO;

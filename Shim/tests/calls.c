@@ -282,6 +282,22 @@ static void check_interruptions(void) {
     close(fd);
 }
 
+// Programs that die with a fetched block in their hands, as by the limit of a file's size, leave no lack of fetch slots behind.
+static void check_deserters(void) {
+    enum { PROGRAMS = 40, APART = 1 << 20 };
+    int fd = open("mapped", O_RDWR), status;
+    MUST(fd >= 0 && ftruncate(fd, (PROGRAMS + 2) * APART) == 0 && setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}) == 0);
+    for (off_t i = 2; i < PROGRAMS + 2; i++) {
+        pid_t pid = fork();
+        if (pid == 0) {
+            alarm(20);
+            _exit(setrlimit(RLIMIT_FSIZE, &(struct rlimit){APART, APART}) || pread(fd, other, 1, i * APART));
+        }
+        MUST(waitpid(pid, &status, 0) == pid && WIFSIGNALED(status) && WTERMSIG(status) == SIGXFSZ);
+    }
+    MUST(pread(fd, other, 1, 1) == 1 && other[0] == mapped_at(1));
+}
+
 // With no descriptor left to look for holes with, zeros that are written over an absent block are shipped all the same.
 static void check_shortage(void) {
     static const char zeros[8192];
@@ -307,7 +323,8 @@ int main(int count, char **arguments) {
     static const struct {
         const char *option;
         void (*check)(void);
-    } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth}};
+    } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth},
+                 {"--deserted", check_deserters}};
     for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
         if (strcmp(arguments[1], alone[i].option)) continue;
         alone[i].check();

@@ -138,6 +138,7 @@ test_mapped() { # what the run before left, laid out without a block of it
         on_holes -- sh -c "rm -f copied; $copy" && cmp "$tree/mapped" "$tree/copied" || return 1
     done
     on_holes --local-mode -- "$out/calls" --regrown || return 1
+    on_holes --no-compare -- "$out/calls" --deserted || return 1
     on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero
 }
 on_holes() { # options ... -- command ...
