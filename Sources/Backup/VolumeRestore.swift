@@ -9,6 +9,7 @@ internal import LayerStore
 internal import NIOCore
 internal import NamespaceCore
 internal import ObjectStore
+internal import VolumeDriver
 internal import VolumeModel
 
 /// Which state of which volume a new one is filled with.
@@ -76,9 +77,7 @@ package struct VolumeRestore {
         let lsn = order.time.map { point.place(of: $0, in: timeline) } ?? LSN(point.lsn)
         let namespace = try first.namespace(at: lsn, tail: TailIndex())
         progress("writing the files as of \(lsn)")
-        bx_files_as(owner.uid, owner.gid)
-        defer { bx_files_as(Int32(geteuid()), Int32(getegid())) }
-        try write(namespace, at: lsn, stores, into: root, progress)
+        try write(namespace, at: lsn, stores, into: root, as: owner, progress)
     }
 
     // MARK: - Layers
@@ -114,47 +113,56 @@ package struct VolumeRestore {
 
     private func write(
         _ namespace: Namespace, at lsn: LSN, _ stores: [GroupID: LayerStore], into root: String,
-        _ progress: (String) -> Void
+        as owner: (uid: Int32, gid: Int32), _ progress: (String) -> Void
     ) throws {
         let mask = umask(0)
         defer { umask(mask) }
         var written: UInt64 = 0
         var names: [FileID: String] = [:]
         var last: String?
+        /// Only names are made and looked up with the owner's rights: the layers are not his.
+        @discardableResult
+        func perform(_ action: String, _ path: String, _ call: () -> Int32) throws -> Int32 {
+            try asAccount(owner) {
+                let result = call()
+                guard result >= 0 else { throw failure(action, path) }
+                return result
+            }
+        }
         try namespace.forEachItem { item in
             let path = "\(root)/\(item.path)"
             switch item.entry {
-            case .directory(let mode):
-                guard mkdir(path, mode_t(mode & 0o7777)) == 0 else { throw failure("create", path) }
-            case .symlink(let target):
-                guard symlink(target, path) == 0 else { throw failure("create", path) }
+            case .directory(let mode): try perform("create", path) { mkdir(path, mode_t(mode & 0o7777)) }
+            case .symlink(let target): try perform("create", path) { symlink(target, path) }
             case .file(let id):
                 if let first = names[id] {
-                    guard link(first, path) == 0 else { throw failure("link", path) }
+                    try perform("link", path) { link(first, path) }
                     return
                 }
+                guard let file = namespace.file(id) else { return }
                 names[id] = path
                 last = path
-                written += try write(id, of: namespace, at: lsn, stores, to: path)
+                let fd = try perform("create", path) {
+                    open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode_t(file.mode & 0o7777))
+                }
+                defer { close(fd) }
+                written += try write(id, of: namespace, at: lsn, stores, to: fd, path)
                 progress("written \(written >> 20) MB")
             }
         }
         // One sync waits for all that was written before it.
         guard let last else { return }
-        let fd = open(last, O_RDONLY | O_CLOEXEC)
-        defer { if fd >= 0 { close(fd) } }
-        guard fd >= 0, fsync(fd) == 0 else { throw failure("sync", last) }
+        let fd = try perform("sync", last) { open(last, O_RDONLY | O_CLOEXEC) }
+        defer { close(fd) }
+        guard fsync(fd) == 0 else { throw failure("sync", last) }
     }
 
     /// - Returns: how many bytes it has that are not zeros
     private func write(
-        _ id: FileID, of namespace: Namespace, at lsn: LSN, _ stores: [GroupID: LayerStore], to path: String
+        _ id: FileID, of namespace: Namespace, at lsn: LSN, _ stores: [GroupID: LayerStore], to fd: Int32,
+        _ path: String
     ) throws -> UInt64 {
-        guard let file = namespace.file(id) else { return 0 }
-        let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode_t(file.mode & 0o7777))
-        guard fd >= 0 else { throw failure("create", path) }
-        defer { close(fd) }
-        guard file.size > 0 else { return 0 }
+        guard let file = namespace.file(id), file.size > 0 else { return 0 }
         guard ftruncate(fd, off_t(file.size)) == 0 else { throw failure("write", path) }
         var written: UInt64 = 0
         let chunkBlocks = order.chunkBytes / UInt64(BX_BLOCK)

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Glibc
 internal import Keyring
 internal import LayerCore
 internal import NIOCore
 internal import Synchronization
 internal import VolumeModel
 
-/// An open layer: its sparse index in memory (32 bytes a chunk), its chunks on disk.
+/// A layer in use: its sparse index in memory (32 bytes a chunk), its chunks on disk.
 ///
-/// The descriptor stays open while anybody reads, so a layer can be unlinked at any time.
+/// The file is opened for each chunk, which costs little beside authenticating it: a node has some 10,000 layers a TiB, and a
+/// process cannot have descriptors for all. Only one that is to lose its name stays open, for those who still read it.
 final class LayerFile: Sendable {
     /// Of the segment that it was written for: a clone begins with links to files of its source.
     let identity: SegmentIdentity
@@ -19,7 +21,8 @@ final class LayerFile: Sendable {
     /// The chunks of each kind, in the order of `ChunkKind.allCases`.
     private let ranges: [Range<Int>]
     /// Nil if the file could not be opened.
-    private let file: Holder?
+    private let path: String?
+    private let keptOpen = Mutex<Holder?>(nil)
     /// The layer's own.
     private let sealer: Sealer?
     private let trouble: Mutex<String?>
@@ -33,7 +36,7 @@ final class LayerFile: Sendable {
     /// A layer just written.
     init(
         _ path: String, _ identity: SegmentIdentity, _ number: UInt32, _ rows: [LayerFormat.Row], _ sealer: Sealer
-    ) throws {
+    ) {
         self.identity = identity
         self.number = number
         self.rows = rows
@@ -42,7 +45,7 @@ final class LayerFile: Sendable {
             let first = rows.firstIndex { $0.kind == kind } ?? rows.count
             return first..<(rows[first...].firstIndex { $0.kind != kind } ?? rows.count)
         }
-        file = Holder(try StoreFile(path))
+        self.path = path
         self.sealer = sealer
         trouble = Mutex(nil)
     }
@@ -54,7 +57,7 @@ final class LayerFile: Sendable {
         rows = []
         ranges = ChunkKind.allCases.map { _ in 0..<0 }
         entryCount = 0
-        file = nil
+        path = nil
         sealer = nil
         trouble = Mutex(what)
     }
@@ -71,7 +74,7 @@ final class LayerFile: Sendable {
         do {
             let identities = [identity] + origins.map { identity.inVolume($0) }
             let (rows, writer, own) = try readIndex(path, layer, identities, sealer)
-            return try LayerFile(path, writer, layer.number, rows, own)
+            return LayerFile(path, writer, layer.number, rows, own)
         } catch LayerStoreError.damaged(_, _, let what) {
             return LayerFile(damaged: layer.number, identity, what)
         } catch {
@@ -117,7 +120,7 @@ final class LayerFile: Sendable {
     /// Everything that needs the layer throws `damaged` from now on.
     func quarantine(_ what: String) { trouble.withLock { $0 = $0 ?? what } }
 
-    /// Reads and opens a chunk. Throws `damaged` if it does not authenticate or cannot be read.
+    /// Reads and opens a chunk. Throws `damaged` if it does not authenticate or cannot be read, and `shortage`.
     func chunk(_ index: Int) throws(LayerStoreError) -> ByteBuffer {
         guard let plain = try storedChunk(index).expanded else {
             throw .damaged(layer: number, chunk: UInt32(index), what: "does not expand")
@@ -128,8 +131,8 @@ final class LayerFile: Sendable {
     /// The same, compressed if it is stored so.
     func storedChunk(_ index: Int) throws(LayerStoreError) -> StoredChunk {
         if let what = damage { throw .damaged(layer: number, chunk: nil, what: what) }
-        guard let file, let sealer else { throw .damaged(layer: number, chunk: nil, what: "not open") }
-        let row = rows[index]
+        guard let path, let sealer else { throw .damaged(layer: number, chunk: nil, what: "not open") }
+        let (file, row) = (try open(path), rows[index])
         let sealed: ByteBuffer?
         do throws(LayerStoreError) {
             sealed = try file.file.read(at: row.offset, count: Int(row.length))
@@ -145,7 +148,21 @@ final class LayerFile: Sendable {
             kind: row.kind, first: row.first, flags: row.flags, bytes: plain)
     }
 
-    func forgetPages() { file?.file.forgetPages() }
+    func forgetPages() { if let path { try? open(path).file.forgetPages() } }
+
+    /// To be called before the file is unlinked.
+    func keepOpen() { if let path { keptOpen.withLock { $0 = try? Holder(StoreFile(path)) } } }
+
+    private func open(_ path: String) throws(LayerStoreError) -> Holder {
+        // In this order, for it may be unlinked in between. No other layer ever gets its name.
+        do { return Holder(try StoreFile(path)) } catch {
+            if let kept = keptOpen.withLock({ $0 }) { return kept }
+            if case .system(_, _, let errno) = error, [EMFILE, ENFILE, ENOMEM].contains(errno) {
+                throw .shortage(errno: errno)
+            }
+            throw .damaged(layer: number, chunk: nil, what: "\(error)")
+        }
+    }
 
     // MARK: - The sparse index
 

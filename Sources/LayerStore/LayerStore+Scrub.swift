@@ -87,6 +87,8 @@ extension LayerStore {
     {
         var damage = DamagedLayer(layer: live.layer, chunks: [], what: "")
         defer {
+            // All that a node has would push out what engines read.
+            live.file.forgetPages()
             if !damage.chunks.isEmpty {
                 cache.forget(store: cacheNumber, layer: live.layer.number)
                 report.damaged.append(damage)
@@ -96,6 +98,7 @@ extension LayerStore {
             if report.bytes >= bytesMax { return UInt32(index) }
             report.bytes += UInt64(live.file.rows[index].length)
             do { _ = try live.file.chunk(index) } catch {
+                if case .shortage = error { return nil }
                 damage.chunks.append(UInt32(index))
                 damage.what = "\(error)"
             }

@@ -128,7 +128,7 @@ package final class LayerStore: Sendable {
     func becomeIdle() { isBusy.withLock { $0 = false } }
 
     /// Ends all change, so that the directory can be opened again: two stores would give the same layer numbers. A change under
-    /// way is waited for, later ones throw `closed`. Reads go on with what was there.
+    /// way is waited for, later ones throw `closed`. Reads go on until the next store removes what they need.
     package func close() {
         manifestLock.withLock { _ in state.withLock { $0.failure = .closed } }
     }
@@ -158,11 +158,12 @@ package final class LayerStore: Sendable {
                 $0.numbersBelow = max($0.numbersBelow, numbersBelow)
             }
             let kept = Set(new.all.map(\.layer.number))
-            return old.all.map(\.layer.number).filter { !kept.contains($0) }
+            return old.all.filter { !kept.contains($0.layer.number) }
         }
-        for number in removed {
-            cache.forget(store: cacheNumber, layer: number)
-            directory.remove(LayerFormat.name(number))
+        for live in removed {
+            cache.forget(store: cacheNumber, layer: live.layer.number)
+            live.file.keepOpen()
+            directory.remove(LayerFormat.name(live.layer.number))
         }
         if !removed.isEmpty { try? onStep?(.layerRemoved) }
     }

@@ -17,6 +17,8 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
     case badRecord(RecordTrouble)
     /// A system call failed; nothing changed.
     case system(call: String, path: String, errno: Int32)
+    /// The process lacks descriptors or memory to open a layer with: that says nothing of the layer, nor of its disk.
+    case shortage(errno: Int32)
     /// What a peer sent is not a layer.
     case badImport(String)
     /// Layer numbers are used up: import the segment into a new directory.
@@ -33,6 +35,7 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
         case .brokenChain(let expected, let found): "batch follows \(found), the layers end at \(expected)"
         case .badRecord(let trouble): "batch ending at \(trouble.batchEnd): \(trouble.what)"
         case .system(let call, let path, let errno): "\(call) \(path): errno \(errno)"
+        case .shortage(let errno): "no layer can be opened now: errno \(errno)"
         case .badImport(let what): "import layer: \(what)"
         case .numbersExhausted: "layer numbers are used up"
         case .closed: "the layers were closed"

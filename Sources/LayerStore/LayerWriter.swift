@@ -95,7 +95,7 @@ final class LayerWriter {
         try directory.rename(temporaryName, to: name)
         do {
             try onStep?(.layerRenamed)
-            let file = try LayerFile(directory.file(name), identity, number, rows, sealer)
+            let file = LayerFile(directory.file(name), identity, number, rows, sealer)
             isFinished = true
             return LiveLayer(layer: layer, file: file)
         } catch {

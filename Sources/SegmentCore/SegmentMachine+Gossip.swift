@@ -81,7 +81,8 @@ extension SegmentMachine {
         var count = 0
         var held = summary.held[...]
         let start = chain.partition { $0.header.end <= summary.scl }
-        for entry in chain.suffix(from: start) + loose where entry.header.end > summary.scl {
+        let beyond = loose[loosePosition(of: summary.scl)...]
+        for entry in [chain.suffix(from: start), beyond].joined() where entry.header.end > summary.scl {
             guard count < Self.gossipBatches, bytes < Self.gossipBytes else { return }
             while let first = held.first, first < entry.header.end { held.removeFirst() }
             // Beyond the end of a full list it has much, if not all.

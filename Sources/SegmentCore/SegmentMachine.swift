@@ -121,6 +121,9 @@ public struct SegmentMachine: Sendable {
     /// Every part held above the floor, on disk or on its way there: the chain, then those beyond holes.
     public var retained: [BatchHeader] { chain.suffix(from: 0).map(\.header) + loose.map(\.header) }
 
+    /// Whether a part is among them. O(log of their number).
+    public func retains(_ header: BatchHeader) -> Bool { entry(endingAt: header.end)?.header == header }
+
     /// Where the first of them ends; nil if there is none.
     public var firstRetained: LSN? { chain.first?.header.end ?? loose.first?.header.end }
 

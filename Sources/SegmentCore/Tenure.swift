@@ -63,8 +63,8 @@ public struct Tenure: Hashable, Sendable {
     /// an LSN beyond the bound of the truncation that ended its term. So a wrong allocation limit cannot resurrect a batch.
     public func annuls(epoch: VolumeEpoch, end: LSN) -> Bool {
         // The newest truncation comes last, and `from` never decreases: the first one above the batch's epoch decides.
-        for truncation in truncations where truncation.epoch > epoch { return end > truncation.from }
-        return false
+        let first = truncations.partitioningIndex { $0.epoch > epoch }
+        return first < truncations.count && end > truncations[first].from
     }
 
     /// Whether bytes from the network make a tenure at all.

@@ -17,6 +17,11 @@ final class HostedSegment: @unchecked Sendable {
     /// A peer's layers are to take the place of its own: they are being copied, or it waits for its turn. Nobody reads here, and
     /// the group's tail is not kept for it.
     var isCopying = false
+    /// It is too far behind, and waits for its turn, which may take hours. Parts beyond its hole would count for no commit, and fill
+    /// the journal: it passes them over, for the layers will have them.
+    var awaitsCopy = false
+    /// Where the last of these ends.
+    var passedOver = LSN.zero
     /// The host has let go of it; another may have taken its place.
     var isReleased = false
     /// The newest record of the machine's that has been queued for the journal, and the newest that the flush under way writes.

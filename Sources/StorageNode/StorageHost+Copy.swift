@@ -59,13 +59,22 @@ extension StorageHost {
     }
 
     private func copySegment(_ id: SegmentID, _ segment: HostedSegment, from node: NodeID) throws {
+        let passedOver = state.withLock { _ in
+            segment.awaitsCopy = false
+            return exchange(&segment.passedOver, with: .zero)
+        }
         // Its layers may be being merged along with others'; no later step takes them.
         mergeStep.withLock { _ in }
         let own = state.withLock { _ in segment.machine.floor }
+        func layers(upTo lsn: LSN) throws -> ByteBuffer {
+            try ask(.layers(volume: id.volume, group: id.group, node: node, atLeast: lsn), of: node)
+        }
+        // What was passed over and is not in them, peers may put into layers during the copy, and another one would be needed. But it
+        // may never become history.
+        let whole = passedOver > own.previous ? try? layers(upTo: passedOver) : nil
         // A floor may lie behind the last part below it, where the VDL was. A peer with a lower one may never get there: if a
         // takeover has annulled the next part, it has no more to put into layers until the group is written to again.
-        var answer = try ask(
-            .layers(volume: id.volume, group: id.group, node: node, atLeast: own.previous), of: node)
+        var answer = try whole ?? layers(upTo: own.previous)
         guard let copy: UInt64 = answer.readLittle(), let floor = Floor(readingFrom: &answer) else {
             throw CallFailure("the peer's answer is malformed")
         }

@@ -15,43 +15,65 @@ extension StorageHost {
     /// What is in none of so many newest journal files becomes a layer, however little it is.
     private static let journalFilesSoft = 8
 
+    /// After so many layers of one kind it is looked again what is urgent, and journal files are given back.
+    private static let cutsInARow = 8
+
     func runLayers() {
         bx_thread_is_background()
         var pace = AppendPace()
         while !isStopping.load(ordering: .acquiring) {
             let seen = layering.value
-            let old = groupsInOldFiles()
-            let keys = state.withLock { state in
-                state.unlayered = state.unlayered.filter { state.tails[$0]?.bytes ?? 0 > 0 }
-                return state.unlayered.union(old).sorted { ($0.volume, $0.group) < ($1.volume, $1.group) }
-            }
-            var total = 0
-            var worked = false
             // A layer takes the device and a processor from commits. A burst that two layers hold is over before the first is cut.
             let due = configuration.layerBytes * (isBusy(&pace) ? 2 : 1)
             // Many groups can fill the memory together while none of them has a layer's worth: appenders wait for us then.
-            let isCrowded = bytesHeld > configuration.tailBytesMax / 4 * 3
-            for key in keys {
-                guard let tail = state.withLock({ $0.tails[key] }) else { continue }
-                let bytes = tail.bytes
-                total += bytes
-                tailBytes.store(total, ordering: .relaxed)
-                guard bytes >= due || old.contains(key) || (isCrowded && bytes > 0) else { continue }
-                awaitMerging(of: key)
-                if cutLayers(key) { worked = true }
-            }
-            // Also of groups that have got their first log meanwhile.
-            tailBytes.store(bytesHeld, ordering: .relaxed)
+            let isCrowded = { [self] in noteBytesHeld() > configuration.tailBytesMax / 4 * 3 }
+            let wasCrowded = isCrowded()
+            // A layer costs each node four syncs, however little is in it.
+            let large = cutSome(of: longestTails()) { $0 >= due || isCrowded() }
+            let worked = large + cutSome(of: groupsInOldFiles()) { _ in true } > 0
             // Under a light load it is backups that cut them, before any is due here.
             if hasNewLayers.exchange(false, ordering: .relaxed) {
                 settle()
                 recycleJournal()
             }
             // What is not known to be durable cannot become a layer; only more appends bring news of the VDL.
-            isLayeringStuck.store(isCrowded && !worked, ordering: .relaxed)
+            isLayeringStuck.store(wasCrowded && !worked, ordering: .relaxed)
             layered.signal()
             if !worked { layering.wait(seen: seen, milliseconds: 250) }
         }
+    }
+
+    /// Cuts a layer of each group in turn, until one is not due.
+    /// - Parameter isDue: by the weight of a group's tail
+    /// - Returns: how many got further
+    private func cutSome(of keys: some Sequence<GroupKey>, while isDue: (Int) -> Bool) -> Int {
+        var cuts = 0
+        for key in keys where cuts < Self.cutsInARow {
+            guard isDue(state.withLock { $0.tails[key]?.bytes ?? 0 }) else { break }
+            awaitMerging(of: key)
+            guard cutLayers(key) else { continue }
+            cuts += 1
+            noteBytesHeld()
+            layered.signal()
+        }
+        return cuts
+    }
+
+    /// The groups whose tails hold something, the longest first.
+    private func longestTails() -> [GroupKey] {
+        let tails = state.withLock { state in
+            state.unlayered = state.unlayered.filter { state.tails[$0]?.bytes ?? 0 > 0 }
+            return state.unlayered.map { (key: $0, bytes: state.tails[$0]?.bytes ?? 0) }
+        }
+        return tails.sorted { $0.bytes > $1.bytes }.map(\.key)
+    }
+
+    /// Tells appenders what they go by.
+    @discardableResult
+    private func noteBytesHeld() -> Int {
+        let bytes = bytesHeld
+        tailBytes.store(bytes, ordering: .relaxed)
+        return bytes
     }
 
     /// Groups that the journal keeps files for beyond its newest ones, and that can be put into layers. Its length is no reason for

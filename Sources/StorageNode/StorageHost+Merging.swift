@@ -9,50 +9,63 @@ internal import VolumeModel
 /// Layers are merged on a thread of their own: a round of images may take minutes, and commits wait before long if no log
 /// becomes layers meanwhile.
 extension StorageHost {
+    /// Where the merging of a group has left off.
+    private enum Merged {
+        case all
+        /// Some of it may have been left for a quieter time.
+        case whileBusy
+        /// Another group has too many layers.
+        case untilInterrupted
+    }
+
     func runMerging() {
         bx_thread_is_background()
         var pace = AppendPace()
+        var postponed: Set<GroupKey> = []
         while !isStopping.load(ordering: .acquiring) {
             let seen = merging.value
-            for key in state.withLock({ $0.uncompacted }) {
-                // Before it is looked at, so that layers which are cut meanwhile count.
-                state.withLock { _ = $0.uncompacted.remove(key) }
-                if !compactLayers(key, &pace) { state.withLock { _ = $0.uncompacted.insert(key) } }
+            // Taken before they are looked at, so that layers which are cut meanwhile count.
+            var keys = state.withLock { exchange(&$0.uncompacted, with: []) }
+            if !isBusy(&pace) { keys.formUnion(exchange(&postponed, with: [])) }
+            var waiting = Array(keys)
+            while let key = state.withLock({ $0.overgrown.take() }) ?? waiting.popLast() {
+                switch compactLayers(key, &pace) {
+                case .all: break
+                case .whileBusy: postponed.insert(key)
+                case .untilInterrupted: waiting.append(key)
+                }
             }
             merging.wait(seen: seen, milliseconds: 250)
         }
     }
 
-    /// Before a layer is cut. Under a load that goes on merging may fall behind, and reads look through all layers: then each new
-    /// one waits for a step of merging, and commits for the layer.
+    /// Before a layer is cut. Under a load that goes on merging may fall behind, and reads look through all layers: then the group
+    /// comes before all others, each new layer waits for a step of merging, and commits for the layer.
     func awaitMerging(of key: GroupKey) {
         let isBehind = nodes.contains { node in
             let segment = settledSegment(SegmentID(volume: key.volume, group: key.group, node: node))
             return segment.map { $0.layers.statistics.deltas > configuration.deltasMax } ?? false
         }
-        if isBehind { mergeStep.withLock { _ in } }
+        guard isBehind else { return }
+        state.withLock { $0.overgrown = key }
+        mergeStep.withLock { _ in }
     }
 
-    /// - Returns: false if some of it may have been left for a quieter time
-    private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Bool {
-        let ids = nodes.map { SegmentID(volume: key.volume, group: key.group, node: $0) }
-        var isDone = true
-        for (place, id) in ids.enumerated() {
-            if !compact(id, with: ids[(place + 1)...], &pace) { isDone = false }
-        }
-        return isDone
-    }
-
-    /// Merges a segment's layers while that is called for, and along with it those of peers that hold the same.
-    /// - Returns: false if some of it may have been left for a quieter time
-    private func compact(_ id: SegmentID, with peers: ArraySlice<SegmentID>, _ pace: inout AppendPace) -> Bool {
-        while !isStopping.load(ordering: .relaxed) {
+    /// Merges each segment's layers while that is called for, and along with it those of peers that hold the same.
+    private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Merged {
+        var ids = nodes.map { SegmentID(volume: key.volume, group: key.group, node: $0) }[...]
+        var merged = Merged.all
+        while let id = ids.first, !isStopping.load(ordering: .relaxed) {
             let isBusy = isBusy(&pace)
-            let work = mergeStep.withLock { _ in merge(id, with: peers, isWriterBusy: isBusy) }
-            guard let work else { return true }
-            if !work.hasMore { return !isBusy }
+            let work = mergeStep.withLock { _ in merge(id, with: ids.dropFirst(), isWriterBusy: isBusy) }
+            if work?.hasMore == true {
+                if state.withLock({ $0.overgrown ?? key }) != key { return .untilInterrupted }
+            } else {
+                if work != nil, isBusy { merged = .whileBusy }
+                ids.removeFirst()
+            }
         }
-        return true
+        return merged
     }
 
     /// One step. Under the lock, so that none takes a segment that was taken out of service before the last one ended.

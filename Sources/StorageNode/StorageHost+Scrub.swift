@@ -17,22 +17,33 @@ extension StorageHost {
     /// So much of a segment is read at a time: a call is answered well within its time limit, and the host may have to end.
     private static let scrubBytes: UInt64 = 64 << 20
 
-    /// Authenticates everything on disk, a segment at a time, for ever: each once in `scrubSeconds`.
+    /// Commits have the disk to themselves for so long between two such reads, milliseconds: 5 TiB a day at most.
+    private static let scrubPause: Int32 = 1000
+
+    /// Authenticates everything on disk, a segment at a time, for ever: each once in `scrubSeconds`, or as soon as there is time.
     func runScrub() {
         bx_thread_is_background()
+        let period = Duration.seconds(configuration.scrubSeconds)
+        var audited = ContinuousClock.now
         while !isStopping.load(ordering: .acquiring) {
             // A process that never lives through a whole pass would never get to the last ones.
             let ids = state.withLock { state in state.segments.keys.shuffled() }
             let pause = Int32(clamping: configuration.scrubSeconds * 1000 / max(1, ids.count))
             rest(milliseconds: pause)
             for id in ids where !isStopping.load(ordering: .acquiring) {
-                var position: ScrubPosition? = ScrubPosition()
-                while let at = position, !isStopping.load(ordering: .acquiring) { position = scrub(id, from: at)?.next }
+                var position = ScrubPosition()
+                while !isStopping.load(ordering: .acquiring), let next = scrub(id, from: position)?.next {
+                    position = next
+                    rest(milliseconds: Self.scrubPause)
+                }
+                // Not only after a pass, which may take days.
+                if audited.duration(to: .now) >= period {
+                    audited = .now
+                    do { _ = try audit { _ in true } } catch {
+                        logger.error("scrub the journal", metadata: ["error": "\(error)"])
+                    }
+                }
                 rest(milliseconds: pause)
-            }
-            guard !isStopping.load(ordering: .acquiring) else { return }
-            do { _ = try audit { _ in true } } catch {
-                logger.error("scrub the journal", metadata: ["error": "\(error)"])
             }
         }
     }

@@ -36,15 +36,36 @@ package struct NodeStatus: Sendable, Codable {
     package var repaired: Int
 }
 
-extension NodeStatus.Segment {
-    fileprivate init(_ segment: HostedSegment) {
-        let (machine, layers) = (segment.machine, segment.layers.statistics)
-        self.init(
-            volume: segment.id.volume.description, group: segment.id.group.value, scl: machine.scl.value,
-            vdl: max(machine.knownVDL, machine.floor.lsn).value, layered: segment.layers.layeredLSN.value,
-            layers: layers.layers,
-            bytes: Int64(layers.bytes), promised: machine.promised.value, membership: machine.membership.epoch.value,
-            isMember: machine.isMember, sets: machine.membership.sets)
+extension [NodeStatus] {
+    /// The segments that count: of nodes that are up, and members of their groups.
+    package var copies: [(node: NodeID, segment: NodeStatus.Segment)] {
+        filter { $0.state == "up" }.flatMap { status in status.segments.filter(\.isMember).map { (status.node, $0) } }
+    }
+}
+
+/// What a segment's machine knows at one moment. Only that is read under the state lock, which commits wait for.
+private struct SegmentGlance {
+    let segment: HostedSegment
+    let scl: LSN
+    let vdl: LSN
+    let promised: VolumeEpoch
+    let membership: Membership
+
+    init(_ segment: HostedSegment) {
+        self.segment = segment
+        scl = segment.machine.scl
+        vdl = max(segment.machine.knownVDL, segment.machine.floor.lsn)
+        promised = segment.machine.promised
+        membership = segment.machine.membership
+    }
+
+    var status: NodeStatus.Segment {
+        let (id, layers) = (segment.id, segment.layers.statistics)
+        return NodeStatus.Segment(
+            volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
+            layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
+            promised: promised.value, membership: membership.epoch.value,
+            isMember: membership.sets.contains { $0.contains(id.node) }, sets: membership.sets)
     }
 }
 
@@ -66,27 +87,35 @@ package struct HostInventory: Codable, Sendable {
 extension StorageHost {
     /// Waits for no flush: a cluster's writer may be held while its next reader asks all nodes how far they are.
     package func status() -> [NodeStatus] {
-        state.withLock { state in
-            state.nodes.map { node in
-                let segments = state.segments.values.filter { $0.id.node == node }.sorted { $0.id < $1.id }
-                    .map { NodeStatus.Segment($0) }
-                let (condition, reason): (String, String?) =
-                    if state.down.contains(node) {
-                        ("down", "stopped by a fault; `borealis fault heal` starts it")
-                    } else if let failure = state.deviceFailure ?? state.failed[node] {
-                        (failure.isFull ? "full" : "failed", Self.advice(failure, node))
-                    } else if state.starting.contains(node) {
-                        ("down", "reads its journal")
-                    } else if state.isolated.contains(node) {
-                        ("up", "cut off by a fault; `borealis fault heal` connects it")
-                    } else {
-                        ("up", nil)
-                    }
-                return NodeStatus(
-                    node: node, state: condition, reason: reason, scl: segments.map(\.scl).max() ?? 0,
-                    segments: segments, damaged: state.damaged[node] ?? 0, repaired: state.repaired[node] ?? 0)
-            }
+        let (nodes, glances) = state.withLock { state in
+            (state.nodes.map { Self.status(of: $0, in: state) }, state.segments.values.map(SegmentGlance.init))
         }
+        return nodes.map { node in
+            var node = node
+            node.segments = glances.filter { $0.segment.id.node == node.node }
+                .sorted { $0.segment.id < $1.segment.id }.map(\.status)
+            node.scl = node.segments.map(\.scl).max() ?? 0
+            return node
+        }
+    }
+
+    /// Without its segments.
+    private static func status(of node: NodeID, in state: State) -> NodeStatus {
+        let (condition, reason): (String, String?) =
+            if state.down.contains(node) {
+                ("down", "stopped by a fault; `borealis fault heal` starts it")
+            } else if let failure = state.deviceFailure ?? state.failed[node] {
+                (failure.isFull ? "full" : "failed", advice(failure, node))
+            } else if state.starting.contains(node) {
+                ("down", "reads its journal")
+            } else if state.isolated.contains(node) {
+                ("up", "cut off by a fault; `borealis fault heal` connects it")
+            } else {
+                ("up", nil)
+            }
+        return NodeStatus(
+            node: node, state: condition, reason: reason, scl: 0, segments: [], damaged: state.damaged[node] ?? 0,
+            repaired: state.repaired[node] ?? 0)
     }
 
     private static func advice(_ failure: StorageFailure, _ node: NodeID) -> String {

@@ -39,6 +39,8 @@ package final class StorageHost: Sendable {
         var unlayered: Set<GroupKey> = []
         /// Groups that have got layers since they were last compacted.
         var uncompacted: Set<GroupKey> = []
+        /// One of them with so many layers that its next one waits.
+        var overgrown: GroupKey?
         /// Volumes that the journal has something of, and whose data key did not open, as with an older key ring. That is kept for the next
         /// start, and other volumes go on.
         var locked: Set<VolumeID> = []
@@ -272,6 +274,10 @@ package final class StorageHost: Sendable {
                         state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.noSegment)))
                         continue
                     }
+                    if segment.isCopying, segment.awaitsCopy, segment.machine.hasHoles {
+                        segment.passedOver = part.header.end
+                        continue
+                    }
                     if !isHeld { state.keep(part.payload, of: part.header, in: segment.tail) }
                     isHeld = true
                     withMachine(segment, payload: part.payload, in: &state) { machine, actions in
@@ -413,12 +419,12 @@ package final class StorageHost: Sendable {
         case .discard(let header):
             let isHeld = state.nodes.contains { node in
                 let other = SegmentID(volume: id.volume, group: id.group, node: node)
-                return state.segments[other]?.machine.retained.contains(header) ?? false
+                return state.segments[other]?.machine.retains(header) ?? false
             }
             if !isHeld { segment.tail.discard(header) }
         case .needSnapshot(let node, _):
             guard !segment.isCopying else { return }
-            segment.isCopying = true
+            (segment.isCopying, segment.awaitsCopy) = (true, true)
             state.outbox.append(.copy(id, from: node))
         }
     }

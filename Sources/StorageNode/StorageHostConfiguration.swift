@@ -59,7 +59,7 @@ package struct StorageHostConfiguration: Sendable {
     package var tailBytesMax = 64 << 20
     /// Delta layers of a segment beyond which a new one waits for merging.
     package var deltasMax = 192
-    /// Everything on disk is authenticated once in this time.
+    /// Everything on disk is authenticated once in this time, unless it is more than a TiB.
     package var scrubSeconds = 6 * 3600
     /// History older than this many log bytes is merged away, unless a mount reads there.
     package var historyBytes: UInt64 = 1 << 30

@@ -116,12 +116,17 @@ extension VolumeDriver {
         guard let note, note == CacheNote(configuration, vdl: vdl, sparse: note.sparse, written: note.written) else {
             return nil
         }
+        return kept(namespace, inDoubt: [], note: note)
+    }
+
+    /// A fresh ring over the cache as it is; nil if that cannot be had.
+    private func kept(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) -> Attachment? {
         do {
-            let attachment = try remount(namespace, inDoubt: [], note: note)
+            let attachment = try remount(namespace, inDoubt: inDoubt, note: note)
             logger.info("the local cache is kept", metadata: ["vdl": "\(attachment.vdl)"])
             return attachment
         } catch {
-            logger.notice("the local cache is made anew", metadata: ["reason": "\(error)"])
+            logger.notice("the local cache is not kept", metadata: ["reason": "\(error)"])
             return nil
         }
     }
@@ -203,6 +208,8 @@ extension VolumeDriver {
                 }
                 pending = []
                 for answer in takeReplies(milliseconds: 50) {
+                    // Nodes that still answer have yet to get to the rest: to ask again would put more in their way.
+                    lastTick = bx_monotonic_ns()
                     if case .batch(let header) = answer.reply, let payload = answer.payload {
                         payloads[header] = payload
                         pending += machine.pulled(group: answer.id.group, header)
@@ -298,17 +305,18 @@ extension VolumeDriver {
             return try attach { _ in }
         }
         let inDoubt = core.withLock { core in settleRing(&core) }
-        guard core.withLock({ $0.phase }) == .attached, let inDoubt, awaitDurable(milliseconds: 10_000), keepingCache
-        else {
-            logger.notice("the cache is made anew")
-            core.withLock { $0.ring = nil }
-            return try attachWriter(nil) { [logger] in logger.notice("attach", metadata: ["progress": "\($0)"]) }
+        if core.withLock({ $0.phase }) == .attached, let inDoubt, awaitDurable(milliseconds: 10_000), keepingCache {
+            let namespace = core.withLock { $0.builder?.namespace } ?? Namespace()
+            if let attachment = kept(namespace, inDoubt: inDoubt) {
+                pump.start(name: "pump") { [self] in runPump() }
+                startKeeper()
+                return attachment
+            }
         }
-        let namespace = core.withLock { $0.builder?.namespace } ?? Namespace()
-        let attachment = try remount(namespace, inDoubt: inDoubt)
-        pump.start(name: "pump") { [self] in runPump() }
-        startKeeper()
-        return attachment
+        logger.notice("the cache is made anew")
+        // The ring does not tell any more what is in doubt: a detach must not take it for a sign that the cache is sound.
+        core.withLock { $0.ring = nil }
+        return try attachWriter(nil) { [logger] in logger.notice("attach", metadata: ["progress": "\($0)"]) }
     }
 
     /// Reads the ring of a dead engine to its end and sends it. Nil if the ring cannot be read to the end, holds an

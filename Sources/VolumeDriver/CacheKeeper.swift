@@ -24,13 +24,12 @@ extension VolumeDriver {
 
     private func runKeeper() {
         bx_thread_is_background()
-        bx_files_as(configuration.owner.uid, configuration.owner.gid)
         var (due, diskDue): (Int64, Int64) = (0, 0)
         while !keeper.isStopping {
             let seen = keeperBell.value
             let now = bx_monotonic_ns()
             if now >= diskDue {
-                if let path = fileWithLostWrites() {
+                if let path = asOwner(fileWithLostWrites) {
                     fail("the disk of the local cache has lost what was written to \(path)")
                 }
                 // With very many files it takes a second: a twentieth of the time at most goes into it.
@@ -39,7 +38,7 @@ extension VolumeDriver {
             }
             if now >= due {
                 due = now + Int64(Self.roundMilliseconds) * 1_000_000
-                evictIfNeeded()
+                asOwner(evictIfNeeded)
             }
             if !prefetchSome() { keeperBell.wait(seen: seen, milliseconds: Self.roundMilliseconds) }
         }

@@ -62,19 +62,15 @@ extension VolumeDriver {
     }
 
     private func fetchHinted() {
-        let work = core.withLock { core -> (ring: Ring, chunk: Hints.Chunk, path: String)? in
-            guard let chunk = core.hints.next(), core.phase == .attached, let ring = core.ring,
-                let path = path(of: chunk.file, &core)
-            else { return nil }
+        let work = core.withLock { core -> (ring: Ring, chunk: Hints.Chunk)? in
+            guard let chunk = core.hints.next(), core.phase == .attached, let ring = core.ring else { return nil }
             core.hintsUnderWay += 1
-            return (ring, chunk, path)
+            return (ring, chunk)
         }
-        guard let (ring, chunk, path) = work else { return }
+        guard let (ring, chunk) = work else { return }
         defer { core.withLock { $0.hintsUnderWay -= 1 } }
-        guard let (fd, inode, _) = openCached(path, chunk.file, ring) else {
-            core.withLock { $0.prefetch.forgetPath(of: chunk.file) }
-            return
-        }
+        guard let path = path(of: chunk.file), let (fd, inode, _) = asOwner({ openCached(path, chunk.file, ring) })
+        else { return }
         defer { close(fd) }
         var bytes: UInt64 = 0
         _ = withQuietChunks([chunk.offset], inode: inode, ring) { locked in

@@ -15,6 +15,9 @@ internal import VolumeModel
 /// A hole in a local file is a block that has to be fetched; a file without the `HOLES` flag is complete. Nothing here is
 /// ever flushed: after a crash or a power loss the directory is thrown away; after a clean detach it is kept (`CacheNote`).
 extension VolumeDriver {
+    /// To free a file of this size takes longer than to make one, some milliseconds; a reader's cache may have 100 GiB of them.
+    private static let largeFileBytes = 8 << 20
+
     var root: String { configuration.directory + "/volume" }
 
     /// The namespace as of an LSN, from whichever node can tell.
@@ -26,13 +29,7 @@ extension VolumeDriver {
     }
 
     /// Works on the engine's files with no more rights than its account has, which may have put links there.
-    private func asOwner<T>(_ body: () throws -> T) rethrows -> T { try asAccount(configuration.owner, body) }
-
-    private func asAccount<T>(_ account: (uid: Int32, gid: Int32), _ body: () throws -> T) rethrows -> T {
-        bx_files_as(account.uid, account.gid)
-        defer { bx_files_as(Int32(geteuid()), Int32(getegid())) }
-        return try body()
-    }
+    func asOwner<T>(_ body: () throws -> T) rethrows -> T { try asAccount(configuration.owner, body) }
 
     /// Empties the local directory if it is another account's: the engine had that one before.
     private func dropOthers() throws {
@@ -92,8 +89,7 @@ extension VolumeDriver {
     func remount(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) throws -> Attachment {
         let old = core.withLock { $0.ring }
         let nextFile = FileID(max(namespace.maximumFileID.value + 1, old?.nextFileID ?? 1))
-        let ring = try makeRing(
-            mode: configuration.cacheBytesMax == nil ? 0 : UInt32(BX_MODE_EVICTING), nextFile: nextFile)
+        let ring = try makeRing(mode: 0, nextFile: nextFile)
         let doubted = Set(inDoubt.map(\.file))
         try asOwner {
             try namespace.forEachItem { item in
@@ -117,13 +113,15 @@ extension VolumeDriver {
     func sparseFiles() -> Set<UInt64> {
         let (ring, namespace) = core.withLock { ($0.ring, $0.builder?.namespace) }
         var found: Set<UInt64> = []
-        namespace?.forEachItem { item in
-            var info = stat()
-            let path = "\(root)/\(item.path)"
-            guard case .file(let id) = item.entry, lstat(path, &info) == 0,
-                ring?.hasHoles(inode: UInt64(info.st_ino)) == false, hasHole(path)
-            else { return }
-            found.insert(id.value)
+        asOwner {
+            namespace?.forEachItem { item in
+                var info = stat()
+                let path = "\(root)/\(item.path)"
+                guard case .file(let id) = item.entry, lstat(path, &info) == 0,
+                    ring?.hasHoles(inode: UInt64(info.st_ino)) == false, hasHole(path)
+                else { return }
+                found.insert(id.value)
+            }
         }
         return found
     }
@@ -178,7 +176,8 @@ extension VolumeDriver {
     }
 
     private func adopt(_ ring: Ring, isEmpty: Bool) -> Attachment {
-        core.withLock { core in
+        filePaths.withLock { $0 = FilePaths() }
+        return core.withLock { core in
             core.ring = ring
             core.consumed = 0
             return Attachment(
@@ -186,7 +185,7 @@ extension VolumeDriver {
         }
     }
 
-    /// Removes what the last attach left, but for files and directories that are there again: they are emptied by `lay`. Some
+    /// Removes what the last attach left, but for small files and directories that are there again: they are emptied by `lay`. Some
     /// file systems (ext4 without a journal) take long to find new inodes right after many were given up, and a failover
     /// wants the same ones again.
     private func keepInodes(of namespace: Namespace) throws(DriverError) {
@@ -198,6 +197,8 @@ extension VolumeDriver {
             case .symlink: break
             }
         }
+        var large: [Int32] = []
+        defer { free(large) }
         var pending = [""]
         while let directory = pending.popLast() {
             // What is in it may have to go.
@@ -211,6 +212,10 @@ extension VolumeDriver {
                 guard lstat(path, &info) == 0 else { throw failed("look at", path) }
                 switch info.st_mode & S_IFMT {
                 case S_IFDIR where directories.contains(relative): pending.append(relative)
+                case S_IFREG where info.st_blocks * 512 >= Self.largeFileBytes:
+                    let fd = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
+                    if fd >= 0 { large.append(fd) }
+                    try removeTree(path)
                 // Another name of the file would show what is laid out here.
                 case S_IFREG where files.contains(relative) && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600:
                     break
@@ -218,6 +223,12 @@ extension VolumeDriver {
                 }
             }
         }
+    }
+
+    /// Closes files that have no name any more, and so gives their blocks back, while the engine starts.
+    private func free(_ descriptors: [Int32]) {
+        guard !descriptors.isEmpty else { return }
+        startThread("free") { for fd in descriptors { close(fd) } }
     }
 
     private func lay(_ item: Namespace.Item, _ namespace: Namespace, _ ring: Ring) throws(DriverError) {

@@ -17,8 +17,6 @@ struct PrefetchPlan {
     /// Files that are not complete, the one touched last at the end, and where to go on in each.
     private var files: [(id: FileID, offset: UInt64, first: UInt64)] = []
     private var complete: Set<FileID> = []
-    /// A name of each file that there was when the first was looked up: younger ones lack nothing.
-    private var paths: [FileID: String]?
 
     init(budget: UInt64 = 0) { self.budget = budget }
 
@@ -55,30 +53,8 @@ struct PrefetchPlan {
     /// The file is complete, or gone.
     mutating func forget(_ file: FileID) {
         files.removeAll { $0.id == file }
-        paths?[file] = nil
         complete.insert(file)
     }
-
-    /// A name of the file; nil also if it has got another one since.
-    mutating func path(of file: FileID, in namespace: Namespace?) -> String? {
-        if paths == nil, let namespace {
-            var found: [FileID: String] = [:]
-            namespace.forEachItem { item in if case .file(let id) = item.entry { found[id] = item.path } }
-            paths = found
-        }
-        return paths?[file]
-    }
-
-    /// The file has another name by now, or none.
-    mutating func forgetPath(of file: FileID) { paths?[file] = nil }
-}
-
-/// What the keeper goes on with.
-private struct PrefetchWork: Sendable {
-    var ring: Ring
-    var file: FileID
-    var offset: UInt64
-    var path: String?
 }
 
 extension VolumeDriver {
@@ -94,13 +70,14 @@ extension VolumeDriver {
     /// Fetches some chunks, unless somebody waits for a fetch of his own.
     /// - Returns: false if there is nothing to do now
     func prefetchSome() -> Bool {
-        let work = core.withLock { core -> PrefetchWork? in
+        let work = core.withLock { core -> (ring: Ring, file: FileID, offset: UInt64)? in
             guard core.phase == .attached, let ring = core.ring, let next = core.prefetch.next else { return nil }
-            let path = self.path(of: next.id, &core)
-            return PrefetchWork(ring: ring, file: next.id, offset: next.offset, path: path)
+            return (ring, next.id, next.offset)
         }
         guard let work, !work.ring.fetchesAsked, !fetchers.isBusy else { return false }
-        guard let path = work.path, let (fd, inode, size) = openCached(path, work.file, work.ring) else {
+        guard let path = path(of: work.file),
+            let (fd, inode, size) = asOwner({ openCached(path, work.file, work.ring) })
+        else {
             core.withLock { $0.prefetch.forget(work.file) }
             return true
         }
@@ -126,10 +103,6 @@ extension VolumeDriver {
             if isWell { core.prefetch.fetched(work.file, upTo: end, bytes: bytes) }
         }
         return isWell
-    }
-
-    func path(of file: FileID, _ core: inout Core) -> String? {
-        core.prefetch.path(of: file, in: core.builder?.namespace ?? core.namespace)
     }
 
     private func hasHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Bool { nextHole(fd, from, to) != nil }

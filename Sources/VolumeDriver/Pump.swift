@@ -213,7 +213,7 @@ extension VolumeDriver {
             return []
         }
         // Much of what has been written is gone again, the engine's own log above all: with a new group for each 10 GiB of that
-        // there would be thousands in a year, all but empty, and each with files that every node keeps open.
+        // there would be thousands in a year, all but empty, and each takes part in every takeover.
         let content = builder.namespace.contentBytes(chunkBytes: configuration.chunkBytes)
         let emptiest = core.writer!.openGroups.min { content[$0, default: 0] < content[$1, default: 0] }
         if let emptiest, content[emptiest, default: 0] < configuration.groupBytes / 2 {

@@ -54,13 +54,18 @@ extension Ring {
         }
     }
 
-    /// The process that has begun the entry at the consumer's position and will never finish it; nil if there is none.
-    var deadProducer: Int32? {
+    /// The process that has begun the entry at the consumer's position and will never finish it; nil if there is none, 0 if it has not
+    /// said who it is. That takes it a few instructions, so it is believed dead after seconds.
+    func deadProducer() -> Int32? {
         guard head < tail, !isHeadFinished else { return nil }
         let entry = (log + Int(head & mask)).assumingMemoryBound(to: bx_entry.self)
         let process = Int32(clamping: bx_load32(&entry.pointee.pid))
+        guard process > 0 else {
+            if unsigned?.position != head { unsigned = (head, .now) }
+            return unsigned.flatMap { $0.since.duration(to: .now) > .seconds(3) ? 0 : nil }
+        }
         // Its last deed may have been to finish it.
-        return process > 0 && bx_has_ended(process) && !isHeadFinished ? process : nil
+        return bx_has_ended(process) && !isHeadFinished ? process : nil
     }
 
     /// Watches the entry at the consumer's position until its producer has finished it.

@@ -42,6 +42,8 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
 
     /// The consumer's position; only the consuming thread touches it.
     var head: UInt64 = 0
+    /// Where `deadProducer` has found an entry without its producer's name last, and since when; only that touches it.
+    var unsigned: (position: UInt64, since: ContinuousClock.Instant)?
     /// Pages of the file table that have memory; only `enter` touches it.
     private var tablePages: Set<Int> = []
     private static let pageBytes = 4096

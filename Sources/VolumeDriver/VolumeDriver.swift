@@ -95,6 +95,8 @@ package final class VolumeDriver: Sendable {
     let pump = StoppableThread()
     let keeper = StoppableThread()
     /// Ends the keeper's rest.
+    /// Taken before `core`.
+    let filePaths = Mutex(FilePaths())
     let keeperBell = EventCount()
     let fetchers: FetchPool
 
@@ -270,8 +272,9 @@ package final class VolumeDriver: Sendable {
     /// Whether another writer has taken the volume.
     package var isFenced: Bool { core.withLock { $0.isOutbid || $0.writer?.isFenced == true } }
 
-    /// A process that has died within a write: nothing after that becomes durable until the engine has ended. Nil: there is none.
-    package var deadProducer: Int32? { core.withLock { $0.ring?.deadProducer } }
+    /// A process that has died within a write: nothing after that becomes durable until the engine has ended. Nil: there is none;
+    /// 0: it is not known which.
+    package var deadProducer: Int32? { core.withLock { $0.ring?.deadProducer() } }
 
     /// Blocks until the driver has failed; the reason.
     package func waitUntilFailed() -> String {

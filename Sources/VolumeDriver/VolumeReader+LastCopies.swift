@@ -28,10 +28,7 @@ extension VolumeReader {
         let nodes = survey().nodes
         let up = nodes.filter { $0.state == "up" }
         let failed = nodes.filter { $0.state == "failed" }.map(\.node)
-        let copies = up.flatMap { status in
-            status.segments.filter(\.isMember).map { (node: status.node, segment: $0) }
-        }
-        let groups = Dictionary(grouping: copies) { "\($0.segment.volume)/\($0.segment.group)" }.values
+        let groups = Dictionary(grouping: nodes.copies) { "\($0.segment.volume)/\($0.segment.group)" }.values
         return groups.flatMap { copies -> [LastCopies] in
             guard let newest = copies.map(\.segment).max(by: { $0.membership < $1.membership }),
                 let volume = VolumeID(text: newest.volume)

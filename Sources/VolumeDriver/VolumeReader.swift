@@ -70,9 +70,7 @@ package final class VolumeReader: Sendable {
 
     /// The volume's segments among a survey's nodes.
     package func segments(of nodes: [NodeStatus]) -> [(node: NodeID, segment: NodeStatus.Segment)] {
-        nodes.filter { $0.state == "up" }.flatMap { status in
-            status.segments.filter { $0.volume == volume.description && $0.isMember }.map { (status.node, $0) }
-        }
+        nodes.copies.filter { $0.segment.volume == volume.description }
     }
 
     /// What a node has to be complete to, by group, before it is asked for anything as of `lsn`.

@@ -28,7 +28,7 @@ struct Borealis: ParsableCommand {
 
 @main
 enum Program {
-    /// Each layer, client and engine has open files. The usual limit is low for the sake of old programs; engines have it too,
+    /// Each client and engine has open files. The usual limit is low for the sake of old programs; engines have it too,
     /// and MariaDB makes room for all that it allows.
     private static let filesMax: rlim_t = 1 << 18
 

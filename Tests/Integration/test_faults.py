@@ -8,7 +8,7 @@ import time
 import psycopg
 import pytest
 
-from harness.bank import SETTINGS, Bank, create
+from harness.bank import SETTINGS, create, transfers
 from harness.region import until
 
 NODES = ["a1", "a2", "b1", "b2", "c1", "c2"]
@@ -28,22 +28,16 @@ def bank(region, seed):
     """Each test has a bank of its own, with an account table that starts anew."""
     region.heal()
     region.wait_available()
-    with region.connect() as connection:
-        connection.execute("DROP TABLE IF EXISTS account, ledger, notebook")
-        create(connection)
-    bank = Bank(region, seed, plain=3, two_phase=0, tables=0, databases=0)
-    bank.start()
-    bank.wait_for_commits(20)
-    yield bank
-    region.heal()
-    region.wait_available()
-    region.wait_nodes()
-    bank.wait_for_commits(10)
-    bank.pause()
-    bank.check()
-    assert not any(c.errors for c in bank.clients if not getattr(bank, "may_break", False)), [c.errors for c in bank.clients]
-    region.wait_caught_up()
-    bank.stop()
+    with transfers(region, seed) as bank:
+        yield bank
+        region.heal()
+        region.wait_available()
+        region.wait_nodes()
+        bank.wait_for_commits(10)
+        bank.pause()
+        bank.check()
+        assert getattr(bank, "may_break", False) or not any(c.errors for c in bank.clients), [c.errors for c in bank.clients]
+        region.wait_caught_up()
 
 
 def state_of(region, node):
@@ -193,10 +187,11 @@ def test_slow_disk(region, bank):
     for zone in "abc":
         region.fault("slow-disk", zone, "--ms", "200")
     assert "slow-disk c --ms 200" in region.status()["faults"]
-    with region.connect() as connection:
-        began = time.monotonic()
-        connection.execute("CREATE TABLE slow (n int); DROP TABLE slow")
-        assert time.monotonic() - began >= 0.2, "a commit waits for a flush"
+    began, before = time.monotonic(), bank.commits
+    bank.wait_for_commits(15)
+    commits = bank.commits - before
+    flushes = (time.monotonic() - began) // 0.2 + 2
+    assert commits <= flushes * len(bank.clients), "each commit of a client waits for a flush"
     for zone in "abc":
         region.fault("slow-disk", zone, "--ms", "0")
     assert region.status()["faults"] == []

@@ -95,6 +95,7 @@ import VolumeModel
     /// In group 0 the names would need the layer too.
     @Test func `a lost delta is damage to a compaction, not a delta that says nothing`() throws {
         let scratches = [Scratch(), Scratch()]
+        defer { withExtendedLifetime(scratches) {} }
         func open(_ place: Int) throws -> LayerStore {
             try openStore(scratches[place].path, identity: .test(GroupID(1), node: ["a1", "a2"][place]))
         }

@@ -62,13 +62,30 @@ struct EngineRing {
     }
 
     /// Leaves an entry as a process does that is killed within its call.
+    /// - Parameter process: 0: before it has written anything there
     mutating func begin(by process: Int32) {
         let entry = (map + end).bindMemory(to: bx_entry.self, capacity: 1)
         entry.pointee.size = UInt32(BX_ALIGN)
         entry.pointee.pid = UInt32(process)
-        bx_store32(&entry.pointee.state, UInt32(BX_RESERVED))
+        if process != 0 { bx_store32(&entry.pointee.state, UInt32(BX_RESERVED)) }
         (last, end) = (end, end + Int(BX_ALIGN))
         map.assumingMemoryBound(to: bx_ring.self).pointee.tail = UInt64(end - logOffset)
+    }
+
+    /// Makes a file of the volume with a text in it. The cache does not get it.
+    mutating func create(_ path: String, as file: UInt64, _ text: String) {
+        enter(Int(BX_OP_CREATE), file: file, offset: 0o600, body: Array(path.utf8))
+        enter(Int(BX_OP_SIZE), file: file, offset: UInt64(text.utf8.count))
+        write(text, to: file)
+    }
+
+    /// Says that a file's first chunk will be read. Each file has a fetch slot of its own.
+    func hint(at file: UInt64) {
+        let ring = map.assumingMemoryBound(to: bx_ring.self)
+        let slot = (map + Int(ring.pointee.fetch_offset)).assumingMemoryBound(to: bx_fetch.self) + Int(file)
+        slot.pointee.file = file
+        bx_store32(&slot.pointee.state, UInt32(BX_FETCH_HINTED))
+        _ = bx_add32(&ring.pointee.fetch_asked, 1)
     }
 
     /// Writes a text into a file, whose size is as it was.

@@ -29,7 +29,8 @@ struct HostFixture {
     var group = GroupID(1)
 
     static func run(
-        deltasMax: Int? = nil, onLayerStep: LayerStore.StepHook? = nil, _ body: (HostFixture) throws -> Void
+        layerBytes: Int = 1, tailBytesMax: Int? = nil, deltasMax: Int? = nil, onLayerStep: LayerStore.StepHook? = nil,
+        _ body: (HostFixture) throws -> Void
     ) throws {
         let directory = FileManager.default.temporaryDirectory.path + "/fixture-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: directory) }
@@ -38,7 +39,8 @@ struct HostFixture {
             peers: PeerDirectory([PeerAddress(nodes: both, host: "127.0.0.1", port: 1)]), listenHost: "127.0.0.1",
             listenPort: 0, security: .plain)
         configuration.journalFileBytes = 1 << 20
-        configuration.layerBytes = 1
+        configuration.layerBytes = layerBytes
+        if let tailBytesMax { configuration.tailBytesMax = tailBytesMax }
         if let deltasMax { configuration.deltasMax = deltasMax }
         configuration.onLayerStep = onLayerStep
         let host = try StorageHost(configuration, keys: FixedVolumeKey(key), logger: Logger(label: "test"))
@@ -50,6 +52,13 @@ struct HostFixture {
     /// For who holds a host's thread at a step: whether it is the one that is called so.
     static func isOnThread(_ name: String) -> Bool {
         (try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)) == "\(name)\n"
+    }
+
+    /// The same host, about another group.
+    func about(group: UInt32) -> HostFixture {
+        var other = self
+        other.group = GroupID(group)
+        return other
     }
 
     func tell(_ node: NodeID, _ message: SegmentMessage, create: Bool = false) {
@@ -125,7 +134,7 @@ struct HostFixture {
     }
 
     func segment(of node: NodeID) -> NodeStatus.Segment? {
-        host.status().first { $0.node == node }?.segments.first
+        host.status().first { $0.node == node }?.segments.first { $0.group == group.value }
     }
 
     /// Waits for what the host does by itself.

@@ -62,6 +62,56 @@ private typealias F = HostFixture
         }
     }
 
+    /// merge:  | group 1 ............................... | group 2 | 1 again
+    /// layers:      | many of group 1 | too many of 2: waits |
+    @Test func `a group with too many layers is merged before the others are done`() throws {
+        let (isMerging, steps) = (Latch(), DispatchSemaphore(value: 0))
+        @Sendable func count(_ step: StoreStep) {
+            guard step == .layerCreated, F.isOnThread("merge") else { return }
+            isMerging.open()
+            _ = steps.wait(timeout: .now() + 60)
+        }
+        let most = 100
+        try F.run(deltasMax: most, onLayerStep: count) { first in
+            defer { for _ in 0..<most { steps.signal() } }
+            let second = first.about(group: 2)
+            for fixture in [first, second] { fixture.install([F.a1], on: F.a1) }
+            let end = try first.append(most, after: .zero, to: [F.a1])
+            try #require(isMerging.wait(.seconds(30)))
+            try first.wait { first.segment(of: F.a1)?.layered == end.value }
+            _ = try second.append(most + 2, after: .zero, to: [F.a1])
+            try second.wait { second.segment(of: F.a1)?.layers == most + 1 }
+            // The first group alone takes seven.
+            for _ in 0..<3 { steps.signal() }
+            try second.wait { second.segment(of: F.a1)?.layers ?? most < most }
+        }
+    }
+
+    @Test func `where memory is short, the longest tail becomes a layer and short ones do not`() throws {
+        try F.run(layerBytes: 1 << 20, tailBytesMax: 16 << 10) { fixture in
+            let (short, long) = ((1...10).map(fixture.about(group:)), fixture.about(group: 11))
+            for group in short + [long] {
+                group.install([F.a1], on: F.a1)
+                _ = try group.append(group.group == long.group ? 300 : 1, after: .zero, to: [F.a1])
+            }
+            try long.wait { long.segment(of: F.a1)?.layers ?? 0 > 0 }
+            #expect(short.allSatisfy { $0.segment(of: F.a1)?.layers == 0 })
+        }
+    }
+
+    @Test func `layers that nobody reads take no descriptors`() throws {
+        try F.run { fixture in
+            fixture.install([F.a1], on: F.a1)
+            let end = try fixture.append(10, after: .zero, to: [F.a1])
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+            let files = FileManager.default
+            let open = try files.contentsOfDirectory(atPath: "/proc/self/fd").compactMap {
+                try? files.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")
+            }
+            #expect(open.count { $0.hasPrefix(fixture.layers(of: F.a1) + "/layer-") } == 0)
+        }
+    }
+
     /// merge: | merges a1's and a2's layers ............ ends |
     /// a2:            | is found to be damaged | waits ...... | is copied from a1 |
     @Test func `a segment that is damaged while its layers are being merged is copied then`() throws {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import CBorealis
 import Crypto
 import Foundation
 import Keyring
@@ -19,6 +20,63 @@ import VolumeDriver
             #expect(FileManager.default.fileExists(atPath: path))
             _ = try driver.reattachAfterEngineExit(keepingCache: false)
             #expect(!FileManager.default.fileExists(atPath: path))
+        }
+    }
+
+    @Test func `a cache that cannot be gone through after its engine is made anew`() throws {
+        try withFiles { driver, root, _ in
+            try FileManager.default.removeItem(atPath: root + "/inner")
+            _ = try driver.reattachAfterEngineExit()
+            #expect(FileManager.default.fileExists(atPath: root + "/inner/first"))
+        }
+    }
+
+    @Test func `of a cache that is made anew small files are emptied, and large ones given up`() throws {
+        try withFiles { driver, root, _ in
+            let paths = ["inner/first", "second"].map { "\(root)/\($0)" }
+            let handles = try paths.map { try FileHandle(forUpdating: URL(fileURLWithPath: $0)) }
+            for (handle, bytes) in zip(handles, [4096, 16 << 20]) {
+                try handle.write(contentsOf: Data(repeating: 1, count: bytes))
+            }
+            _ = try driver.reattachAfterEngineExit(keepingCache: false)
+            #expect(try handles.map { try $0.seekToEnd() } == [5, 16 << 20])
+            #expect(
+                try paths.map { try Data(contentsOf: URL(fileURLWithPath: $0)) } == [Data(count: 5), Data(count: 6)])
+        }
+    }
+
+    @Test(.enabled(if: geteuid() == 0))
+    func `a hint leads nowhere that the engine's account cannot go`() throws {
+        try withFiles(owner: 65534) { driver, root, ringPath in
+            let (files, closed) = (FileManager.default, driver.configuration.directory + "/closed")
+            try files.createDirectory(
+                atPath: closed, withIntermediateDirectories: false, attributes: [.posixPermissions: 0o700])
+            try files.moveItem(atPath: root + "/inner", toPath: closed + "/inner")
+            try files.createSymbolicLink(atPath: root + "/inner", withDestinationPath: closed + "/inner")
+            let ring = try EngineRing(mapping: ringPath)
+            defer { ring.unmap() }
+            for file in UInt64(1)...2 { ring.hint(at: file) }
+            try until { files.contents(atPath: root + "/second") == Data("second".utf8) }
+            // It waits for hints that are under way.
+            driver.detach()
+            #expect(files.contents(atPath: closed + "/inner/first") == Data(count: 5))
+        }
+    }
+
+    /// With a cold cache of `inner/first` and `second`, which have their names in them.
+    private func withFiles(owner: Int32? = nil, _ body: (VolumeDriver, _ root: String, _ ring: String) throws -> Void)
+        throws
+    {
+        try VolumeCreationTests().withDriver(owner: owner) { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            ring.enter(Int(BX_OP_MKDIR), offset: 0o700, body: Array("inner".utf8))
+            ring.create("inner/first", as: 1, "first")
+            ring.create("second", as: 2, "second")
+            try until { ring.isDrained }
+            let attachment = try driver.reattachAfterEngineExit(keepingCache: false)
+            try body(driver, attachment.root, attachment.ringPath)
         }
     }
 

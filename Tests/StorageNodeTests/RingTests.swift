@@ -52,6 +52,17 @@ import VolumeDriver
         }
     }
 
+    @Test func `a producer that has died before it said who it is is found as well`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            ring.begin(by: 0)
+            #expect(driver.deadProducer == nil)
+            try until { driver.deadProducer == 0 }
+        }
+    }
+
     /// The first length leaves nothing, the second the positions without the log.
     @Test(arguments: [0, 1 << 16])
     func `an engine that truncates its ring ends its driver, and not the process`(length: Int) throws {

@@ -132,8 +132,7 @@ private typealias F = HostFixture
             for node in F.both { fixture.install(F.both, on: node) }
             var read = LSN.zero
             for _ in 0..<5 { read = try fixture.append(after: read, vdl: .zero, to: F.both) }
-            var other = fixture
-            other.group = GroupID(2)
+            let other = fixture.about(group: 2)
             other.install([F.a1], on: F.a1)
             try host.inject(.killNode(F.a1))
             try FileManager.default.removeItem(atPath: slow.prepare(other, on: F.a1))
@@ -149,6 +148,41 @@ private typealias F = HostFixture
         }
     }
 
+    /// a2, groups 1 to 4: | are being copied ....................... |
+    /// a2, group 5:         | waits, and is sent fifty parts ......... | is copied, with all of them
+    @Test func `a segment that waits for its copy does not fill the journal, and lacks nothing in the end`() throws {
+        let begun = Atomic(0)
+        let mayGoOn = Latch()
+        @Sendable func pause(_ step: StoreStep) {
+            // Each of a1's parts is a layer by then, so this is a2's.
+            guard step == .layerCreated, F.isOnThread("copy") else { return }
+            begun.add(1, ordering: .relaxed)
+            _ = mayGoOn.wait(.seconds(60))
+        }
+        try F.run(onLayerStep: pause) { fixture in
+            defer { mayGoOn.open() }
+            let (host, last) = (fixture.host, fixture.about(group: 5))
+            var end = LSN.zero
+            for group in (1...5).map(fixture.about(group:)) {
+                group.install(F.both, on: F.a1)
+                end = try group.append(2, after: .zero, to: [F.a1])
+                try group.wait { group.segment(of: F.a1)?.layered == end.value }
+                group.install(F.both, on: F.a2)
+                try group.wait { begun.load(ordering: .relaxed) == min(4, Int(group.group.value)) }
+            }
+            try last.wait { (try? host.answer(question(to: F.a2, at: .zero, in: last))) == nil }
+
+            let newest = try last.append(50, after: end, to: [F.a1])
+            try last.wait { last.segment(of: F.a1)?.layered == newest.value }
+            let before = host.journalStatistics().flushes
+            _ = try last.append(50, after: end, to: [F.a2])
+            #expect(host.journalStatistics().flushes - before < 10)
+            mayGoOn.open()
+            #expect(try content(of: F.a1, at: newest, in: last) == content(of: F.a2, at: newest, in: last))
+            try last.wait { host.status()[1].repaired == 5 }
+        }
+    }
+
     @Test func `memory is not kept for a segment that has left its group`() throws {
         try F.run { fixture in
             for node in F.both { fixture.install(F.both, on: node) }
@@ -159,14 +193,17 @@ private typealias F = HostFixture
         }
     }
 
-    /// What a node answers, once it does.
-    private func content(of node: NodeID, at lsn: LSN, in fixture: HostFixture) throws -> ByteBuffer {
-        let question = ServiceCall.blocks(
+    private func question(to node: NodeID, at lsn: LSN, in fixture: HostFixture) -> ServiceCall {
+        .blocks(
             volume: F.volume, group: fixture.group, node: node, file: FileID(1), first: 0, count: 1, at: lsn,
             complete: lsn)
+    }
+
+    /// What a node answers, once it does.
+    private func content(of node: NodeID, at lsn: LSN, in fixture: HostFixture) throws -> ByteBuffer {
         var answer: ByteBuffer?
         try fixture.wait {
-            answer = try? fixture.host.answer(question)
+            answer = try? fixture.host.answer(question(to: node, at: lsn, in: fixture))
             return answer != nil
         }
         return try #require(answer)

@@ -434,8 +434,7 @@ import VolumeModel
             let host = fixture.host
             try host.addNode(a3, directory: nil)
             fixture.install([HostFixture.a1], on: HostFixture.a1)
-            var other = fixture
-            other.group = GroupID(2)
+            let other = fixture.about(group: 2)
             for node in [HostFixture.a2, a3] { other.install([HostFixture.a2, a3], on: node) }
             // A file in the place of its directory stands for a disk that fails.
             let directory = "\(fixture.directory)/\(HostFixture.a1)"
@@ -606,8 +605,7 @@ import VolumeModel
         try HostFixture.run(onLayerStep: slow.onStep) { fixture in
             defer { slow.mayGoOn.open() }
             fixture.install([HostFixture.a2], on: HostFixture.a2)
-            var other = fixture
-            other.group = GroupID(2)
+            let other = fixture.about(group: 2)
             slow.prepare(other, on: HostFixture.a1)
             for isMade in areMade {
                 Thread.detachNewThread { [other] in
@@ -625,7 +623,7 @@ import VolumeModel
             for isMade in areMade { #expect(isMade.wait(.seconds(30))) }
             let attempts = slow.attempts.load(ordering: .relaxed)
             #expect(attempts == 1)
-            #expect(fixture.segment(of: HostFixture.a1)?.isMember == true)
+            #expect(other.segment(of: HostFixture.a1)?.isMember == true)
         }
     }
 

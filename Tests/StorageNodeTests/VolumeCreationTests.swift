@@ -17,7 +17,8 @@ import VolumeModel
     private static let nodes = ["a1", "a2", "b1", "b2", "c1", "c2"].compactMap { NodeID($0) }
 
     func withDriver(
-        groupBytes: UInt64? = nil, dataKey: DataKey = SymmetricKey(size: .bits256), tailBytesMax: Int = 64 << 20,
+        groupBytes: UInt64? = nil, owner: Int32? = nil, dataKey: DataKey = SymmetricKey(size: .bits256),
+        tailBytesMax: Int = 64 << 20,
         onLayerStep: LayerStore.StepHook? = nil, configure: (inout StorageHostConfiguration) -> Void = { _ in },
         _ body: (VolumeDriver, StorageHost) throws -> Void
     ) throws {
@@ -39,6 +40,10 @@ import VolumeModel
             volume: VolumeID(1), instance: "writer", directory: directory, mode: .writer)
         configuration.nodes = Self.nodes
         if let groupBytes { configuration.groupBytes = groupBytes }
+        if let owner {
+            configuration.owner = (owner, owner)
+            chmod(directory, 0o711)
+        }
         let driver = try VolumeDriver(configuration, storage: .inProcess(host), keys: keys, logger: logger)
         defer { driver.detach() }
         try body(driver, host)
