@@ -51,7 +51,7 @@ extension LayerStore {
         defer { for peer in idle { peer.becomeIdle() } }
         let set = current
         let end = commonEnd(set, idle)
-        // Compared once there is something to do: while a writer is busy, each of its groups is looked at several times a second.
+        // Compared once there is something to do: most looks at a group find nothing.
         func twins() -> LayerTwins { LayerTwins(self, set, idle, through: end, pins: pins) }
         // Times go with a round alone, and group 0 may have long ceased to get anything else that would call for one.
         let times = set.deltas.filter { $0.layer.end <= min(horizon, end) }.bytes(of: .timeline)

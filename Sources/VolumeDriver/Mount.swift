@@ -15,7 +15,7 @@ internal import VolumeModel
 /// A hole in a local file is a block that has to be fetched; a file without the `HOLES` flag is complete. Nothing here is
 /// ever flushed: after a crash or a power loss the directory is thrown away; after a clean detach it is kept (`CacheNote`).
 extension VolumeDriver {
-    /// To free a file of this size takes longer than to make one, some milliseconds; a reader's cache may have 100 GiB of them.
+    /// To free a file of this size takes longer than to make one: 0.2 s a GiB, and a reader's cache may have hundreds.
     private static let largeFileBytes = 8 << 20
 
     var root: String { configuration.directory + "/volume" }
