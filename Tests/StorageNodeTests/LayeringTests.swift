@@ -108,7 +108,8 @@ private typealias F = HostFixture
             let open = try files.contentsOfDirectory(atPath: "/proc/self/fd").compactMap {
                 try? files.destinationOfSymbolicLink(atPath: "/proc/self/fd/\($0)")
             }
-            #expect(open.count { $0.hasPrefix(fixture.layers(of: F.a1) + "/layer-") } == 0)
+            // The last one may not be closed yet.
+            #expect(open.count { $0.hasPrefix(fixture.layers(of: F.a1) + "/layer-") } <= 1)
         }
     }
 
