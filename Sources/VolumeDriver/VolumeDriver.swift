@@ -95,9 +95,9 @@ package final class VolumeDriver: Sendable {
     let pump = StoppableThread()
     let keeper = StoppableThread()
     /// Ends the keeper's rest.
+    let keeperBell = EventCount()
     /// Taken before `core`.
     let filePaths = Mutex(FilePaths())
-    let keeperBell = EventCount()
     let fetchers: FetchPool
 
     package init(
