@@ -1,15 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the clusters of both engines have in common: a directory, servers, and a proxy over them."""
-import functools, os, pathlib, signal, socket, subprocess, tempfile, time, urllib.request
+import contextlib, functools, itertools, os, pathlib, signal, socket, subprocess, tempfile, time, urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
 
+# Below Linux's range for outgoing connections, one of which could take a port before it is listened at, and above those of regions.
+PORTS = itertools.islice(itertools.cycle(range(30000, 32768)), os.getpid() % 2768, None)
+
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    for port in PORTS:
+        with socket.socket() as s, contextlib.suppress(OSError):
+            s.bind(("127.0.0.1", port))
+            return port
 
 
 def until(condition, seconds, pause=0.05):
@@ -92,6 +96,7 @@ groups:
             try:
                 return self.connect(**kw).close()
             except self.lost as error:
+                assert self.proxy.poll() is None, (self.directory / "proxy.log").read_text()
                 if time.time() > (limit if self.refused(error) else deadline):
                     raise
                 time.sleep(0.1)
