@@ -26,6 +26,8 @@ final class Oracle {
     }
 
     private(set) var violation: String?
+    /// Whether that is one of liveness: nothing wrong has happened, but what is right has not.
+    private(set) var isStalled = false
     /// Looked up by end, never walked.
     private var batches: [LSN: Batch] = [:]
     private(set) var history: [LSN] = []
@@ -38,6 +40,8 @@ final class Oracle {
     func batch(_ end: LSN) -> Batch? { batches[end] }
 
     func fail(_ text: @autoclosure () -> String) { if violation == nil { violation = text() } }
+
+    func stall(_ text: String) { if violation == nil { (violation, isStalled) = (text, true) } }
 
     // MARK: - Drivers
 

@@ -23,7 +23,7 @@ extension Simulation {
             if !isBroken {
                 describe()
                 let obstacle = wanted.flatMap { drivers[$0].recovery == nil ? nil : drivers[$0].obstacle }
-                oracle.fail(
+                oracle.stall(
                     "no batch became durable in \(Self.patience / 1_000_000) s without faults"
                         + (obstacle.map { ", \($0)" } ?? ""))
             }
@@ -35,7 +35,7 @@ extension Simulation {
             guard !hasConverged else { break }
             for _ in 0..<64 where oracle.violation == nil { _ = step() }
         }
-        if oracle.violation == nil, !hasConverged { oracle.fail("segments did not converge: \(divergence)") }
+        if oracle.violation == nil, !hasConverged { oracle.stall("segments did not converge: \(divergence)") }
     }
 
     /// The last fault: disks are lost while a driver takes over, and no other one comes that would find things easier.

@@ -68,6 +68,7 @@ package final class Simulation {
         simulation.run()
         var result = SimulationResult(seed: seed)
         result.violation = simulation.oracle.violation
+        result.isStalled = simulation.oracle.isStalled
         result.digest = simulation.digest
         result.totals = simulation.totals
         result.trace = simulation.trace

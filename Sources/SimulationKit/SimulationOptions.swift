@@ -33,6 +33,8 @@ package struct SimulationResult: Sendable {
     package var seed: UInt64
     /// What was violated; nil if nothing was.
     package var violation: String?
+    /// Whether that was liveness, and not safety.
+    package var isStalled = false
     /// Over all events, their times and what the machines did: equal for equal seeds and equal code.
     package var digest: UInt64 = 0
     package var totals = SimulationTotals()

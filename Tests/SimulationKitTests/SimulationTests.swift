@@ -60,9 +60,10 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("stopAtHoles", "off"), ("repairBeforeTruncation", "off"), ("jumpOverAllocations", "off"),
         ("vdlNeedsTenure", "off"),
     ])
-    func `a missing rule is noticed`(rule: String, value: String) async {
-        let summary = await SeedRunner.run(1...500, options: options(rule, value))
-        #expect(!summary.failures.isEmpty, "500 seeds without \(rule) found nothing")
+    func `a missing rule is noticed`(rule: String, value: String) {
+        let isUnsafe = (1...500).lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
+            .contains { $0.violation != nil && !$0.isStalled }
+        #expect(isUnsafe, "500 seeds without \(rule) have broken no promise of safety")
     }
 }
 
@@ -82,7 +83,7 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
 
     /// Swift seeds its hashing anew in every process: a loop over a dictionary would show here and not within one process.
     @Test func `two processes give the same digest`() throws {
-        guard let program = Self.program else { return }
+        let program = try #require(Self.program, "`make build` makes it")
         let outputs = try (0..<2).map { _ in try Self.output(of: program) }
         #expect(outputs[0].contains("digest"))
         #expect(outputs[0] == outputs[1])
