@@ -49,12 +49,14 @@ package struct DirectoryStore: ObjectStore {
             for name in try names(in: folder) {
                 let full = folder + name
                 if name.hasPrefix(Self.unfinished) { removeIfLeft(path(full)) }
-                var isDirectory: ObjCBool = false
                 // There may be others, as `lost+found`, which not everybody can read.
-                guard !name.hasPrefix("."), full.hasPrefix(prefix),
-                    FileManager.default.fileExists(atPath: path(full), isDirectory: &isDirectory)
-                else { continue }
-                if isDirectory.boolValue { pending.append(full + "/") } else { found.append(full) }
+                guard !name.hasPrefix("."), full.hasPrefix(prefix) else { continue }
+                var info = stat()
+                guard stat(path(full), &info) == 0 else {
+                    if errno == ENOENT { continue }
+                    throw ObjectStoreError.system("look at", path(full))
+                }
+                if info.st_mode & S_IFMT == S_IFDIR { pending.append(full + "/") } else { found.append(full) }
             }
         }
         return found.sorted()
@@ -65,10 +67,22 @@ package struct DirectoryStore: ObjectStore {
         if lstat(path, &info) == 0, time(nil) - info.st_mtim.tv_sec > Self.unfinishedSecondsMax { unlink(path) }
     }
 
+    /// All or an error: what no listed object names is removed. Foundation takes a disk's error for the end of a directory.
     private func names(in folder: String) throws -> [String] {
-        do {
-            return try FileManager.default.contentsOfDirectory(atPath: path(folder))
-        } catch CocoaError.fileReadNoSuchFile { return [] }
+        var entries: UnsafeMutablePointer<UnsafeMutablePointer<dirent>?>?
+        let count = scandir(path(folder), &entries, nil, nil)
+        guard count >= 0 else {
+            if errno == ENOENT { return [] }
+            throw ObjectStoreError.system("list", path(folder))
+        }
+        defer { free(entries) }
+        return UnsafeBufferPointer(start: entries, count: Int(count)).compactMap { entry in
+            defer { free(entry) }
+            // An entry has no more room than its name takes.
+            return UnsafeRawPointer(entry?.pointer(to: \.d_name)).map {
+                String(cString: $0.assumingMemoryBound(to: CChar.self))
+            }
+        }
     }
 
     package func remove(_ name: String) throws {

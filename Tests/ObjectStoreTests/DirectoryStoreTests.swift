@@ -23,6 +23,14 @@ import Testing
         }
     }
 
+    @Test func `what cannot be looked at is not taken for absent`() throws {
+        try Self.run { store, _ in
+            try store.put("a/1", Data())
+            try FileManager.default.createSymbolicLink(atPath: store.address + "/a/2", withDestinationPath: "2")
+            #expect(throws: ObjectStoreError.self) { try store.list("a/") }
+        }
+    }
+
     @Test func `an object is replaced as a whole, and what was fetched before stays as it was`() throws {
         try Self.run { store, scratch in
             try Data("old".utf8).write(to: URL(fileURLWithPath: scratch + "/old"))
