@@ -109,17 +109,40 @@ int bx_user_ids(const char *name, int *uid, int *gid) {
     return 0;
 }
 
+/* Linux forgets a thread's death signal with each change of its ids. */
+typedef struct death_signal {
+    pid_t parent;
+    int number;
+} death_signal;
+
+static death_signal note_death_signal(void) {
+    death_signal noted = {.parent = getppid()};
+    prctl(PR_GET_PDEATHSIG, &noted.number);
+    return noted;
+}
+
+static void restore_death_signal(death_signal noted) {
+    if (noted.number == 0) return;
+    prctl(PR_SET_PDEATHSIG, noted.number);
+    /* The parent may have ended in between. */
+    if (getppid() != noted.parent) raise(noted.number);
+}
+
+void bx_thread_acts_as(int uid) {
+    const death_signal noted = note_death_signal();
+    /* Not libc's, which changes all threads. */
+    syscall(SYS_setresuid, -1, uid, -1);
+    restore_death_signal(noted);
+}
+
 void bx_files_as(int uid, int gid) {
-    const pid_t parent = getppid();
-    int death_signal = 0;
-    prctl(PR_GET_PDEATHSIG, &death_signal);
+    const death_signal noted = note_death_signal();
     setfsgid((gid_t)gid);
     setfsuid((uid_t)uid);
-    if (death_signal == 0) return;
-    /* Linux forgets it with each change of these. The parent may have ended in between. */
-    prctl(PR_SET_PDEATHSIG, death_signal);
-    if (getppid() != parent) raise(death_signal);
+    restore_death_signal(noted);
 }
+
+void bx_files_as_process(void) { bx_files_as((int)geteuid(), (int)getegid()); }
 
 int bx_open_place(const char *path) {
     const char *name = strrchr(path, '/');
@@ -179,7 +202,7 @@ void bx_thread_begins(const char *name) {
     prctl(PR_SET_NAME, name);
     set_thread_niceness(getpriority(PRIO_PROCESS, (id_t)getpid()));
     if (sched_getaffinity(getpid(), sizeof allowed, &allowed) == 0) sched_setaffinity(0, sizeof allowed, &allowed);
-    bx_files_as((int)geteuid(), (int)getegid());
+    bx_files_as_process();
 }
 
 void bx_thread_is_background(void) { set_thread_niceness(10); }

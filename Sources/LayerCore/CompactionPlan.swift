@@ -3,19 +3,21 @@
 public import VolumeModel
 
 /// Sizes that decide when and how much is compacted; smaller in tests.
+///
+/// Merging costs each copy a rewrite, and reads are rare while the cache is warm: so layers pile up for a while.
 public struct CompactionLimits: Hashable, Sendable {
     /// A cut makes delta layers of about this many payload bytes.
     public var deltaBytes: UInt64 = 32 << 20
     /// An image file is closed at about this length.
     public var imageBytes: UInt64 = 128 << 20
     /// More deltas than this are put together.
-    public var deltas = 8
+    public var deltas = 24
     /// Up to so many, nothing is compacted while the writer is busy.
-    public var deltasWhileBusy = 16
+    public var deltasWhileBusy = 48
     /// How many deltas one step puts together at the most.
-    public var mergeWidth = 5
+    public var mergeWidth = 12
     /// This many bytes of deltas, and half as many as there are of images, make a new round of images.
-    public var roundBytes: UInt64 = 256 << 20
+    public var roundBytes: UInt64 = 1 << 30
     /// This many bytes of records of the namespace make a snapshot of it, and of times a round.
     public var recordBytes: UInt64 = 8 << 20
 

@@ -15,11 +15,11 @@ package struct ArchivedSegment: Sendable {
     package static let manifestName = Manifest.name
     package static func fileName(_ number: UInt32) -> String { LayerFormat.name(number) }
 
-    package static func identity(_ volume: VolumeID, _ group: GroupID) -> SegmentIdentity {
-        SegmentIdentity(volume: volume, group: group, node: node)
+    package static func identity(_ volume: VolumeID, _ group: GroupID) -> SegmentID {
+        SegmentID(volume: volume, group: group, node: node)
     }
 
-    private let identity: SegmentIdentity
+    private let identity: SegmentID
     private var manifest = Manifest()
 
     /// Of a group that has not been archived yet.

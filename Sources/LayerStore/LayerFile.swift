@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import Glibc
 internal import Keyring
 internal import LayerCore
 internal import NIOCore
@@ -13,7 +12,7 @@ internal import VolumeModel
 /// process cannot have descriptors for all. Only one that is to lose its name stays open, for those who still read it.
 final class LayerFile: Sendable {
     /// Of the segment that it was written for: a clone begins with links to files of its source.
-    let identity: SegmentIdentity
+    let identity: SegmentID
     let number: UInt32
     /// All chunks, in file order: grouped by kind, and within a kind by key.
     let rows: [LayerFormat.Row]
@@ -35,7 +34,7 @@ final class LayerFile: Sendable {
 
     /// A layer just written.
     init(
-        _ path: String, _ identity: SegmentIdentity, _ number: UInt32, _ rows: [LayerFormat.Row], _ sealer: Sealer
+        _ path: String, _ identity: SegmentID, _ number: UInt32, _ rows: [LayerFormat.Row], _ sealer: Sealer
     ) {
         self.identity = identity
         self.number = number
@@ -51,7 +50,7 @@ final class LayerFile: Sendable {
     }
 
     /// A layer that cannot be read: whatever needs it throws `damaged`.
-    init(damaged number: UInt32, _ identity: SegmentIdentity, _ what: String) {
+    init(damaged number: UInt32, _ identity: SegmentID, _ what: String) {
         self.identity = identity
         self.number = number
         rows = []
@@ -66,18 +65,20 @@ final class LayerFile: Sendable {
     /// - Parameters:
     ///   - origins: volumes whose files the segment may have besides its own
     ///   - sealer: the segment's
+    /// - Throws: `system`, if it cannot be told now whether it is sound
     static func open(
-        _ layer: LayerDescriptor, _ directory: StoreDirectory, _ identity: SegmentIdentity, origins: [VolumeID],
+        _ layer: LayerDescriptor, _ directory: StoreDirectory, _ identity: SegmentID, origins: [VolumeID],
         _ sealer: Sealer
-    ) -> LayerFile {
+    ) throws(LayerStoreError) -> LayerFile {
         let path = directory.file(LayerFormat.name(layer.number))
         do {
             let identities = [identity] + origins.map { identity.inVolume($0) }
             let (rows, writer, own) = try readIndex(path, layer, identities, sealer)
             return LayerFile(path, writer, layer.number, rows, own)
-        } catch LayerStoreError.damaged(_, _, let what) {
+        } catch .damaged(_, _, let what) {
             return LayerFile(damaged: layer.number, identity, what)
         } catch {
+            guard error.shortage == nil else { throw error }
             return LayerFile(damaged: layer.number, identity, "\(error)")
         }
     }
@@ -85,8 +86,8 @@ final class LayerFile: Sendable {
     /// The index as it is on disk now, once header and footer are found sound, which of some segments the layer was
     /// written for, and its own sealer.
     static func readIndex(
-        _ path: String, _ layer: LayerDescriptor, _ identities: [SegmentIdentity], _ sealer: Sealer
-    ) throws -> (rows: [LayerFormat.Row], writer: SegmentIdentity, sealer: Sealer) {
+        _ path: String, _ layer: LayerDescriptor, _ identities: [SegmentID], _ sealer: Sealer
+    ) throws(LayerStoreError) -> (rows: [LayerFormat.Row], writer: SegmentID, sealer: Sealer) {
         func damaged(_ what: String) -> LayerStoreError { .damaged(layer: layer.number, chunk: nil, what: what) }
         let file = try StoreFile(path)
         let length = try file.length
@@ -151,15 +152,21 @@ final class LayerFile: Sendable {
     func forgetPages() { if let path { try? open(path).file.forgetPages() } }
 
     /// To be called before the file is unlinked.
-    func keepOpen() { if let path { keptOpen.withLock { $0 = try? Holder(StoreFile(path)) } } }
+    /// - Returns: false if there is no descriptor for it now: whoever still reads it would find it missing
+    func keepOpen() -> Bool {
+        guard let path else { return true }
+        do {
+            let holder = Holder(try StoreFile(path))
+            keptOpen.withLock { $0 = holder }
+            return true
+        } catch { return error.shortage == nil }
+    }
 
     private func open(_ path: String) throws(LayerStoreError) -> Holder {
         // In this order, for it may be unlinked in between. No other layer ever gets its name.
         do { return Holder(try StoreFile(path)) } catch {
             if let kept = keptOpen.withLock({ $0 }) { return kept }
-            if case .system(_, _, let errno) = error, [EMFILE, ENFILE, ENOMEM].contains(errno) {
-                throw .shortage(errno: errno)
-            }
+            if let errno = error.shortage { throw .shortage(errno: errno) }
             throw .damaged(layer: number, chunk: nil, what: "\(error)")
         }
     }

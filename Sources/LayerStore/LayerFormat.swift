@@ -65,7 +65,7 @@ enum LayerFormat {
         return "layer-" + String(repeating: "0", count: 8 - digits.count) + digits
     }
 
-    static func context(_ identity: SegmentIdentity, layer: UInt32, chunk: UInt32, header: ByteBuffer? = nil)
+    static func context(_ identity: SegmentID, layer: UInt32, chunk: UInt32, header: ByteBuffer? = nil)
         -> ByteBuffer
     {
         var context = ByteBuffer()
@@ -77,7 +77,7 @@ enum LayerFormat {
     }
 
     static func header(
-        _ layer: LayerDescriptor, _ identity: SegmentIdentity, chunks: Int, salt: UInt64
+        _ layer: LayerDescriptor, _ identity: SegmentID, chunks: Int, salt: UInt64
     ) -> ByteBuffer {
         var header = ByteBuffer()
         header.writeMultipleIntegers(
@@ -94,8 +94,8 @@ enum LayerFormat {
     /// What a header says, which of some segments it was written for, its number of chunks, and its salt or 0; nil if
     /// it is malformed or another segment's.
     static func parseHeader(
-        _ bytes: ByteBuffer, _ identities: [SegmentIdentity]
-    ) -> (LayerDescriptor, writer: SegmentIdentity, chunks: Int, salt: UInt64)? {
+        _ bytes: ByteBuffer, _ identities: [SegmentID]
+    ) -> (LayerDescriptor, writer: SegmentID, chunks: Int, salt: UInt64)? {
         var bytes = bytes
         guard bytes.readableBytes == headerBytes,
             let front = bytes.getSlice(at: bytes.readerIndex, length: headerBytes - 4),
@@ -108,7 +108,7 @@ enum LayerFormat {
                 endianness: .little, as: (UInt64, UInt64, UInt64, UInt64, UInt32, UInt64).self),
             magic == Self.magic, (1...Self.version).contains(version), let kind = LayerKind(rawValue: kind),
             let writer = identities.first(where: {
-                $0 == SegmentIdentity(volume: VolumeID(volume), group: GroupID(group), node: NodeID(node))
+                $0 == SegmentID(volume: VolumeID(volume), group: GroupID(group), node: NodeID(node))
             })
         else { return nil }
         let layer = LayerDescriptor(

@@ -37,13 +37,13 @@ struct LayerSet: Sendable {
     /// Volumes whose files some of the layers may be.
     var origins: [VolumeID]
 
-    init(_ manifest: Manifest, open: (LayerDescriptor) -> LayerFile) {
+    init(_ manifest: Manifest, open: (LayerDescriptor) throws -> LayerFile) rethrows {
         layeredLSN = manifest.layeredLSN
         previousEnd = manifest.previousEnd
         retiredLSN = manifest.retiredLSN
         timelineBase = manifest.timelineBase
         origins = manifest.origins
-        for layer in manifest.layers { add(LiveLayer(layer: layer, file: open(layer))) }
+        for layer in manifest.layers { add(LiveLayer(layer: layer, file: try open(layer))) }
         sort()
     }
 

@@ -85,6 +85,8 @@ extension LayerStore {
     package func timeline(tail: TailIndex, around lsn: LSN? = nil) throws -> [TimelinePoint] {
         let batches = tail.batches(after: .zero, through: LSN(.max))
         let set = self.current
+        // A gap would pass for a time in which nothing was written.
+        for live in set.deltas { try live.checkWhole() }
         let chunks = set.deltas.flatMap { live in live.file.chunks(of: .timeline).map { (live, $0) } }
         var stretch = chunks.indices
         if let lsn {
@@ -115,7 +117,8 @@ extension LayerStore {
     }
 
     func timeline(_ live: LiveLayer) throws -> [TimelinePoint] {
-        try live.file.chunks(of: .timeline).flatMap { try times(live, $0) }
+        try live.checkWhole()
+        return try live.file.chunks(of: .timeline).flatMap { try times(live, $0) }
     }
 
     private func times(_ live: LiveLayer, _ index: Int) throws -> [TimelinePoint] {

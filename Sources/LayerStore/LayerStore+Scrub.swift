@@ -36,6 +36,8 @@ package struct ScrubPosition: Hashable, Sendable {
 package struct ScrubReport: Sendable {
     package var damaged: [DamagedLayer] = []
     package var bytes: UInt64 = 0
+    /// Whether something was passed over, for lack of descriptors or memory.
+    package var isIncomplete = false
     /// Where to go on; nil at the end.
     package var next: ScrubPosition?
 }
@@ -68,12 +70,13 @@ extension LayerStore {
     private func wholeDamage(_ live: LiveLayer) -> String? {
         if let what = live.file.damage { return what }
         let path = directory.file(LayerFormat.name(live.layer.number))
-        do {
+        do throws(LayerStoreError) {
             guard try LayerFile.readIndex(path, live.layer, [live.file.identity], sealer).rows == live.file.rows else {
-                throw LayerStoreError.damaged(layer: live.layer.number, chunk: nil, what: "index changed")
+                throw .damaged(layer: live.layer.number, chunk: nil, what: "index changed")
             }
             return nil
         } catch {
+            guard error.shortage == nil else { return nil }
             // A compaction may have removed it meanwhile.
             guard current.all.contains(where: { $0.layer.number == live.layer.number }) else { return nil }
             live.file.quarantine("\(error)")
@@ -98,7 +101,10 @@ extension LayerStore {
             if report.bytes >= bytesMax { return UInt32(index) }
             report.bytes += UInt64(live.file.rows[index].length)
             do { _ = try live.file.chunk(index) } catch {
-                if case .shortage = error { return nil }
+                if case .shortage = error {
+                    report.isIncomplete = true
+                    return nil
+                }
                 damage.chunks.append(UInt32(index))
                 damage.what = "\(error)"
             }

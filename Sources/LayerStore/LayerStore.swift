@@ -21,7 +21,7 @@ package final class LayerStore: Sendable {
     /// Layer numbers are reserved in the manifest this many at a time: one that was ever used is never used again.
     private static let numbersAhead: UInt32 = 64
 
-    package let identity: SegmentIdentity
+    package let identity: SegmentID
     package let limits: CompactionLimits
     let directory: StoreDirectory
     let sealer: Sealer
@@ -57,7 +57,7 @@ package final class LayerStore: Sendable {
     ///   - onStep: for tests
     /// - Throws: `badManifest`, `system`
     package init(
-        directory path: String, identity: SegmentIdentity, sealer: Sealer, cache: ChunkCache,
+        directory path: String, identity: SegmentID, sealer: Sealer, cache: ChunkCache,
         limits: CompactionLimits = CompactionLimits(), onStep: StepHook? = nil
     ) throws {
         self.identity = identity
@@ -85,7 +85,7 @@ package final class LayerStore: Sendable {
             if isLayer || name == Manifest.temporaryName { directory.remove(name) }
         }
         let origins = manifest.origins
-        let set = LayerSet(manifest) { LayerFile.open($0, directory, identity, origins: origins, sealer) }
+        let set = try LayerSet(manifest) { try LayerFile.open($0, directory, identity, origins: origins, sealer) }
         state = Mutex(State(set: set, nextNumber: manifest.numbersBelow, numbersBelow: manifest.numbersBelow))
         if isNew { try commit { _ in } }
     }
@@ -130,7 +130,7 @@ package final class LayerStore: Sendable {
     /// Ends all change, so that the directory can be opened again: two stores would give the same layer numbers. A change under
     /// way is waited for, later ones throw `closed`. Reads go on until the next store removes what they need.
     package func close() {
-        manifestLock.withLock { _ in state.withLock { $0.failure = .closed } }
+        manifestLock.withLock { _ in state.withLock { $0.failure = $0.failure ?? .closed } }
     }
 
     /// Changes the set of layers, durably; what the change took out is unlinked.
@@ -162,8 +162,8 @@ package final class LayerStore: Sendable {
         }
         for live in removed {
             cache.forget(store: cacheNumber, layer: live.layer.number)
-            live.file.keepOpen()
-            directory.remove(LayerFormat.name(live.layer.number))
+            // Else the next start removes it.
+            if live.file.keepOpen() { directory.remove(LayerFormat.name(live.layer.number)) }
         }
         if !removed.isEmpty { try? onStep?(.layerRemoved) }
     }
@@ -232,4 +232,10 @@ package final class LayerStore: Sendable {
         cache.put(key, bytes)
         return bytes
     }
+}
+
+/// A point in the making of a layer or manifest; tests fail or copy the directory there.
+package enum StoreStep: String, Sendable, CaseIterable {
+    case layerCreated, layerWritten, layerSynced, layerRenamed, directorySynced
+    case manifestWritten, manifestSynced, manifestRenamed, manifestDurable, layerRemoved
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Glibc
 package import LayerCore
 package import VolumeModel
 
@@ -26,6 +27,11 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
     /// The store was closed: its directory may be another store's now.
     case closed
 
+    /// Of a call that has failed for lack of descriptors or memory, its errno.
+    var shortage: Int32? {
+        if case .system(_, _, let errno) = self, [EMFILE, ENFILE, ENOMEM].contains(errno) { errno } else { nil }
+    }
+
     package var description: String {
         switch self {
         case .damaged(let layer, let chunk, let what):
@@ -41,31 +47,4 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
         case .closed: "the layers were closed"
         }
     }
-}
-
-/// Which copy of which protection group a directory holds.
-package struct SegmentIdentity: Hashable, Sendable {
-    package var volume: VolumeID
-    package var group: GroupID
-    package var node: NodeID
-
-    package init(volume: VolumeID, group: GroupID, node: NodeID) {
-        self.volume = volume
-        self.group = group
-        self.node = node
-    }
-
-    /// What a segment's sealer is to be made with. A volume and its clones have one data key, so theirs are the same.
-    package var sealingPurpose: String { "layer \(group) \(node)" }
-
-    /// The same copy of the same group in another volume.
-    func inVolume(_ other: VolumeID) -> SegmentIdentity {
-        SegmentIdentity(volume: other, group: group, node: node)
-    }
-}
-
-/// A point in the making of a layer or manifest; tests fail or copy the directory there.
-package enum StoreStep: String, Sendable, CaseIterable {
-    case layerCreated, layerWritten, layerSynced, layerRenamed, directorySynced
-    case manifestWritten, manifestSynced, manifestRenamed, manifestDurable, layerRemoved
 }

@@ -10,7 +10,7 @@ internal import VolumeModel
 /// A writer that is dropped before `finish` has returned removes what it wrote.
 final class LayerWriter {
     private let directory: StoreDirectory
-    private let identity: SegmentIdentity
+    private let identity: SegmentID
     /// A copy of the directory gives the same layer numbers, and so the same nonces. Never 0, which is none.
     private let salt = UInt64.random(in: 1...UInt64.max)
     private let sealer: Sealer
@@ -26,7 +26,7 @@ final class LayerWriter {
     private var isFinished = false
 
     init(
-        _ number: UInt32, directory: StoreDirectory, identity: SegmentIdentity, sealer: Sealer,
+        _ number: UInt32, directory: StoreDirectory, identity: SegmentID, sealer: Sealer,
         onStep: LayerStore.StepHook?
     ) throws {
         self.directory = directory

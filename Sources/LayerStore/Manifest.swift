@@ -42,7 +42,7 @@ struct Manifest: Hashable, Sendable {
     /// Volumes whose layer files the segment may have besides its own: those that it is a clone of.
     var origins: [VolumeID] = []
 
-    func encode(_ identity: SegmentIdentity) -> ByteBuffer {
+    func encode(_ identity: SegmentID) -> ByteBuffer {
         var bytes = ByteBuffer()
         bytes.writeMultipleIntegers(
             Self.magic, origins.isEmpty ? 1 : Self.version, identity.group.value, identity.volume.value,
@@ -60,7 +60,7 @@ struct Manifest: Hashable, Sendable {
     }
 
     /// Puts it in the place of the one that a directory has. Durable once the directory is synced.
-    func write(to directory: StoreDirectory, _ identity: SegmentIdentity, onStep: LayerStore.StepHook? = nil) throws {
+    func write(to directory: StoreDirectory, _ identity: SegmentID, onStep: LayerStore.StepHook? = nil) throws {
         do {
             let file = try StoreFile(directory.file(Self.temporaryName), create: true)
             try file.write(encode(identity), at: 0)
@@ -76,7 +76,7 @@ struct Manifest: Hashable, Sendable {
 
     init() {}
 
-    init(decoding bytes: ByteBuffer, _ identity: SegmentIdentity) throws(LayerStoreError) {
+    init(decoding bytes: ByteBuffer, _ identity: SegmentID) throws(LayerStoreError) {
         var bytes = bytes
         let length = bytes.readableBytes - 4
         guard length > 0, let front = bytes.getSlice(at: bytes.readerIndex, length: length),
@@ -90,7 +90,7 @@ struct Manifest: Hashable, Sendable {
                 endianness: .little, as: (UInt64, UInt64, UInt64, UInt64, UInt64, UInt32).self),
             magic == Self.magic, (1...Self.version).contains(version)
         else { throw .badManifest("front") }
-        guard identity == SegmentIdentity(volume: VolumeID(volume), group: GroupID(group), node: NodeID(node)) else {
+        guard identity == SegmentID(volume: VolumeID(volume), group: GroupID(group), node: NodeID(node)) else {
             throw .badManifest("another segment's")
         }
         numbersBelow = numbers

@@ -3,7 +3,7 @@
 internal import LayerStore
 package import NIOCore
 package import SegmentCore
-internal import VolumeModel
+package import VolumeModel
 
 /// A segment with its disk: the machine, the layers, and the group's shared tail.
 ///

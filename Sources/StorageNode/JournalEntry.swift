@@ -7,34 +7,6 @@ package import SegmentCore
 internal import StorageWire
 package import VolumeModel
 
-/// Which segment a journal entry is of: one node's copy of one protection group of one volume.
-package struct SegmentID: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package var volume: VolumeID
-    package var group: GroupID
-    package var node: NodeID
-
-    package init(volume: VolumeID, group: GroupID, node: NodeID) {
-        self.volume = volume
-        self.group = group
-        self.node = node
-    }
-
-    // By hand, because every commit looks up segments: numbers are compared and hashed in one go.
-    package static func == (a: SegmentID, b: SegmentID) -> Bool {
-        a.volume.value == b.volume.value && a.group.value == b.group.value && a.node.value == b.node.value
-    }
-
-    package func hash(into hasher: inout Hasher) {
-        hasher.combine(volume.value ^ (UInt64(group.value) << 16 | UInt64(node.value)))
-    }
-
-    package static func < (a: SegmentID, b: SegmentID) -> Bool {
-        (a.volume, a.group, a.node) < (b.volume, b.group, b.node)
-    }
-
-    package var description: String { "\(volume)/\(group)/\(node)" }
-}
-
 /// One node's durable fact in the host's journal, or, on its way there, the same fact of several nodes.
 ///
 /// | offset | size | field |

@@ -59,7 +59,10 @@ final class Link: Sendable {
         while state.pending.readableBytes > 0 {
             switch state.pending.withUnsafeReadableBytes(state.socket.write) {
             case .bytes(let count): state.pending.moveReaderIndex(forwardBy: count)
-            case .ended: state.pending.clear()
+            case .ended:
+                // A frame may be cut off: nothing can follow.
+                shutdown(state.socket.descriptor, CInt(SHUT_WR))
+                state.pending.clear()
             case .later:
                 if state.pending.readableBytes > congested.from { state.isCongested = true }
                 if state.pending.readableBytes < congested.to { state.isCongested = false }
@@ -112,7 +115,8 @@ final class Link: Sendable {
             pollfd(fd: descriptor, events: Int16(isPending ? POLLIN | POLLOUT : POLLIN), revents: 0),
             pollfd(fd: bell, events: Int16(POLLIN), revents: 0),
         ]
-        poll(&look, 2, -1)
+        // There may have been no descriptor left for a bell.
+        poll(&look, 2, bell < 0 ? 10 : -1)
         var rings: eventfd_t = 0
         if look[1].revents != 0 { eventfd_read(bell, &rings) }
     }

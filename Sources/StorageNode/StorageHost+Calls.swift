@@ -32,7 +32,7 @@ extension StorageHost {
         case .namespace(let volume, let node, let at, let complete):
             let id = SegmentID(volume: volume, group: .namespace, node: node)
             let (layers, tail) = try view(id, at: at, complete: complete)
-            return try layers.namespace(at: at, tail: tail).encoded
+            return try blaming(id, layers) { try layers.namespace(at: at, tail: tail).encoded }
         case .log(let volume, let group, let node, let after, let limit):
             return try log(SegmentID(volume: volume, group: group, node: node), after: after, limit: limit)
         case .inventory:
@@ -110,12 +110,8 @@ extension StorageHost {
         guard count <= 1024 else { throw CallFailure("at most 1024 blocks a call") }
         guard first <= .max - UInt64(count) else { throw CallFailure("no file has block \(first)") }
         let (layers, tail) = try view(id, at: at, complete: complete)
-        do {
-            return try layers.blocks(
-                file: file, range: first..<(first + UInt64(count)), at: at, tail: tail)
-        } catch let error as LayerStoreError {
-            noteTrouble(id, layers, error)
-            throw error
+        return try blaming(id, layers) {
+            try layers.blocks(file: file, range: first..<(first + UInt64(count)), at: at, tail: tail)
         }
     }
 
@@ -124,7 +120,7 @@ extension StorageHost {
         let complete = state.withLock { $0.segments[id]?.machine.complete } ?? .zero
         let (layers, tail) = try view(id, at: complete, complete: .zero)
         var answer = ByteBuffer()
-        for point in try layers.timeline(tail: tail, around: lsn) {
+        for point in try blaming(id, layers, { try layers.timeline(tail: tail, around: lsn) }) {
             answer.writeMultipleIntegers(point.microseconds, point.lsn.value, endianness: .little)
         }
         return answer

@@ -150,15 +150,17 @@ extension StorageHost {
             return state.exports[copy]
         }
         guard let export else { throw CallFailure("copy \(copy) has ended") }
-        return try blaming(export.id) {
+        return try blaming(export.id, export.layers) {
             try export.content.read(layer: layer, offset: offset, count: Int(min(count, 8 << 20)))
         }
     }
 
-    /// Damage is that of the segment that is read, not of the one it is copied for, which may be of this host as well.
-    func blaming(_ id: SegmentID, _ body: () throws -> ByteBuffer) throws -> ByteBuffer {
+    /// Has damage repaired that `body` finds. It is that of the segment that is read, not of the one it is copied for, which may be of this host as well.
+    ///
+    /// - Parameter layers: if they may be those of the node's former life, whose files its present one merges away
+    func blaming<T>(_ id: SegmentID, _ layers: LayerStore? = nil, _ body: () throws -> T) throws -> T {
         do { return try body() } catch let error as LayerStoreError {
-            noteDamage(id, error)
+            if let layers { noteTrouble(id, layers, error) } else { noteDamage(id, error) }
             throw CallFailure("\(id): \(error)")
         }
     }
@@ -180,7 +182,7 @@ extension StorageHost {
                     segment.machine.floor.lsn >= atLeast
                 else { return nil }
                 state.lastConnection += 1
-                state.exports[state.lastConnection] = (id, export, bx_monotonic_ns())
+                state.exports[state.lastConnection] = (id, segment.layers, export, bx_monotonic_ns())
                 // Those that have ended are not told apart from others, but nobody asks them for anything any more.
                 while state.exports.count > Self.copiesMax,
                     let idlest = state.exports.min(by: { $0.value.used < $1.value.used })?.key

@@ -49,7 +49,7 @@ extension StorageHost {
     /// A node that was stopped reads its part of the journal again, as after a crash.
     private func startNode(_ node: NodeID) throws { try rejoin(node) { $0.down.remove(node) != nil } }
 
-    /// Flips a bit in as many places of the node's layers, or of its journal entries if it has no layers.
+    /// Flips a bit in as many places of the node's layers, after it has put its log there.
     private func corrupt(_ node: NodeID, blocks: Int) throws {
         let ids = state.withLock { state in state.segments.keys.filter { $0.node == node }.sorted() }
         guard !ids.isEmpty else { throw CallFailure("\(node) has nothing to corrupt") }

@@ -63,6 +63,7 @@ extension StorageHost {
         guard let report = scrub(id, from: position) else {
             throw CallFailure("\(id) is out, or being copied from a peer")
         }
+        guard !report.isIncomplete else { throw CallFailure("\(id) lacks descriptors or memory to read its layers") }
         var answer = ByteBuffer()
         answer.writeMultipleIntegers(
             report.bytes, UInt32(report.damaged.count), UInt8(report.next == nil ? 0 : 1), report.next?.layer ?? 0,

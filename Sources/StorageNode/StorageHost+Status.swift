@@ -50,6 +50,7 @@ private struct SegmentGlance {
     let vdl: LSN
     let promised: VolumeEpoch
     let membership: Membership
+    let isMember: Bool
 
     init(_ segment: HostedSegment) {
         self.segment = segment
@@ -57,6 +58,7 @@ private struct SegmentGlance {
         vdl = max(segment.machine.knownVDL, segment.machine.floor.lsn)
         promised = segment.machine.promised
         membership = segment.machine.membership
+        isMember = segment.machine.isMember
     }
 
     var status: NodeStatus.Segment {
@@ -65,7 +67,7 @@ private struct SegmentGlance {
             volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
             layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
             promised: promised.value, membership: membership.epoch.value,
-            isMember: membership.sets.contains { $0.contains(id.node) }, sets: membership.sets)
+            isMember: isMember, sets: membership.sets)
     }
 }
 
@@ -123,6 +125,9 @@ extension StorageHost {
             ? "\(failure) (make room; it goes on by itself)"
             : "\(failure) (it is tried again; if the disk is lost, run `borealis volume replace \(node)`)"
     }
+
+    /// For tests: whether no segment gossips any more.
+    package var isAtRest: Bool { state.withLock { $0.restless.isEmpty } }
 
     /// For tests.
     package func journalStatistics() -> (files: Int, flushes: UInt64, bytes: UInt64) {

@@ -70,7 +70,7 @@ package final class StorageHost: Sendable {
         /// Segments to copy from peers.
         var copies = CopyQueue()
         /// Segments that peers are copying, and when they asked for something last, monotonic nanoseconds.
-        var exports: [UInt64: (id: SegmentID, content: SegmentExport, used: Int64)] = [:]
+        var exports: [UInt64: (id: SegmentID, layers: LayerStore, content: SegmentExport, used: Int64)] = [:]
         /// Where mounts read.
         var pins = ReadPins()
         /// Volumes that are gone for good.
@@ -180,25 +180,14 @@ package final class StorageHost: Sendable {
 
     // MARK: - Segments
 
-    /// Merging costs each copy a rewrite, and reads are rare while the cache is warm: so layers pile up for a while.
-    private static let limits: CompactionLimits = {
-        var limits = CompactionLimits()
-        limits.deltas = 24
-        limits.deltasWhileBusy = 48
-        limits.mergeWidth = 12
-        limits.roundBytes = 1 << 30
-        return limits
-    }()
-
     /// What a segment has in layers, or room for some. Takes as long as the node's disk does.
     func openLayers(_ id: SegmentID) throws -> LayerStore {
         let dataKey = try keys.dataKey(volume: id.volume)
-        let identity = SegmentIdentity(volume: id.volume, group: id.group, node: id.node)
         let directory = segmentDirectory(id, nodeDirectory(id.node))
         try makeDirectory(directory)
         return try LayerStore(
-            directory: directory, identity: identity,
-            sealer: Sealer(dataKey: dataKey, purpose: identity.sealingPurpose), cache: cache, limits: Self.limits,
+            directory: directory, identity: id, sealer: Sealer(dataKey: dataKey, purpose: id.sealingPurpose),
+            cache: cache,
             onStep: configuration.onLayerStep)
     }
 

@@ -12,7 +12,7 @@ internal import StorageWire
 internal import Synchronization
 package import VolumeModel
 
-/// Taking a volume over, laying its namespace out, and letting it go.
+/// Making a volume, and attaching it as its writer or as a mount.
 extension VolumeDriver {
     /// Makes a new volume's first protection group on its six nodes. Once in a volume's life, before the first attach: a
     /// node that has lost its disk must never be taken for a new one.
@@ -81,7 +81,7 @@ extension VolumeDriver {
     /// above. It may take a moment until it is durable itself.
     package func newestEnd() throws -> LSN { try survey(for: nil).end }
 
-    private func attachWriter(_ note: CacheNote?, progress: (String) -> Void) throws -> Attachment {
+    func attachWriter(_ note: CacheNote?, progress: (String) -> Void) throws -> Attachment {
         let recovered = try recover(progress: progress)
         let required = Dictionary(uniqueKeysWithValues: recovered.groups.map { ($0.group, $0.end) })
         let namespace = try readNamespace(at: recovered.vdl, required: required, recovered: recovered)
@@ -120,7 +120,7 @@ extension VolumeDriver {
     }
 
     /// A fresh ring over the cache as it is; nil if that cannot be had.
-    private func kept(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) -> Attachment? {
+    func kept(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) -> Attachment? {
         do {
             let attachment = try remount(namespace, inDoubt: inDoubt, note: note)
             logger.info("the local cache is kept", metadata: ["vdl": "\(attachment.vdl)"])
@@ -148,102 +148,6 @@ extension VolumeDriver {
         core.withLock { $0.phase = .attached }
         pump.start(name: "pump") { [self] in runPump() }
         return attachment
-    }
-
-    // MARK: - Recovery
-
-    func takeReplies(milliseconds: Int32) -> [SegmentAnswer] {
-        let seen = changes.value
-        func take() -> [SegmentAnswer] {
-            core.withLock { core in
-                let replies = core.replies
-                core.replies = []
-                return replies
-            }
-        }
-        let now = take()
-        if !now.isEmpty { return now }
-        changes.wait(seen: seen, milliseconds: milliseconds)
-        return take()
-    }
-
-    /// Claims the volume and finds the end of its log. Repeats with higher epochs while others claim too, unless it has had
-    /// the volume: then the other one is its successor.
-    private func recover(while goesOn: () -> Bool = { true }, progress: (String) -> Void) throws -> RecoveredVolume {
-        core.withLock { core in
-            core.phase = .recovering
-            core.replies = []
-            // Under the old epoch nothing gets on any more: what the recovery does not find is annulled.
-            core.inFlight = []
-        }
-        let held = core.withLock { $0.epoch }
-        var epoch = held.next
-        let hints = [GroupPlacement(group: .namespace, nodes: transport.nodes)]
-        let started = bx_monotonic_ns()
-        var lastProgress = started
-        while true {
-            var machine = RecoveryMachine(
-                volume: configuration.volume, epoch: epoch, claimant: UInt64.random(in: 1...UInt64.max),
-                lal: configuration.allocationLimit, hints: hints)
-            var payloads: [BatchHeader: ByteBuffer] = [:]
-            var pending = machine.start()
-            var lastTick = bx_monotonic_ns()
-            claiming: while true {
-                guard goesOn() else { throw DriverError("the recovery is given up") }
-                transport.send(pending.compactMap { order($0, of: epoch, payloads) })
-                for action in pending {
-                    switch action {
-                    case .send, .pull, .push: break
-                    case .release(_, let header): payloads[header] = nil
-                    case .blocked(let obstacle):
-                        progress("waiting: \(obstacle) is on no node that has answered")
-                    case .ready(let recovered): return recovered
-                    case .lost where held != .none:
-                        core.withLock { $0.isOutbid = true }
-                        throw DriverError("another writer has taken the volume")
-                    case .lost(let higher):
-                        epoch = max(higher, epoch).next
-                        break claiming
-                    }
-                }
-                pending = []
-                for answer in takeReplies(milliseconds: 50) {
-                    // Nodes that still answer have yet to get to the rest: to ask again would put more in their way.
-                    lastTick = bx_monotonic_ns()
-                    if case .batch(let header) = answer.reply, let payload = answer.payload {
-                        payloads[header] = payload
-                        pending += machine.pulled(group: answer.id.group, header)
-                    } else {
-                        pending += machine.replied(group: answer.id.group, node: answer.id.node, answer.reply)
-                    }
-                }
-                let now = bx_monotonic_ns()
-                if now - lastTick > 100_000_000 {
-                    lastTick = now
-                    pending += machine.tick()
-                }
-                if now - lastProgress > 3_000_000_000 {
-                    lastProgress = now
-                    let away = core.withLock { core in transport.nodes.filter { !core.reachable.contains($0) } }
-                    progress("waiting for a write quorum" + (away.isEmpty ? "" : "; unreachable: \(away)"))
-                }
-                if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
-            }
-        }
-    }
-
-    /// What a recovery's action has to say to a segment, if it has.
-    private func order(
-        _ action: RecoveryAction, of epoch: VolumeEpoch, _ payloads: [BatchHeader: ByteBuffer]
-    ) -> SegmentOrder? {
-        switch action {
-        case .send(let group, let node, let message): SegmentOrder(id: id(group, node), message: message)
-        case .pull(let group, let node, let header):
-            SegmentOrder(id: id(group, node), message: .pull(end: header.end, epoch: epoch))
-        case .push(let group, let node, let header):
-            SegmentOrder(id: id(group, node), message: .push(header, epoch: epoch), payload: payloads[header])
-        case .release, .blocked, .ready, .lost: nil
-        }
     }
 
     /// What the nodes say without being claimed: for mounts that write nothing to the volume.
@@ -286,125 +190,5 @@ extension VolumeDriver {
             end = max(end, LSN(segment.scl))
         }
         return (vdl, end, found.good.count)
-    }
-
-    // MARK: - Ending
-
-    private func stopPump() { pump.stop { core.withLock { $0.ring }?.rouse() } }
-
-    /// After the engine has died: takes what it left in the ring into the log, and makes a fresh ring. The local cache is
-    /// kept if what it holds is known to be what the log says, else it is made anew.
-    /// - Parameter keepingCache: false makes it anew in any case
-    package func reattachAfterEngineExit(keepingCache: Bool = true) throws -> Attachment {
-        stopKeeper()
-        stopPump()
-        endHints()
-        guard configuration.mode == .writer else {
-            // What was fetched ahead for the old ring is dropped from here on.
-            core.withLock { $0.ring = nil }
-            return try attach { _ in }
-        }
-        let inDoubt = core.withLock { core in settleRing(&core) }
-        if core.withLock({ $0.phase }) == .attached, let inDoubt, awaitDurable(milliseconds: 10_000), keepingCache {
-            let namespace = core.withLock { $0.builder?.namespace } ?? Namespace()
-            if let attachment = kept(namespace, inDoubt: inDoubt) {
-                pump.start(name: "pump") { [self] in runPump() }
-                startKeeper()
-                return attachment
-            }
-        }
-        logger.notice("the cache is made anew")
-        // The ring does not tell any more what is in doubt: a detach must not take it for a sign that the cache is sound.
-        core.withLock { $0.ring = nil }
-        return try attachWriter(nil) { [logger] in logger.notice("attach", metadata: ["progress": "\($0)"]) }
-    }
-
-    /// Reads the ring of a dead engine to its end and sends it. Nil if the ring cannot be read to the end, holds an
-    /// unfinished operation on names, was failed by the engine, or is lost: then the cache cannot be trusted.
-    private func settleRing(_ core: inout Core) -> [InDoubt]? {
-        guard core.phase == .attached, let ring = core.ring, core.builder != nil else { return nil }
-        var inDoubt: [InDoubt] = []
-        var isSound = true
-        reading: while ring.head < ring.tail {
-            switch ring.next() {
-            case .empty:
-                // Its producer died before it said what it was about to do: nothing after it can be found.
-                isSound = false
-                break reading
-            case .nothing(let entry): ring.advance(past: entry)
-            case .reserved(let entry):
-                // The payload was complete before the entry was published; whether the local file has it is not known.
-                let isPossible = core.builder!.add(entry, size: ring.size(of: entry))
-                if isPossible, let doubt = InDoubt(entry.pointee) { inDoubt.append(doubt) } else { isSound = false }
-                ring.advance(past: entry)
-            case .committed(let entry):
-                if !core.builder!.add(entry, size: ring.size(of: entry)) { isSound = false }
-                ring.advance(past: entry)
-            }
-        }
-        ring.release()
-        core.consumed = ring.head
-        // Looked at last: what was read may have been lost meanwhile.
-        return isSound && !ring.isFailed ? inDoubt : nil
-    }
-
-    /// Sends what is gathered and waits until all of it is durable.
-    private func awaitDurable(milliseconds: Int64) -> Bool {
-        let deadline = bx_monotonic_ns() + milliseconds * 1_000_000
-        while bx_monotonic_ns() < deadline {
-            while pumpOnce() {}
-            let seen = changes.value
-            let isDone = core.withLock { core in
-                core.inFlight.isEmpty && (core.builder?.isEmpty ?? true) && core.phase == .attached
-            }
-            if isDone { return true }
-            if core.withLock({ $0.phase != .attached }) { return false }
-            changes.wait(seen: seen, milliseconds: 50)
-            tick()
-        }
-        return false
-    }
-
-    /// Drains, waits for durability, stops. The engine must have ended. Also after an attach that failed, or never began.
-    package func detach() {
-        stopKeeper()
-        stopPump()
-        endHints()
-        if configuration.mode == .writer, core.withLock({ $0.ring != nil }) {
-            let inDoubt = core.withLock { core in settleRing(&core) }
-            if !awaitDurable(milliseconds: 10_000) {
-                logger.warning("detached before all of the log was durable")
-            } else if inDoubt?.isEmpty == true {
-                CacheNote(configuration, vdl: core.withLock { $0.vdl }, sparse: sparseFiles())?
-                    .leave(in: configuration.directory)
-            }
-            // That the last batch is durable would have come with the next one.
-            tellVDL()
-        }
-        core.withLock { core in
-            core.phase = .detached
-            core.ring = nil
-            if core.failure == nil { core.failure = "detached" }
-        }
-        releasePin()
-        changes.signal()
-        ended.signal()
-        fetchers.stop()
-        transport.close()
-    }
-}
-
-/// Bytes of a file of which the local cache may or may not have the newest version.
-struct InDoubt {
-    var file: FileID
-    var offset: UInt64
-    var length: UInt64
-
-    /// Nil for operations on names and sizes.
-    init?(_ entry: bx_entry) {
-        guard Int(entry.op) == BX_OP_WRITE else { return nil }
-        file = FileID(entry.file)
-        offset = entry.offset
-        length = entry.length
     }
 }

@@ -106,12 +106,12 @@ final class BatchBuilder {
         case BX_OP_ZERO: zero(file, head)
         case BX_OP_SIZE: resize(file, to: head.offset)
         case BX_OP_CREATE: name(.create, file, mode: UInt32(truncatingIfNeeded: head.offset), body)
-        case BX_OP_RENAME: name(.rename, file, mode: 0, body)
-        case BX_OP_LINK: name(.link, file, mode: 0, body)
+        case BX_OP_RENAME: guard twoNames(.rename, file, body) else { return false }
+        case BX_OP_LINK: guard twoNames(.link, file, body) else { return false }
         case BX_OP_UNLINK: name(.unlink, file, mode: 0, body)
         case BX_OP_MKDIR: name(.makeDirectory, .none, mode: UInt32(truncatingIfNeeded: head.offset), body)
         case BX_OP_RMDIR: name(.removeDirectory, .none, mode: 0, body)
-        case BX_OP_SYMLINK: name(.symlink, .none, mode: 0, body)
+        case BX_OP_SYMLINK: guard twoNames(.symlink, .none, body) else { return false }
         case BX_OP_CHMOD: name(.changeMode, .none, mode: UInt32(truncatingIfNeeded: head.offset), body)
         case BX_OP_MARKER: name(.marker, .none, mode: 0, body)
         default: return false
@@ -259,6 +259,15 @@ final class BatchBuilder {
         try? namespace.setSize(file, size)
     }
 
+    /// - Returns: false unless there are two: no namespace could be read of a log with such a record, ever again
+    private func twoNames(_ kind: RecordKind, _ file: FileID, _ body: UnsafeRawBufferPointer) -> Bool {
+        // The engine could change them once they are looked at.
+        let copy = Array(body)
+        guard copy.dropLast().contains(0) else { return false }
+        copy.withUnsafeBytes { name(kind, file, mode: 0, $0) }
+        return true
+    }
+
     private func name(_ kind: RecordKind, _ file: FileID, mode: UInt32, _ body: UnsafeRawBufferPointer) {
         let text = body.last == 0 ? UnsafeRawBufferPointer(rebasing: body.dropLast()) : body
         let before = position
@@ -299,6 +308,9 @@ final class BatchBuilder {
 
     // MARK: Routing
 
+    /// One call maps no more chunks, 256 GiB as a rule; others stay in group 0. Each takes a record, and a part has to fit a journal.
+    private static let chunksMax: UInt64 = 16384
+
     /// Maps the chunks that lie wholly beyond the old end to the group that is being filled.
     private func grow(_ file: FileID, to size: UInt64) {
         let old = namespace.size(of: file) ?? 0
@@ -306,12 +318,11 @@ final class BatchBuilder {
         // Wraps: what files could hold, and do not, may be more than can be counted.
         fillBytes &+= size - old
         guard fill != .namespace else { return }
-        var chunk = (old + chunkBytes - 1) / chunkBytes
-        while chunk * chunkBytes < size {
+        let (first, end) = ((old + chunkBytes - 1) / chunkBytes, (size + chunkBytes - 1) / chunkBytes)
+        for chunk in first..<min(end, first + Self.chunksMax) {
             position = names.encoder.mapChunk(
                 file: file, chunk: chunk, group: fill, flags: 0, epoch: epoch, position: position)
             try? namespace.mapChunk(file, chunk, fill)
-            chunk += 1
         }
     }
 

@@ -33,10 +33,6 @@ extension VolumeDriver {
             else { throw DriverError("the engine's mount has ended") }
             let buffer = UnsafeMutableRawBufferPointer(rebasing: ring.fetchBuffer(fetch.slot)[..<fetch.length])
             try read(fetch.file, offset: fetch.offset, into: buffer)
-            // Storage has dropped its content, though somebody has it open still: zeros would pass for that.
-            guard core.withLock({ $0.builder.map { $0.namespace.size(of: fetch.file) != nil } ?? true }) else {
-                throw DriverError("the file has been removed")
-            }
             core.withLock { core in
                 core.counters.fetches += 1
                 core.counters.fetchedBytes += UInt64(fetch.length)
@@ -88,6 +84,10 @@ extension VolumeDriver {
                     count: count, at: lsn, complete: complete)
             }
             at = until
+        }
+        // Storage has dropped its content, though somebody has it open still: zeros would pass for that.
+        guard core.withLock({ $0.builder.map { $0.namespace.size(of: file) != nil } ?? true }) else {
+            throw DriverError("the file has been removed")
         }
     }
 

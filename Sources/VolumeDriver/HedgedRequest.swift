@@ -17,10 +17,12 @@ extension StorageTransport {
     ///   - nodes: in the order of asking
     ///   - beside: so many are asked at first. Another one follows when one fails, and when there is no answer for a while, each time
     ///     twice as long: nodes that are merely slow would not get quicker by all of them doing the same work
+    ///   - limit: how long the last one that is asked is waited for
     ///   - read: makes of an answer what it says; throws if it is not good
     /// - Returns: the good answers, the first one first, and what was wrong with others
     func answers<Answer>(
-        from nodes: [NodeID], enough: Int = 1, beside: Int = 1, to question: (NodeID) -> ServiceCall,
+        from nodes: [NodeID], enough: Int = 1, beside: Int = 1, limit: Duration = PendingCall.limit,
+        to question: (NodeID) -> ServiceCall,
         read: (NodeID, ByteBuffer) throws -> Answer
     ) -> (good: [Answer], failures: [String]) {
         let news = EventCount()
@@ -41,7 +43,7 @@ extension StorageTransport {
             }
             if good.count >= enough || (pending.isEmpty && left.isEmpty) { return (good, failures) }
             if pending.count < most, !left.isEmpty { continue }
-            let rest = ContinuousClock.now.duration(to: asked + (left.isEmpty ? PendingCall.limit : pause))
+            let rest = ContinuousClock.now.duration(to: asked + (left.isEmpty ? limit : pause))
             if rest > .zero {
                 news.wait(seen: seen, milliseconds: Int32(rest / .milliseconds(1)) + 1)
             } else if left.isEmpty {

@@ -164,7 +164,7 @@ extension VolumeDriver {
     package static func removeRings(of directory: String) {
         let prefix = ringPrefix(of: directory)
         for stale in (try? listDirectory("/dev/shm")) ?? [] where stale.hasPrefix(prefix) {
-            unlink("/dev/shm/\(stale)")
+            Ring.removeIfLeft("/dev/shm/\(stale)")
         }
     }
 

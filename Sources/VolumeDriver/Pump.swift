@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
-internal import Glibc
+internal import Foundation
 internal import LayerCore
 internal import LogWire
 internal import Logging
@@ -146,12 +146,18 @@ extension VolumeDriver {
     /// About once a second of activity the log says what time it is.
     private func stamp(_ core: inout Core) {
         guard !core.builder!.isEmpty else { return }
-        let now = bx_monotonic_ns()
-        guard now - core.counters.lastTimestamp > 1000 * Int64(TimelinePoint.spacing) else { return }
-        core.counters.lastTimestamp = now
-        var wall = timespec()
-        clock_gettime(CLOCK_REALTIME, &wall)
-        core.builder!.timestamp(microseconds: UInt64(wall.tv_sec) * 1_000_000 + UInt64(wall.tv_nsec) / 1000)
+        // By the clock that it tells: the monotonic one stands still while a machine sleeps. Also when it has been put back.
+        let now = Date().microseconds
+        guard now &- core.counters.lastTimestamp > TimelinePoint.spacing else { return }
+        stamp(&core, at: now)
+    }
+
+    /// Has the log say what time it is where it ends now, while no engine runs: so no later moment leads to a place before.
+    package func markTime() { core.withLock { stamp(&$0, at: Date().microseconds) } }
+
+    private func stamp(_ core: inout Core, at microseconds: UInt64) {
+        core.counters.lastTimestamp = microseconds
+        core.builder?.timestamp(microseconds: microseconds)
     }
 
     /// Seals the gathered records and gives them their place in the log.
@@ -183,6 +189,12 @@ extension VolumeDriver {
         // The engine cannot be told through the ring any more. It is killed when its driver fails.
         if core.withLock({ $0.phase == .attached && $0.ring?.isLost == true }) {
             fail("the engine's ring has lost its memory, as when somebody with the rights of its account truncates it")
+        }
+        // No program that the engine starts finds it any more, and PostgreSQL's own shared memory has gone with it as a rule.
+        if core.withLock({ $0.phase == .attached ? $0.ring : nil })?.isRemoved == true {
+            fail(
+                "the engine's ring was removed from /dev/shm, as systemd does at a log-out without `loginctl enable-linger`"
+            )
         }
         let actions = core.withLock { core -> [WriterAction] in
             guard core.phase == .attached, core.writer != nil else { return [] }

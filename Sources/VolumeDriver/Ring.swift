@@ -9,14 +9,19 @@ internal import VolumeModel
 /// One thread consumes. Any thread may publish durability or fail the ring. The mapping lives as long as the object; the
 /// file is in shared memory, not on disk, and goes when the object goes.
 ///
-/// Who touches a page for which there is no memory gets SIGBUS. An engine is killed by it, so memory is taken first: for the file
-/// table, of which little is used, page by page as files are entered, for the rest at once. But the engine's account can give it
+/// Who touches a page for which there is no memory gets SIGBUS. An engine is killed by it, so memory is taken first: for a large file
+/// table, of which little is used, page by page as the driver enters files, for the rest at once. But the engine's account can give it
 /// back, or truncate the file. Then the ring is lost (`isLost`), and not this process, which may have the storage of every engine.
 final class Ring: @unchecked Sendable {  // Fields are written by `init` only; shared memory is accessed atomically.
     static let fetchSlots = 32
-    static let fileSlots = 1 << 20
+    private static let fileSlotsMax = 1 << 20
+    /// The file table and the log each take no more than this share of `/dev/shm`, which has 64 MiB in a container.
+    private static let share = 16
+    /// A file table of up to so much has all its memory from the start.
+    private static let smallBytes = 4 << 20
 
     let path: String
+    private let fileSlots: Int
     private let descriptor: Int32
     private let base: UnsafeMutableRawPointer
     private let bytes: Int
@@ -49,14 +54,17 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     private static let pageBytes = 4096
 
     /// - Parameters:
-    ///   - logBytes: size of the log area, a power of two
+    ///   - logBytes: size of the log area, a power of two, where there is room for it
     ///   - owner: account that the engine runs under; (-1, -1) keeps the caller's
     init(
         path: String, logBytes: Int, mode: UInt32, nextFile: FileID, owner: (uid: Int32, gid: Int32)
     ) throws(DriverError) {
         func aligned(_ n: Int) -> Int { (n + Self.pageBytes - 1) / Self.pageBytes * Self.pageBytes }
+        let room = Self.room(in: path)
+        let logBytes = min(logBytes, room)
+        fileSlots = min(Self.fileSlotsMax, room / MemoryLayout<bx_file>.stride)
         let tableAt = aligned(MemoryLayout<bx_ring>.size)
-        let fetchAt = aligned(tableAt + Self.fileSlots * MemoryLayout<bx_file>.stride)
+        let fetchAt = aligned(tableAt + fileSlots * MemoryLayout<bx_file>.stride)
         let fetchDataAt = aligned(fetchAt + Self.fetchSlots * MemoryLayout<bx_fetch>.stride)
         let logAt = aligned(fetchDataAt + Self.fetchSlots * Int(BX_FETCH_BYTES))
         bytes = logAt + logBytes
@@ -66,7 +74,9 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         guard fd >= 0 else { throw Self.failed("create", path) }
         // Nobody writes to the log of a mount.
         let used = mode & UInt32(BX_MODE_LOCAL) == 0 ? bytes : logAt + Self.pageBytes
-        guard ftruncate(fd, off_t(bytes)) == 0, bx_preallocate(fd, 0, Int64(tableAt)) == 0,
+        // The lock says that it is in use: containers may have one `/dev/shm`, and the same paths.
+        guard flock(fd, LOCK_EX) == 0, ftruncate(fd, off_t(bytes)) == 0,
+            bx_preallocate(fd, 0, Int64(room <= Self.smallBytes ? fetchAt : tableAt)) == 0,
             bx_preallocate(fd, Int64(fetchAt), Int64(used - fetchAt)) == 0,
             fchown(fd, uid_t(bitPattern: owner.uid), gid_t(bitPattern: owner.gid)) == 0,
             let mapped = bx_map_shared(fd, bytes)
@@ -79,7 +89,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         descriptor = fd
         base = mapped
         control = mapped.bindMemory(to: bx_ring.self, capacity: 1)
-        files = (mapped + tableAt).bindMemory(to: bx_file.self, capacity: Self.fileSlots)
+        files = (mapped + tableAt).bindMemory(to: bx_file.self, capacity: fileSlots)
         fetches = (mapped + fetchAt).bindMemory(to: bx_fetch.self, capacity: Self.fetchSlots)
         fetchData = mapped + fetchDataAt
         log = mapped + logAt
@@ -88,7 +98,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         control.pointee.mode = mode
         control.pointee.total_bytes = UInt64(bytes)
         control.pointee.file_table_offset = UInt64(tableAt)
-        control.pointee.file_table_slots = UInt64(Self.fileSlots)
+        control.pointee.file_table_slots = UInt64(fileSlots)
         control.pointee.fetch_offset = UInt64(fetchAt)
         control.pointee.fetch_slots = UInt64(Self.fetchSlots)
         control.pointee.fetch_data_offset = UInt64(fetchDataAt)
@@ -123,6 +133,28 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         unlink(path)
     }
 
+    /// Bytes for the file table, and as many for the log: a power of two.
+    private static func room(in path: String) -> Int {
+        var system = statvfs()
+        let directory = String(path[...(path.lastIndex(of: "/") ?? path.startIndex)])
+        guard statvfs(directory, &system) == 0, system.f_blocks > 0 else { return .max }
+        let bytes = max(Int(system.f_blocks * system.f_frsize) / share, 4 * Int(BX_WRITE_MAX))
+        return 1 << (Int.bitWidth - 1 - bytes.leadingZeroBitCount)
+    }
+
+    /// Removes a ring's file, unless a driver has it.
+    static func removeIfLeft(_ path: String) {
+        let fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        defer { close(fd) }
+        if fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0 { unlink(path) }
+    }
+
+    /// Whether its file has lost its name.
+    var isRemoved: Bool {
+        var info = stat()
+        return fstat(descriptor, &info) == 0 && info.st_nlink == 0
+    }
+
     private static func failed(_ action: String, _ path: String) -> DriverError {
         let error = errno
         let remedy = error == ENOSPC ? "; free some of /dev/shm, or make it larger (a container's: --shm-size)" : ""
@@ -132,12 +164,12 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     // MARK: File table
 
     func slot(inode: UInt64) -> Int? {
-        var slot = Int(bx_file_hash(inode) & UInt64(Self.fileSlots - 1))
+        var slot = Int(bx_file_hash(inode) & UInt64(fileSlots - 1))
         for _ in 0..<Int(BX_FILE_PROBE) {
             let found = bx_load64(&files[slot].inode)
             if found == inode { return slot }
             if found == 0 { return nil }
-            slot = (slot + 1) & (Self.fileSlots - 1)
+            slot = (slot + 1) & (fileSlots - 1)
         }
         return nil
     }
@@ -151,7 +183,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     /// Tells the shim which volume file a local inode is. Before the engine starts only.
     /// - Throws: if there is no room, which half a million files leave, or no memory
     func enter(inode: UInt64, file: FileID, holes: Bool) throws(DriverError) {
-        var slot = Int(bx_file_hash(inode) & UInt64(Self.fileSlots - 1))
+        var slot = Int(bx_file_hash(inode) & UInt64(fileSlots - 1))
         for _ in 0..<Int(BX_FILE_PROBE) {
             try makeRoom(forSlot: slot)
             if files[slot].inode == 0 || files[slot].inode == UInt64.max || files[slot].inode == inode {
@@ -160,9 +192,11 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
                 bx_store64(&files[slot].id, file.value)
                 return
             }
-            slot = (slot + 1) & (Self.fileSlots - 1)
+            slot = (slot + 1) & (fileSlots - 1)
         }
-        throw DriverError("the volume has too many files: the table of \(Self.fileSlots) has no room for one more")
+        throw DriverError(
+            "the volume has too many files: the table of \(fileSlots) has no room for one more"
+                + (fileSlots < Self.fileSlotsMax ? "; make /dev/shm larger" : ""))
     }
 
     private func makeRoom(forSlot slot: Int) throws(DriverError) {

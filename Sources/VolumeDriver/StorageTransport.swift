@@ -71,20 +71,16 @@ extension StorageTransport {
     /// - Parameter nodes: asked one after the other for the volume's history
     /// - Throws: if none of them has it up to `lsn`
     func ends(of volume: VolumeID, at lsn: LSN, from nodes: [NodeID]) throws -> [GroupID: LSN] {
-        func tail(_ node: NodeID, _ answer: ByteBuffer) throws -> Floor {
-            var answer = answer
-            guard let tail = Floor(readingFrom: &answer), tail.lsn >= lsn else {
-                throw DriverError("\(node) has not got the log up to \(lsn)")
-            }
+        func tail(_ node: NodeID, _ answer: ByteBuffer) throws -> VolumeTail {
+            let tail = try VolumeTail(node, answer)
+            guard tail.lsn >= lsn else { throw DriverError("\(node) has not got the log up to \(lsn)") }
             return tail
         }
         let found = answers(from: nodes, to: { .tail(volume: volume, node: $0) }, read: tail)
         guard let tail = found.good.first else {
             throw DriverError("no storage node that answers has the log up to \(lsn)")
         }
-        var ends = Dictionary(tail.ends.map { ($0.group, $0.end) }, uniquingKeysWith: { max($0, $1) })
-        ends[.namespace] = tail.previous
-        return ends
+        return tail.ends
     }
 
     /// The namespace as of an LSN, from the first node that can tell.

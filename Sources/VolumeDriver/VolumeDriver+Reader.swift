@@ -27,36 +27,12 @@ extension VolumeDriver {
     /// How many storage nodes answer a question within the time.
     package func countAnsweringNodes(milliseconds: Int) -> Int {
         let nodes = transport.nodes
-        let counter = AnswerCounter(questions: nodes.count)
         // What costs a node the least: to give up a lease that nobody has.
-        func question(_ node: NodeID) -> ServiceCall {
-            .pin(volume: configuration.volume, node: node, holder: 0, at: .zero, seconds: 0)
-        }
-        for node in nodes {
-            let question = question(node)
-            startThread("ask") { [transport] in
-                counter.end(isAnswered: (try? transport.call(question, node: node)) != nil)
-            }
-        }
-        return counter.answers(within: .milliseconds(milliseconds))
-    }
-
-    private final class AnswerCounter: Sendable {
-        private let left: Atomic<Int>
-        private let answered = Atomic(0)
-        private let isDone = Latch()
-
-        init(questions: Int) { left = Atomic(questions) }
-
-        func end(isAnswered: Bool) {
-            if isAnswered { answered.add(1, ordering: .acquiringAndReleasing) }
-            if left.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 { isDone.open() }
-        }
-
-        func answers(within limit: Duration) -> Int {
-            _ = isDone.wait(limit)
-            return answered.load(ordering: .acquiring)
-        }
+        let found = transport.answers(
+            from: nodes, enough: nodes.count, beside: nodes.count, limit: .milliseconds(milliseconds),
+            to: { .pin(volume: configuration.volume, node: $0, holder: 0, at: .zero, seconds: 0) },
+            read: { node, _ in node })
+        return found.good.count
     }
 
     /// A mount: reads blocks that were not touched yet as of a newer point from now on, and lets storage collect what only

@@ -65,7 +65,7 @@ package final class VolumeDriver: Sendable {
         var evictedBytes: UInt64 = 0
         var prefetchedBytes: UInt64 = 0
         var hintedBytes: UInt64 = 0
-        var lastTimestamp: Int64 = 0
+        var lastTimestamp: UInt64 = 0
     }
 
     enum Phase {

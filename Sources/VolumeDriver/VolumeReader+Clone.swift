@@ -90,7 +90,8 @@ extension VolumeReader {
             left.removeAll { found.good.contains($0) }
             guard let trouble = found.failures.first else { continue }
             // A pin keeps it readable within images of a later LSN, which no clone can share.
-            if trouble.contains(LayerStoreError.notRetained(lsn).description) { throw MergedAway() }
+            let mergedAway = LayerStoreError.notRetained(lsn).description
+            if found.failures.contains(where: { $0.contains(mergedAway) }) { throw MergedAway() }
             let time = began.duration(to: .now)
             guard time < Self.cloneLimit else { throw DriverError(trouble) }
             if time > Self.cloneDelay { progress(trouble) }

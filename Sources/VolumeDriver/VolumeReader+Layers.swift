@@ -14,28 +14,31 @@ package import VolumeModel
 package struct VolumeTail: Sendable {
     package var lsn: LSN
     package var ends: [GroupID: LSN]
+
+    /// What a node has answered to `ServiceCall.tail`.
+    init(_ node: NodeID, _ answer: ByteBuffer) throws {
+        var answer = answer
+        guard let tail = Floor(readingFrom: &answer) else { throw DriverError("\(node) answered no tail") }
+        lsn = tail.lsn
+        ends = Dictionary(tail.ends.map { ($0.group, $0.end) }, uniquingKeysWith: { max($0, $1) })
+        ends[.namespace] = tail.previous
+    }
 }
 
 /// Copying a volume as its storage nodes have it: for backups.
 extension VolumeReader {
     /// What was known to be durable when this was called is at or below it.
     package func tail() throws -> VolumeTail {
-        func read(_ node: NodeID, _ answer: ByteBuffer) throws -> Floor {
-            var answer = answer
-            guard let tail = Floor(readingFrom: &answer) else { throw DriverError("\(node) answered no tail") }
-            return tail
-        }
         let nodes = transport.nodes
         // What is durable is on a write quorum, so one of these has it.
         let enough = nodes.count - Membership.writeQuorum + 1
         let found = transport.answers(
-            from: nodes, enough: enough, beside: nodes.count, to: { .tail(volume: volume, node: $0) }, read: read)
+            from: nodes, enough: enough, beside: nodes.count, to: { .tail(volume: volume, node: $0) },
+            read: VolumeTail.init)
         guard found.good.count >= enough, let newest = found.good.max(by: { $0.lsn < $1.lsn }) else {
             throw DriverError("too few storage nodes answer: \(found.failures.joined(separator: "; "))")
         }
-        var ends = Dictionary(newest.ends.map { ($0.group, $0.end) }, uniquingKeysWith: { max($0, $1) })
-        ends[.namespace] = newest.previous
-        return VolumeTail(lsn: newest.lsn, ends: ends)
+        return newest
     }
 
     /// The same, once it has got to what somebody knows to be durable. Connections take a moment, and the storage nodes

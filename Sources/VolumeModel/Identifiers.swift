@@ -46,6 +46,34 @@ public struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public var description: String { "\(zoneName)\(value & 0xff)" }
 }
 
+/// A segment: one node's copy of one protection group of one volume.
+public struct SegmentID: Hashable, Comparable, Sendable, CustomStringConvertible {
+    public var volume: VolumeID
+    public var group: GroupID
+    public var node: NodeID
+
+    public init(volume: VolumeID, group: GroupID, node: NodeID) {
+        self.volume = volume
+        self.group = group
+        self.node = node
+    }
+
+    // By hand, because every commit looks up segments: numbers are compared and hashed in one go.
+    public static func == (a: SegmentID, b: SegmentID) -> Bool {
+        a.volume.value == b.volume.value && a.group.value == b.group.value && a.node.value == b.node.value
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(volume.value ^ (UInt64(group.value) << 16 | UInt64(node.value)))
+    }
+
+    public static func < (a: SegmentID, b: SegmentID) -> Bool {
+        (a.volume, a.group, a.node) < (b.volume, b.group, b.node)
+    }
+
+    public var description: String { "\(volume)/\(group)/\(node)" }
+}
+
 /// A file in a volume: what an inode is to a file system. Paths name ids; 0 is no file.
 public struct FileID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let value: UInt64

@@ -22,8 +22,10 @@ import VolumeModel
         _ layers: [LayerDescriptor], horizon: UInt64 = 1000, pins: [UInt64] = [], force: Bool = false,
         isWriterBusy: Bool = false, gone: UInt64 = 0, touched: Set<UInt32> = [1, 2, 3]
     ) -> CompactionPlan {
-        CompactionPlan.next(
-            layers: layers, horizon: LSN(horizon), pins: pins.map(LSN.init), limits: CompactionLimits(), force: force,
+        var limits = CompactionLimits()
+        (limits.deltas, limits.deltasWhileBusy, limits.mergeWidth, limits.roundBytes) = (8, 16, 5, 256 << 20)
+        return CompactionPlan.next(
+            layers: layers, horizon: LSN(horizon), pins: pins.map(LSN.init), limits: limits, force: force,
             isWriterBusy: isWriterBusy, goneBytes: { _ in gone },
             isTouched: { image, _, _ in touched.contains(image.number) })
     }
@@ -107,8 +109,7 @@ import VolumeModel
     @Test(arguments: [UInt64(1), 4]) func `however long the log grows, what is cut is written about twice more`(
         megabytes: UInt64
     ) {
-        var limits = CompactionLimits()
-        (limits.deltas, limits.mergeWidth, limits.roundBytes) = (24, 12, 1 << 30)
+        let limits = CompactionLimits()
         let cut = megabytes << 20
         let span: UInt64 = 16 << 20
         var layers: [LayerDescriptor] = []

@@ -87,7 +87,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
 
     /// The same layer as version 2 had it: without a salt, under the segment's own key.
     private static func unsalted(_ layer: ByteBuffer) -> ByteBuffer {
-        let identity = SegmentIdentity.test()
+        let identity = SegmentID.test()
         let old = Sealer(dataKey: testKey, purpose: identity.sealingPurpose)
         let new = old.salted(layer.getInteger(at: 84, endianness: .little, as: UInt64.self)!)
         let (indexAt, indexLength, chunks, number) = layer.getMultipleIntegers(

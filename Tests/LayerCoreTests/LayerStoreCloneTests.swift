@@ -16,14 +16,14 @@ import VolumeModel
         static let volume = VolumeID(0x5678)
 
         private let scratch = Scratch()
-        private let identity: SegmentIdentity
+        private let identity: SegmentID
         private(set) var store: LayerStore
         var log = TestLog()
         var path: String { "\(scratch.path)/clone" }
 
         init(of source: LayerStore, _ log: TestLog, at lsn: LSN, volume: VolumeID = Clone.volume) throws {
             let path = "\(scratch.path)/clone"
-            identity = SegmentIdentity(volume: volume, group: source.identity.group, node: source.identity.node)
+            identity = SegmentID(volume: volume, group: source.identity.group, node: source.identity.node)
             try source.clone(to: volume, in: path, at: lsn)
             store = try openStore(path, identity: identity)
             self.log.operations = log.operations.filter { $0.lsn <= lsn }

@@ -92,6 +92,27 @@ import VolumeModel
         }
     }
 
+    @Test func `a lack of descriptors is no damage`() throws {
+        let scratch = Scratch()
+        let (store, log, tail) = try prepared(scratch.path)
+        func readAll() throws {
+            for file in LayerStoreModelTests.files {
+                _ = try store.blocks(file: FileID(file), range: 0..<14, at: log.position, tail: tail)
+            }
+        }
+        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+        var usual = rlimit()
+        getrlimit(resource, &usual)
+        var none = rlimit(rlim_cur: 0, rlim_max: usual.rlim_max)
+        setrlimit(resource, &none)
+        let report = store.scrub(from: ScrubPosition(), bytesMax: .max)
+        let read = Result { try readAll() }
+        setrlimit(resource, &usual)
+        #expect(report.damaged.isEmpty && report.isIncomplete && store.statistics.damaged == 0)
+        #expect(throws: LayerStoreError.shortage(errno: EMFILE)) { try read.get() }
+        try readAll()
+    }
+
     /// In group 0 the names would need the layer too.
     @Test func `a lost delta is damage to a compaction, not a delta that says nothing`() throws {
         let scratches = [Scratch(), Scratch()]

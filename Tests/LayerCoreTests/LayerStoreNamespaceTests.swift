@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import Glibc
 import LayerCore
 import LayerStore
 import NIOCore
@@ -88,6 +89,18 @@ import VolumeModel
         #expect(try store.namespace(at: log.batches[49].0.end, tail: TailIndex()).size(of: FileID(1)) == 50)
         while try store.compact(horizon: log.position, pins: []).hasMore {}
         #expect(try store.timeline(tail: TailIndex()).count == 1)
+    }
+
+    @Test func `a lost layer is damage, not a time in which nothing was written`() throws {
+        let scratch = Scratch()
+        let store = try openStore(scratch.path)
+        var log = TestLog()
+        for second in UInt64(1)...3 {
+            log.timestamp(second * 1_000_000)
+            try store.cut(batches: [log.ship()], upTo: log.position)
+        }
+        #expect(unlink(scratch.path + "/" + scratch.files.filter { $0.hasPrefix("layer") }[1]) == 0)
+        #expect(throws: LayerStoreError.self) { try openStore(scratch.path).timeline(tail: TailIndex()) }
     }
 
     @Test func `each second has its LSN, also after compaction`() throws {

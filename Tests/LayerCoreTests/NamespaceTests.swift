@@ -197,7 +197,7 @@ private struct NaiveNames {
         #expect(names.file(FileID(5)) == nil)
     }
 
-    @Test func `a large namespace is quick`() throws {
+    @Test func `a large namespace is read as it was written`() throws {
         var names = Namespace()
         for directory in 0..<100 { try names.makeDirectory("d\(directory)", mode: 0o700) }
         for file in 1...20_000 {
@@ -205,11 +205,6 @@ private struct NaiveNames {
             try names.create("d\(file % 100)/\(file)", id: id, mode: 0o600)
             try names.mapChunk(id, 0, GroupID(UInt32(file % 7)))
         }
-        let bytes = names.encoded
-        let clock = ContinuousClock()
-        var copy = Namespace()
-        let time = try clock.measure { copy = try Namespace(decoding: bytes) }
-        print("decode of 20,000 files: \(time), \(bytes.readableBytes) bytes")
-        #expect(copy == names)
+        #expect(try Namespace(decoding: names.encoded) == names)
     }
 }

@@ -174,9 +174,9 @@ final class Scratch: Sendable {
     var files: [String] { (try! FileManager.default.contentsOfDirectory(atPath: path)).sorted() }
 }
 
-extension SegmentIdentity {
-    static func test(_ group: GroupID = .namespace, node: String = "a1") -> SegmentIdentity {
-        SegmentIdentity(volume: TestLog.volume, group: group, node: NodeID(node)!)
+extension SegmentID {
+    static func test(_ group: GroupID = .namespace, node: String = "a1") -> SegmentID {
+        SegmentID(volume: TestLog.volume, group: group, node: NodeID(node)!)
     }
 }
 
@@ -184,7 +184,7 @@ let testKey = SymmetricKey(data: [UInt8](repeating: 7, count: 32))
 
 /// Opens a store with small limits, so that little data makes many layers.
 func openStore(
-    _ path: String, identity: SegmentIdentity = .test(), cache: ChunkCache = ChunkCache(bytesMax: 1 << 20),
+    _ path: String, identity: SegmentID = .test(), cache: ChunkCache = ChunkCache(bytesMax: 1 << 20),
     limits: CompactionLimits = .tiny, onStep: LayerStore.StepHook? = nil
 ) throws -> LayerStore {
     try LayerStore(
@@ -203,6 +203,7 @@ extension CompactionLimits {
         limits.deltaBytes = 48 << 10
         limits.imageBytes = 200 << 10
         limits.deltas = 6
+        limits.deltasWhileBusy = 16
         limits.mergeWidth = 3
         limits.roundBytes = 256 << 10
         return limits

@@ -29,4 +29,22 @@ import VolumeDriver
             try until { driver.status().groups == 2 }
         }
     }
+
+    @Test func `a file that becomes as long as can be takes little of the log`() throws {
+        try VolumeCreationTests().withDriver(groupBytes: 1 << 20) { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            // A group is filled from a moment after it is made.
+            try until {
+                let (file, before) = (UInt64(driver.status().records) + 1, driver.status().end)
+                ring.enter(Int(BX_OP_CREATE), file: file, offset: 0o600, body: Array("table-\(file)".utf8))
+                ring.enter(Int(BX_OP_SIZE), file: file, offset: UInt64(BX_FILE_MAX))
+                try until { ring.isDrained }
+                let bytes = driver.status().end - before
+                #expect(bytes < 1 << 20)
+                return bytes > 1 << 16
+            }
+        }
+    }
 }

@@ -24,6 +24,9 @@ import VolumeDriver
         Numbers(op: Int(BX_OP_ZERO), offset: .max, length: .max),
         Numbers(op: Int(BX_OP_SIZE), offset: .max),
         Numbers(op: Int(BX_OP_CREATE), file: .max),
+        Numbers(op: Int(BX_OP_RENAME)),
+        Numbers(op: Int(BX_OP_LINK)),
+        Numbers(op: Int(BX_OP_SYMLINK)),
     ])
     func `an entry that no shim writes fails its engine's ring, and nothing else`(_ numbers: Numbers) throws {
         try VolumeCreationTests().withDriver { driver, _ in
@@ -75,6 +78,15 @@ import VolumeDriver
         }
     }
 
+    @Test func `a ring that is removed ends its driver, which says why`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            #expect(unlink(try driver.attach { _ in }.ringPath) == 0)
+            try until { driver.status().state == "failed" }
+            #expect(driver.status().waiting?.contains("/dev/shm") == true)
+        }
+    }
+
     @Test func `an entry that was truncated is not sent`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
@@ -103,14 +115,16 @@ import VolumeDriver
     }
 
     /// Whoever is killed leaves one, which is memory until the machine starts anew.
-    @Test func `rings go with the directory that they belong to`() throws {
+    @Test func `rings that no driver has go with the directory that they belong to`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
+            let left = attachment.ringPath + "0"
+            #expect(FileManager.default.createFile(atPath: left, contents: nil))
             VolumeDriver.removeRings(of: driver.configuration.directory + "-2")
-            #expect(access(attachment.ringPath, F_OK) == 0)
+            #expect(access(left, F_OK) == 0)
             VolumeDriver.removeRings(of: driver.configuration.directory)
-            #expect(access(attachment.ringPath, F_OK) == -1)
+            #expect(access(left, F_OK) == -1 && access(attachment.ringPath, F_OK) == 0)
         }
     }
 }

@@ -58,7 +58,9 @@ private typealias F = HostFixture
         }
     }
 
-    @Test func `a copy goes on, however many others begin and end meanwhile`() throws {
+    @Test func `a copy goes on, however many others begin and end meanwhile, and blames no later life of its node`()
+        throws
+    {
         try F.run { fixture in
             let host = fixture.host
             fixture.install([F.a1], on: F.a1)
@@ -79,6 +81,13 @@ private typealias F = HostFixture
                 let bytes = try host.answer(.layerContent(copy: copy, layer: layer, offset: 0, count: 100))
                 #expect(bytes.readableBytes > 0)
             }
+            try host.inject(.killNode(F.a1))
+            try host.inject(.startNode(F.a1))
+            _ = try fixture.append(30, after: end, to: [F.a1])
+            try fixture.wait {
+                (try? host.answer(.layerContent(copy: copy, layer: layer, offset: 0, count: 1 << 20))) == nil
+            }
+            #expect(host.status()[0].damaged == 0)
         }
     }
 

@@ -228,8 +228,7 @@ import VolumeModel
             for node in members { Self.make(node, among: members, of: Self.other, on: host) }
             let connection = host.connect { _ in }
             let first = try Self.append(after: .zero, to: members, of: Self.other, on: host, connection)
-            // Rest shows in nothing; it takes a few ticks of 100 ms.
-            usleep(1_000_000)
+            try until { host.isAtRest }
             let second = try Self.append(after: first, to: [Self.a1], of: Self.other, on: host, connection)
             try until(
                 within: .seconds(10), state: { "\(host.status()[1])" },

@@ -51,6 +51,13 @@ import VolumeModel
                 configuration, storage: .inProcess(host), keys: FixedVolumeKey(key), logger: Logger(label: "test"))
         }
 
+        func answers(_ node: NodeID, at lsn: LSN) -> Bool {
+            let call = ServiceCall.blocks(
+                volume: reader.volume, group: .namespace, node: node, file: FileID(1), first: 0, count: 1, at: lsn,
+                complete: .zero)
+            return (try? host.answer(call)) != nil
+        }
+
         /// What each node has at the beginning of a file, as of the newest LSN.
         func texts(of file: UInt64, in group: GroupID = .namespace, _ driver: VolumeDriver) throws -> Set<String> {
             let (volume, lsn) = (driver.configuration.volume, LSN(driver.status().vdl))
@@ -70,8 +77,12 @@ import VolumeModel
     }
 
     /// Runs `body` with a volume of two protection groups.
-    private func run(_ body: (Fixture, inout EngineRing) throws -> Void) throws {
-        try VolumeCreationTests().withDriver(groupBytes: 1 << 20, dataKey: Self.key) { driver, host in
+    private func run(
+        configure: (inout StorageHostConfiguration) -> Void = { _ in },
+        _ body: (Fixture, inout EngineRing) throws -> Void
+    ) throws {
+        try VolumeCreationTests().withDriver(groupBytes: 1 << 20, dataKey: Self.key, configure: configure) {
+            driver, host in
             #expect(try driver.createVolume())
             var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
             defer { ring.unmap() }
@@ -159,6 +170,24 @@ import VolumeModel
             try fixture.settle(own, driver)
             #expect(try fixture.texts(of: 1, driver) == ["three"])
             #expect(try fixture.texts(of: 1, fixture.driver) == ["two"])
+        }
+    }
+
+    @Test func `a moment that is merged away is told from a node that is away`() throws {
+        func collectAll(_ settings: inout StorageHostConfiguration) {
+            (settings.historyBytes, settings.startsWithoutPins, settings.layerBytes) = (0, true, 1)
+        }
+        try run(configure: collectAll) { fixture, ring in
+            let old = try fixture.reader.tail(reaching: LSN(fixture.driver.status().vdl))
+            try fixture.host.inject(.killNode(fixture.nodes[0]))
+            var writes = 0
+            try until {
+                writes += 1
+                ring.write("\(writes)", to: 1)
+                try fixture.settle(ring, fixture.driver)
+                return !fixture.nodes.contains { fixture.answers($0, at: old.lsn) }
+            }
+            #expect(throws: MergedAway.self) { try fixture.makeClone(upTo: old) }
         }
     }
 

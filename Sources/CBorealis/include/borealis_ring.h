@@ -36,10 +36,9 @@
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: this much at most, and aligned to it */
 #define BX_BLOCK 8192u                /* unit in which content is versioned by the storage nodes */
 #define BX_PATH_MAX 1024u
-/* Longest data of one entry. A longer engine write becomes several entries (engine pages are 64 KiB at most). */
+/* Longest data of one entry. An engine's write is cut at every multiple of it, which none of its pages crosses. */
 #define BX_WRITE_MAX (256u * 1024u)
-/* No file is longer: 16 TiB, as on ext4. To say where its chunks are takes 48 MiB if it grows to that at once, in one batch, of which
-   a journal takes 64. */
+/* No file is longer: 16 TiB, as on ext4. */
 #define BX_FILE_MAX 0x100000000000ull
 
 enum { BX_OPEN = 0, BX_FAILED = 1 };

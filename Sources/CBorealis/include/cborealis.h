@@ -66,6 +66,10 @@ int bx_user_ids(const char *name, int *uid, int *gid);
 /* The calling thread, if it is root's, has an account's rights to files from now on; -1 changes nothing. A process that is to die
    with its parent still does. */
 void bx_files_as(int uid, int gid);
+/* It has the process's own again. */
+void bx_files_as_process(void);
+/* Sets the effective user of the calling thread alone, which System V's shared memory goes by. */
+void bx_thread_acts_as(int uid);
 /* A descriptor N by which /proc/self/fd/N is what an absolute path names now. Neither of its last two parts is followed if it is a link:
    an engine's account has put there what it likes. -1 with errno. */
 int bx_open_place(const char *path);

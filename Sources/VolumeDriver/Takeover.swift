@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import CBorealis
+internal import NIOCore
+internal import QuorumCore
+internal import SegmentCore
+internal import StorageNode
+internal import Synchronization
+internal import VolumeModel
+
+/// Drives a `RecoveryMachine` over the transport.
+extension VolumeDriver {
+    func takeReplies(milliseconds: Int32) -> [SegmentAnswer] {
+        let seen = changes.value
+        func take() -> [SegmentAnswer] {
+            core.withLock { core in
+                let replies = core.replies
+                core.replies = []
+                return replies
+            }
+        }
+        let now = take()
+        if !now.isEmpty { return now }
+        changes.wait(seen: seen, milliseconds: milliseconds)
+        return take()
+    }
+
+    /// Claims the volume and finds the end of its log. Repeats with higher epochs while others claim too, unless it has had
+    /// the volume: then the other one is its successor.
+    func recover(while goesOn: () -> Bool = { true }, progress: (String) -> Void) throws -> RecoveredVolume {
+        core.withLock { core in
+            core.phase = .recovering
+            core.replies = []
+            // Under the old epoch nothing gets on any more: what the recovery does not find is annulled.
+            core.inFlight = []
+        }
+        let held = core.withLock { $0.epoch }
+        var epoch = held.next
+        let hints = [GroupPlacement(group: .namespace, nodes: transport.nodes)]
+        let started = bx_monotonic_ns()
+        var lastProgress = started
+        while true {
+            var machine = RecoveryMachine(
+                volume: configuration.volume, epoch: epoch, claimant: UInt64.random(in: 1...UInt64.max),
+                lal: configuration.allocationLimit, hints: hints)
+            var payloads: [BatchHeader: ByteBuffer] = [:]
+            var pending = machine.start()
+            var lastTick = bx_monotonic_ns()
+            claiming: while true {
+                guard goesOn() else { throw DriverError("the recovery is given up") }
+                transport.send(pending.compactMap { order($0, of: epoch, payloads) })
+                for action in pending {
+                    switch action {
+                    case .send, .pull, .push: break
+                    case .release(_, let header): payloads[header] = nil
+                    case .blocked(let obstacle):
+                        progress("waiting: \(obstacle) is on no node that has answered")
+                    case .ready(let recovered): return recovered
+                    case .lost where held != .none:
+                        core.withLock { $0.isOutbid = true }
+                        throw DriverError("another writer has taken the volume")
+                    case .lost(let higher):
+                        epoch = max(higher, epoch).next
+                        break claiming
+                    }
+                }
+                pending = []
+                for answer in takeReplies(milliseconds: 50) {
+                    // Nodes that still answer have yet to get to the rest: to ask again would put more in their way.
+                    lastTick = bx_monotonic_ns()
+                    if case .batch(let header) = answer.reply, let payload = answer.payload {
+                        payloads[header] = payload
+                        pending += machine.pulled(group: answer.id.group, header)
+                    } else {
+                        pending += machine.replied(group: answer.id.group, node: answer.id.node, answer.reply)
+                    }
+                }
+                let now = bx_monotonic_ns()
+                if now - lastTick > 100_000_000 {
+                    lastTick = now
+                    pending += machine.tick()
+                }
+                if now - lastProgress > 3_000_000_000 {
+                    lastProgress = now
+                    let away = core.withLock { core in transport.nodes.filter { !core.reachable.contains($0) } }
+                    progress("waiting for a write quorum" + (away.isEmpty ? "" : "; unreachable: \(away)"))
+                }
+                if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
+            }
+        }
+    }
+
+    /// What a recovery's action has to say to a segment, if it has.
+    private func order(
+        _ action: RecoveryAction, of epoch: VolumeEpoch, _ payloads: [BatchHeader: ByteBuffer]
+    ) -> SegmentOrder? {
+        switch action {
+        case .send(let group, let node, let message): SegmentOrder(id: id(group, node), message: message)
+        case .pull(let group, let node, let header):
+            SegmentOrder(id: id(group, node), message: .pull(end: header.end, epoch: epoch))
+        case .push(let group, let node, let header):
+            SegmentOrder(id: id(group, node), message: .push(header, epoch: epoch), payload: payloads[header])
+        case .release, .blocked, .ready, .lost: nil
+        }
+    }
+}
