@@ -42,6 +42,16 @@ package struct EngineAccount: Codable, Hashable, Sendable {
         self.init(name: "\(uid)", uid: uid, gid: gid)
     }
 
+    /// What an engine calls the account of this process: the shim has a name for one that has none.
+    static var nameOfProcess: String {
+        var (entry, buffer) = (passwd(), [CChar](repeating: 0, count: 4096))
+        return buffer.withUnsafeMutableBufferPointer { buffer in
+            var found: UnsafeMutablePointer<passwd>?
+            getpwuid_r(geteuid(), &entry, buffer.baseAddress!, buffer.count, &found)
+            return found == nil ? "borealis" : String(cString: entry.pw_name)
+        }
+    }
+
     /// The first directory on the way to `path` that the account cannot enter, or nil if it can reach it.
     package func obstacle(on path: String) -> String? {
         var current = ""
@@ -54,5 +64,16 @@ package struct EngineAccount: Codable, Hashable, Sendable {
             if status.st_mode & S_IFMT == S_IFDIR && status.st_mode & bit == 0 { return current }
         }
         return nil
+    }
+}
+
+extension EngineAccount? {
+    /// Runs `body` with the account's rights to files, which include those to what `/proc` has of its processes. Root in a container
+    /// lacks these (`CAP_SYS_PTRACE`). It does not nest.
+    func withRights<T>(_ body: () -> T) -> T {
+        guard let self else { return body() }
+        bx_files_as(self.uid, self.gid)
+        defer { bx_files_as_process() }
+        return body()
     }
 }

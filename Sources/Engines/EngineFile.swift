@@ -46,9 +46,9 @@ package enum EngineFile {
         return LocalSocket.connect("/proc/self/fd/\(place)", timeoutMilliseconds: timeoutMilliseconds)
     }
 
-    /// Removes files of the account.
+    /// Removes files of the account, with no more rights than it has: any directory on the way may be a link by now.
     package static func remove(_ paths: [String], of account: EngineAccount?) {
-        withRights(of: account) { for path in paths { unlink(path) } }
+        account.withRights { for path in paths { unlink(path) } }
     }
 
     /// Removes a directory of the account with what is in it.
@@ -59,18 +59,11 @@ package enum EngineFile {
 
     /// Removes what is in a directory of the account.
     static func emptyDirectory(_ path: String, of account: EngineAccount?) {
-        withRights(of: account) {
+        account.withRights {
             for name in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] {
                 try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
             }
         }
-    }
-
-    /// With no more than it has: any directory on the way may be a link by now.
-    private static func withRights(of account: EngineAccount?, _ body: () -> Void) {
-        if let account { bx_files_as(account.uid, account.gid) }
-        body()
-        if account != nil { bx_files_as(Int32(geteuid()), Int32(getegid())) }
     }
 
     /// Of the call that has just failed.

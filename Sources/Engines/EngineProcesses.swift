@@ -50,12 +50,14 @@ package struct EngineProcesses: Sendable {
     package func list() -> [Int32] {
         let own = getpid()
         let uid = account.map { uid_t($0.uid) } ?? getuid()
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
         let place = canonicalDirectory
-        return names.compactMap { pid_t($0) }.filter { pid in
-            var status = stat()
-            guard pid != own, stat("/proc/\(pid)", &status) == 0, status.st_uid == uid else { return false }
-            return isInside(pid, place) && runsEngine(pid) || hasRing(pid)
+        return account.withRights {
+            let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+            return names.compactMap { pid_t($0) }.filter { pid in
+                var status = stat()
+                guard pid != own, stat("/proc/\(pid)", &status) == 0, status.st_uid == uid else { return false }
+                return isInside(pid, place) && runsEngine(pid) || hasRing(pid)
+            }
         }
     }
 
@@ -88,8 +90,8 @@ package struct EngineProcesses: Sendable {
     }
 
     /// Whether the process has a file mapped whose path ends so: to see that a preloaded library is there.
-    package static func hasMapped(_ pid: Int32, suffix: String) -> Bool {
-        (read("/proc/\(pid)/maps") ?? "").split(separator: "\n").contains { $0.hasSuffix(suffix) }
+    package static func hasMapped(_ pid: Int32, of account: EngineAccount?, suffix: String) -> Bool {
+        account.withRights { read("/proc/\(pid)/maps") ?? "" }.split(separator: "\n").contains { $0.hasSuffix(suffix) }
     }
 
     private static func read(_ path: String) -> String? {

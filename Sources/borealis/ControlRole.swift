@@ -19,7 +19,7 @@ struct ControlRole: ParsableCommand {
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String
 
     func run() throws {
-        let signals = SignalWaiter([SIGTERM, SIGINT])
+        let signals = SignalWaiter()
         Terminal.bootstrapLogging()
         let configuration = try ControlConfiguration.load(config)
         do {
@@ -43,7 +43,7 @@ struct ControlRole: ParsableCommand {
         let offers = try configuration.engines.map { engine in
             EngineOffer(
                 kind: engine.kind, version: try EngineOffer.version(of: engine.kind, binaries: engine.binaries),
-                binaries: engine.binaries)
+                binaries: engine.binaries, shim: configuration.shim)
         }
         let log = logger
         let audit = AuditTrail(

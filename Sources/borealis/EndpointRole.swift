@@ -15,7 +15,7 @@ struct EndpointRole: ParsableCommand {
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String
 
     func run() throws {
-        let signals = SignalWaiter([SIGTERM, SIGINT])
+        let signals = SignalWaiter()
         Terminal.bootstrapLogging()
         let configuration = try EndpointConfiguration.load(config)
         guard case .held(let lock) = try FileLock.acquire(configuration.lock, waitMilliseconds: 10_000) else {

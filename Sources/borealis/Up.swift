@@ -202,7 +202,7 @@ struct Up: ParsableCommand {
     private func runForeground() throws -> StatusReport? {
         let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
         if !takeOver, region.directory.isOfHost { try start.become(.host) }
-        let signals = SignalWaiter([SIGINT, SIGTERM])
+        let signals = SignalWaiter()
         Terminal.bootstrapLogging()
         var logger = Logger(label: "borealis")
         logger.logLevel = background ? Logger.Level(rawValue: logLevel) ?? .info : .warning
@@ -234,7 +234,8 @@ struct Up: ParsableCommand {
             Terminal.note("shutting down; ^C again to kill it")
         }
         Thread.detachNewThread {
-            _ = signals.wait()
+            // The shell and the kernel each tell of a terminal that is closed.
+            while signals.wait() == SIGHUP {}
             _exit(130)
         }
         supervisor.stop()

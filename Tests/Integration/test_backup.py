@@ -234,6 +234,23 @@ def test_without_a_retention_period(make_region):
         until("its data are gone", lambda: not list(backups.glob("vol-*")))
 
 
+def test_a_clock_that_was_put_back(make_region):
+    """The newest backup is of a time that is yet to come again. It does not have what has happened since."""
+    region = make_region(arguments=["--no-api"])
+    region.up("--backup-days", 1)
+    region.command("backup", "create", "before")
+    region.down()
+    for file in (region.directory / "backups").glob("vol-*/points/*.json"):
+        point = json.loads(file.read_text())
+        file.write_text(json.dumps({**point, "time": point["time"] + 7200 * 10**6}))
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE later AS SELECT 1")
+    # Up to a second before a moment may be missing.
+    time.sleep(2.1)
+    assert query(restore(region, "back", "--cluster", "demo", "--time", timestamp(time.time())), "TABLE later") == (1,)
+
+
 @pytest.mark.parametrize("way", ["snapshot", "mount"])
 def test_a_crash_that_no_writer_has_followed(make_region, way):
     """As when the last instance was being removed: nobody has told the nodes that the last commits are durable."""

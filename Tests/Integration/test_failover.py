@@ -2,7 +2,9 @@
 """Readers and failover: nothing acknowledged is lost, and service is back soon, however the writer goes."""
 
 import contextlib
+import signal
 import threading
+import time
 
 import psycopg
 import pytest
@@ -166,6 +168,24 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
     with region.connect() as connection:
         assert connection.execute("SELECT count(*) FROM heard WHERE n = -1").fetchone() == (0,)
     wait_equal(region)
+
+
+def test_a_machine_that_has_slept_keeps_its_writer(region):
+    """All stand still for longer than a writer may be silent, and the writer wakes last."""
+    if region.layout == "compact":
+        pytest.skip("one process speaks for all instances")
+    before = wait_all(region, 2)
+    writer, reader = (region.process(f"instance-{i['id']}") for i in instances(before))
+    sleepers = [region.process("supervisor"), reader, writer]
+    for pid in sleepers:
+        kill(pid, signal.SIGSTOP)
+    time.sleep(6)
+    for pid in sleepers:
+        kill(pid, signal.SIGCONT)
+        time.sleep(1)
+    with region.connect() as connection:
+        connection.execute("INSERT INTO heard (n) VALUES (-10)")
+    assert wait_all(region, 2)["writer"]["pid"] == before["writer"]["pid"]
 
 
 @pytest.mark.long("zones")

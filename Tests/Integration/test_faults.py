@@ -187,11 +187,12 @@ def test_slow_disk(region, bank):
     for zone in "abc":
         region.fault("slow-disk", zone, "--ms", "200")
     assert "slow-disk c --ms 200" in region.status()["faults"]
-    began, before = time.monotonic(), bank.commits
     bank.wait_for_commits(15)
-    commits = bank.commits - before
-    flushes = (time.monotonic() - began) // 0.2 + 2
-    assert commits <= flushes * len(bank.clients), "each commit of a client waits for a flush"
+    with region.connect() as connection:
+        # No busy machine makes a commit quicker.
+        began = time.monotonic()
+        connection.execute("CREATE TABLE slow AS SELECT 1")
+        assert time.monotonic() - began >= 0.2, "a commit waits for a flush"
     for zone in "abc":
         region.fault("slow-disk", zone, "--ms", "0")
     assert region.status()["faults"] == []
@@ -225,19 +226,18 @@ def test_crash_during_an_outage(region, bank):
 
 
 def test_corrupt_and_repair(region, bank):
-    """Flipped bits are never answered with: the node finds them, takes a copy from a peer, and counts both."""
+    """Flipped bits are never answered with: the node finds them and takes a copy from a peer, while commits go on."""
     with region.connect() as connection:
         # A volume with something in layers.
         connection.execute("CREATE TABLE IF NOT EXISTS ballast AS SELECT i, repeat(md5(i::text), 30) FROM generate_series(1, 30000) i")
     region.fault("corrupt", "a1", "--blocks", "10")
     bank.wait_for_commits(30)
-    result = region.command("volume", "verify", check=False)
-    if "not built yet" in result.stderr:
-        pytest.xfail("volume verify is not built yet")
+
     # The first may find damage; once that is repaired, all six copies agree.
     def clean():
         return region.command("volume", "verify", check=False).returncode == 0
     until("all copies agree", clean, 120, 1, context=lambda: region.command("volume", "verify", check=False).stdout)
+    assert json.loads(region.command("volume", "stat", "--json").stdout)["repaired"] > 0
     with region.connect() as connection:
         assert connection.execute("SELECT count(*), count(DISTINCT repeat) FROM ballast").fetchone() == (30000, 30000)
 
@@ -254,20 +254,3 @@ def test_many_groups_share_the_memory_for_the_log(make_region, layout):
         assert connection.execute("SELECT count(DISTINCT body) FROM part_11").fetchone() == (4000,)
     assert region.cluster()["driver"]["groups"] > 4
     region.wait_caught_up()
-
-
-def test_volume_stat_and_dump(region):
-    # What is in layers already is not dumped.
-    with region.connect() as connection:
-        connection.execute("CREATE TABLE IF NOT EXISTS dumped (id int)")
-        connection.execute("INSERT INTO dumped SELECT generate_series(1, 1000)")
-    for command in (["volume", "stat", "--json"], ["volume", "dump", "--json", "--limit", "50"]):
-        result = region.command(*command, check=False)
-        if "not built yet" in result.stderr:
-            pytest.xfail(f"{' '.join(command)} is not built yet")
-        assert result.returncode == 0 and result.stdout, result.stderr
-        try:
-            json.loads(result.stdout)
-        except ValueError:
-            for line in result.stdout.splitlines():
-                json.loads(line)

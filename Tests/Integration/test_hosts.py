@@ -8,7 +8,6 @@ import sqlite3
 import struct
 import urllib.parse
 
-import boto3
 import botocore.exceptions
 import psycopg
 import pytest
@@ -69,10 +68,7 @@ def test_every_machine_leads_to_the_writer(machines):
 
 
 def test_nobody_comes_to_an_engine_past_its_security_groups(machines):
-    found = json.loads(machines.region.command("env", "--json").stdout)
-    ec2 = boto3.client(
-        "ec2", endpoint_url=found["AWS_ENDPOINT_URL"], region_name=found["AWS_REGION"],
-        aws_access_key_id=found["AWS_ACCESS_KEY_ID"], aws_secret_access_key=found["AWS_SECRET_ACCESS_KEY"])
+    ec2 = machines.region.aws("ec2")
     [group] = ec2.describe_security_groups()["SecurityGroups"]
     everybody = {"GroupId": group["GroupId"], "IpPermissions": group["IpPermissions"]}
 
@@ -98,7 +94,7 @@ def test_nobody_comes_to_an_engine_past_its_security_groups(machines):
 def test_an_engine_on_another_machine_is_monitored(machines):
     region = machines.region
     far = next(i for i in instances(region.cluster()) if i["az"] == "b")
-    rds, logs, name = boto(region), boto(region, "logs"), {"DBInstanceIdentifier": far["id"]}
+    rds, logs, name = region.aws(), region.aws("logs"), {"DBInstanceIdentifier": far["id"]}
     until("the API has it", lambda: any(
         (i["DBInstanceIdentifier"], i["DBInstanceStatus"]) == (far["id"], "available") for i in rds.describe_db_instances()["DBInstances"]))
     text = rds.download_db_log_file_portion(**name, LogFileName="error/postgresql.log")["LogFileData"]
@@ -119,7 +115,7 @@ def test_commits_go_on_without_a_host(machines, committer):
     lost = region.wait_nodes("down", ["c1", "c2"])
     assert all("host of zone c" in node["reason"] for node in lost["nodes"] if node["az"] == "c")
     with pytest.raises(botocore.exceptions.ClientError, match="DBInstanceNotReady"):
-        boto(region).describe_db_log_files(DBInstanceIdentifier=far)
+        region.aws().describe_db_log_files(DBInstanceIdentifier=far)
 
     machines.start("c")
     region.wait_nodes("up")
@@ -168,7 +164,7 @@ def test_the_region_outlives_its_supervisor(machines):
     if cluster["writer"]["id"] != lost:
         old.command("failover", "--target", lost)
         wait_writer_other_than(old, cluster["writer"]["id"])
-    control = boto(old)
+    control = old.aws()
     control.create_db_cluster_parameter_group(
         DBClusterParameterGroupName="kept", DBParameterGroupFamily="aurora-postgresql15", Description="through the loss")
     until("the hosts have a copy of what the API knows", lambda: all(
@@ -235,13 +231,6 @@ def revision(region):
 
 def parameter_groups(region):
     with contextlib.suppress(botocore.exceptions.BotoCoreError):
-        return [g["DBClusterParameterGroupName"] for g in boto(region).describe_db_cluster_parameter_groups()[
+        return [g["DBClusterParameterGroupName"] for g in region.aws().describe_db_cluster_parameter_groups()[
             "DBClusterParameterGroups"]]
     return []
-
-
-def boto(region, service="rds"):
-    environment = json.loads(region.command("env", "--json").stdout)
-    return boto3.client(
-        service, endpoint_url=environment["AWS_ENDPOINT_URL"], region_name=environment["AWS_DEFAULT_REGION"],
-        aws_access_key_id=environment["AWS_ACCESS_KEY_ID"], aws_secret_access_key=environment["AWS_SECRET_ACCESS_KEY"])

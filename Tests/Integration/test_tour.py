@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pwd
+import signal
 import socket
 import sqlite3
 import ssl
@@ -243,6 +244,13 @@ def test_missing_engine(make_region):
     refuse(region, "--detach", "--port", free_port(), "--pg-bin", "/nowhere", says="/nowhere")
     refuse(region, "--detach", "--port", free_port(), "--engine", "mariadb", "--mariadb-bin", "/nowhere", says="/nowhere")
     assert not (region.directory / "metadata.sqlite").exists()
+
+
+@pytest.mark.parametrize("name", ["my data", "a:b"])
+def test_a_path_that_the_loader_would_split(make_region, name):
+    """It only warns of a library that it does not find: engines would run on the cache alone."""
+    region = Region(make_region().directory / name)
+    refuse(region, "--detach", "--port", free_port(), says=["cannot load", "spaces"])
 
 
 def test_data_directory_is_a_file(make_region, tmp_path):
@@ -504,18 +512,19 @@ def test_a_snapshot_that_nobody_waits_for(region):
     until("it is there", lambda: states() == ["available"])
 
 
-def test_foreground(make_region):
-    """Without --detach it runs until SIGINT, prints the connection line once it can be used, and leaves nothing behind."""
+@pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGHUP], ids=["interrupted", "hung-up"])
+def test_foreground(make_region, end):
+    """Without --detach it runs until ^C or the terminal's end, prints the connection line once it can be used, and leaves nothing behind."""
     region = make_region()
     process = subprocess.Popen(
         [BOREALIS, "up", "--json", "--data", str(region.directory), "--port", str(region.port)], stdout=subprocess.PIPE,
-        stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL, text=True)
+        stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL, text=True, preexec_fn=lambda: signal.signal(end, signal.SIG_DFL))
     try:
         from harness.region import _read_json
         status = json.loads(_read_json(process, 200) or "{}")
         with psycopg.connect(status["clusters"][0]["writer"]["url"], connect_timeout=10) as connection:
             assert connection.execute("SELECT 1").fetchone() == (1,)
-        process.send_signal(2)
+        process.send_signal(end)
         assert process.wait(150) == 0
     finally:
         if process.poll() is None:

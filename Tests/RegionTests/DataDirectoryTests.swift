@@ -61,6 +61,7 @@ import Testing
             try files.createDirectory(atPath: "\(place)/volume/base", withIntermediateDirectories: true)
             let settings = """
                 {"format": 1, "role": "\(mount)", "peers": [], "keyring": "", "keys": [], "adminSocket": "", "lock": "",
+                 "tls": {"certificate": "", "key": "", "authority": ""},
                  "failureFile": "", "shim": "", "logLevel": "info", "instances": [
                     {"id": "\(mount)", "cluster": "c", "volume": "vol-0000000000000001", "directory": "\(place)",
                      "groupBytes": 1, "chunkBytes": 1, "nodes": [], "mayCreate": false,

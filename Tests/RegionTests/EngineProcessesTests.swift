@@ -37,7 +37,7 @@ import Testing
             process.wait()
         }
         // Linux lets the parent go on before the program is mapped.
-        while !EngineProcesses.hasMapped(process.pid, suffix: ring), process.poll() == nil { sched_yield() }
+        while !EngineProcesses.hasMapped(process.pid, of: nil, suffix: ring), process.poll() == nil { sched_yield() }
         #expect(EngineProcesses(directory: "/none", ring: ring, account: nil).list() == [process.pid])
         #expect(EngineProcesses(directory: "/none", ring: ring + "-other", account: nil).list().isEmpty)
     }

@@ -75,6 +75,16 @@ import Testing
 
     // MARK: - When
 
+    @Test func `a writer has its time to speak after all have slept`() {
+        func loss(lost: String? = nil, awake: Int) -> String? {
+            let writer = Self.writer(.seen(Self.status(.writer, lost: lost), agoMilliseconds: 8 * 3_600_000))
+            return Policy(members: [writer, Self.reader("r")], writer: "w", awakeMilliseconds: awake).loss
+        }
+        #expect(loss(awake: 100) == nil)
+        #expect(loss(awake: Policy.silenceLimitMilliseconds + 1) != nil)
+        #expect(loss(lost: "it ended", awake: 100) == "it ended")
+    }
+
     @Test func `a lost engine and an ended process are seen at once`() {
         #expect(Self.loss(.seen(Self.status(.writer, lost: "it ended"), agoMilliseconds: 1)) == "it ended")
         #expect(Self.loss(.gone(forMilliseconds: 0, wasAvailable: true)) != nil)

@@ -10,8 +10,11 @@ package struct EngineOffer: Sendable {
     package var version: String
     /// The directory of its programs.
     package var binaries: String
+    /// The shim, by which they have a name for an account that has none.
+    package var shim: String?
 
-    package init(kind: EngineKind, version: String, binaries: String) {
+    package init(kind: EngineKind, version: String, binaries: String, shim: String? = nil) {
+        self.shim = shim
         self.kind = kind
         self.version = version
         self.binaries = binaries

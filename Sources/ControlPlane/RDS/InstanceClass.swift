@@ -62,7 +62,7 @@ package struct InstanceClass: Sendable, Equatable {
     /// The formulas of those settings, which parameter groups show as values of the source `system`. The number of
     /// connections is Aurora's.
     static func formulas(for engine: EngineKind) -> [String: String] {
-        let machineBytes = Int(clamping: ProcessInfo.processInfo.physicalMemory) / machineShare
+        let machineBytes = MachineMemory.bytes / machineShare
         switch engine {
         case .postgres:
             return [

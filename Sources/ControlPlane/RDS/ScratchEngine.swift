@@ -103,6 +103,7 @@ struct ScratchEngine {
             environment: [
                 "PATH": "\(offer.binaries):/usr/sbin:/usr/bin:/sbin:/bin", "LANG": "C.UTF-8", "HOME": directory,
             ])
+        launch.environment["LD_PRELOAD"] = offer.shim
         launch.directory = directory
         launch.account = account
         launch.outputFile = "\(directory)/log"

@@ -78,7 +78,7 @@ package struct PostgresEngine: EngineAdapter {
             configuration.hostBasedAccess(superuser: settings.superuser, machines: settings.machines ?? []),
             to: "\(settings.directory)/pg_hba.conf")
         try writeOwn(
-            PostgresConfiguration.identities(account: NSUserName(), superuser: settings.superuser),
+            PostgresConfiguration.identities(account: EngineAccount.nameOfProcess, superuser: settings.superuser),
             to: "\(settings.directory)/pg_ident.conf")
     }
 

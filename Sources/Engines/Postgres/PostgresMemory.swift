@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Foundation
 internal import Glibc
 
@@ -22,6 +23,10 @@ enum PostgresMemory {
         let owner = account.map { uid_t($0.uid) } ?? getuid()
         // The seventh line ends with the System V segment's id: src/include/utils/pidfile.h, LOCK_FILE_LINE_SHMEM_KEY.
         let lines = EngineFile.text(lockFile).split(separator: "\n", omittingEmptySubsequences: false)
+        // Root in a container has no right to another's segments (`CAP_IPC_OWNER`).
+        let user = geteuid()
+        bx_thread_acts_as(Int32(bitPattern: owner))
+        defer { bx_thread_acts_as(Int32(bitPattern: user)) }
         guard lines.count > 6, let id = lines[6].split(separator: " ").last.flatMap({ Int32($0) }),
             let control = controlSegment(of: id, owner: owner)
         else { return }

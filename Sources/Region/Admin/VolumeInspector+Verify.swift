@@ -169,13 +169,10 @@ extension VolumeInspector {
                 work.result.copies[node.description, default: 0] += count
             } catch { fail(&work, node, "\(name(file, namespace)), block \(block) and on", error) }
         }
-        guard let reference = seen.first else { return }
-        for other in seen.dropFirst() where other.digests != reference.digests {
-            for (offset, pair) in zip(reference.digests, other.digests).enumerated() where pair.0 != pair.1 {
-                work.result.disagreements += 1
-                let place = "\(name(file, namespace)), block \(block + UInt64(offset))"
-                _ = work.emit("\(place): \(reference.node) and \(other.node) differ")
-            }
+        for difference in BlockDifference.among(seen) {
+            work.result.disagreements += 1
+            let place = "\(name(file, namespace)), block \(block + UInt64(difference.offset))"
+            _ = work.emit("\(place): \(difference.one) and \(difference.other) differ")
         }
     }
 

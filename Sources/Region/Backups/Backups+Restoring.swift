@@ -41,13 +41,15 @@ extension Backups {
             return try origin(of: RestoreWish(source: "\(then.volume)", time: wish.time), end)
         }
         var points = try catalog.points(of: volume)
-        if let live, time.map({ $0 > points.last?.time ?? 0 }) ?? true {
+        let newest = points.last?.time ?? 0
+        // A clock that has been put back shows some moments twice: the last time counts.
+        if let live, newest < time ?? .max || newest > Self.now {
             guard live.state == .available else {
                 throw RegionError("\(live.id) is still being created", remedy: "wait until it is available")
             }
-            let newest = try backUp(live, atLeast: end(live))
-            if time.map(newest.holds(time:)) ?? true { return origin(volume, newest.lsn, time, note) }
-            points.append(newest)
+            let made = try backUp(live, atLeast: end(live))
+            if time.map(made.holds(time:)) ?? true { return origin(volume, made.lsn, time, note) }
+            points.append(made)
         }
         let fitting = time.map { time in points.filter { $0.holds(time: time) } } ?? Array(points.suffix(1))
         guard let found = try fitting.last(where: { try promise($0.lsn, of: volume) }) else {

@@ -50,7 +50,7 @@ package final class HostAgent: Sendable {
     package static func run(
         _ options: UpOptions, invitation: String?, executable: String, environment: [String: String], logger: Logger
     ) throws -> Bool {
-        let signals = SignalWaiter([SIGINT, SIGTERM])
+        let signals = SignalWaiter()
         let directory = DataDirectory(path: options.directory)
         try directory.make()
         let lock: FileLock

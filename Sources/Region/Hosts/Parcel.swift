@@ -54,8 +54,7 @@ extension DataDirectory {
 extension RoleConfiguration {
     /// The files that a process reads beside its settings.
     var files: [String] {
-        [keyring] + (tls.map { [$0.certificate, $0.key, $0.authority] } ?? [])
-            + instances.flatMap { $0.engine.identity?.files ?? [] }
+        [keyring, tls.certificate, tls.key, tls.authority] + instances.flatMap { $0.engine.identity?.files ?? [] }
     }
 
     /// The same settings for another data directory: all paths in the one that they were written for lead there.
@@ -65,10 +64,8 @@ extension RoleConfiguration {
         func moved(_ path: String) -> String { new.relocate(path, from: old) }
         var settings = self
         if let storage { settings.storage?.directory = moved(storage.directory) }
-        settings.tls = tls.map {
-            LocalAuthority.Identity(
-                certificate: moved($0.certificate), key: moved($0.key), authority: moved($0.authority))
-        }
+        settings.tls = LocalAuthority.Identity(
+            certificate: moved(tls.certificate), key: moved(tls.key), authority: moved(tls.authority))
         settings.keyring = moved(keyring)
         settings.adminSocket = moved(adminSocket)
         settings.lock = moved(lock)

@@ -419,9 +419,14 @@ package final class InstanceRunner: Sendable {
     }
 
     private func noteFilled(_ driver: VolumeDriver) throws -> Attachment {
+        let attachment = try driver.reattachAfterEngineExit()
+        // It was too quick for `verifyShim`.
+        guard !attachment.isEmpty else { throw abandonWithoutShim() }
+        // Else to go back to the cluster's first moment would be to go into its creation.
+        driver.markTime()
         try Milestone.volumeFilled.reach(role)
         state.withLock { $0.created = true }
-        return try driver.reattachAfterEngineExit()
+        return attachment
     }
 
     /// What the end of a run of the engine was.
@@ -507,24 +512,33 @@ package final class InstanceRunner: Sendable {
             return state.isStopping || state.dropsCache || state.driverFailure != nil
         }
         defer { state.withLock { $0.process = nil } }
-        started(process)
         if mustStop { process.signal(SIGKILL) }
-        try verifyShim(process)
+        try verifyShim(process, of: launch.account)
+        started(process)
         return process.wait()
     }
 
-    /// Kills a program that runs without the shim: nothing it writes would be in the volume.
-    private func verifyShim(_ process: ChildProcess) throws {
+    /// Kills a program that runs without the shim, as one that is linked statically: nothing it writes would be in the volume.
+    private func verifyShim(_ process: ChildProcess, of account: EngineAccount?) throws {
         for _ in 0..<1000 {
-            if process.poll() != nil || EngineProcesses.hasMapped(process.pid, suffix: "/\(ShimLibrary.name)") {
+            if process.poll() != nil
+                || EngineProcesses.hasMapped(process.pid, of: account, suffix: "/\(ShimLibrary.name)")
+            {
                 return
             }
             usleep(2000)
         }
         process.signal(SIGKILL)
         process.wait()
-        throw RegionError(
-            "the engine started without the shim \(shim)", remedy: "check that its account can read that file")
+        throw abandonWithoutShim()
+    }
+
+    /// A detach would vouch for the cache, which has changed behind the ring.
+    private func abandonWithoutShim() -> RegionError {
+        driver?.abandon()
+        return RegionError(
+            "the engine ran without the shim \(shim)",
+            remedy: "check that it is linked dynamically, and that its account can read that file")
     }
 
     // MARK: - Watching

@@ -89,6 +89,7 @@ package struct ControlConfiguration: Codable, Sendable {
     package var metrics: String { directory.metrics }
     /// The certificate of the region's authority.
     package var authorityFile: String { directory.authorityFile }
+    package var shim: String { directory.shim }
 }
 
 extension DataDirectory {

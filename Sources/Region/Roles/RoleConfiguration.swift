@@ -77,8 +77,7 @@ package struct RoleConfiguration: Codable, Sendable {
     package var instances: [Instance]
     /// Every storage process of the region.
     package var peers: [Peer]
-    /// Nil: no TLS, for tests on loopback only.
-    package var tls: LocalAuthority.Identity?
+    package var tls: LocalAuthority.Identity
     package var keyring: String
     package var keys: [Key]
     package var adminSocket: String
@@ -112,8 +111,7 @@ extension RoleConfiguration {
     }
 
     package var security: TransportSecurity {
-        guard let tls else { return .plain }
-        return .mutual(certificateFile: tls.certificate, keyFile: tls.key, authorityFile: tls.authority)
+        .mutual(certificateFile: tls.certificate, keyFile: tls.key, authorityFile: tls.authority)
     }
 
     /// - Parameter file: where these settings are kept up to date. A process that is just starting is told of no new volume

@@ -41,7 +41,7 @@ package final class RoleProcess: Sendable {
         configurationPath: String, logger: Logger, started: () -> Void = {}
     ) throws {
         // Blocked in the first thread before there is a second, so that all inherit it and only `sigwait` takes them.
-        let signals = SignalWaiter([SIGTERM, SIGINT])
+        let signals = SignalWaiter()
         let configuration = try RoleConfiguration.load(configurationPath)
         unlink(configuration.failureFile)
         do {

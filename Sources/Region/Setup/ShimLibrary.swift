@@ -8,8 +8,8 @@ internal import Keyring
 /// The shared library that engines are started under.
 ///
 /// The dynamic loader only warns about a library it cannot open and starts the program without it, and then nothing of
-/// what the engine writes would be in the volume. So the library is copied to where every account can read it, and the
-/// instance checks that a started engine has it mapped.
+/// what the engine writes would be in the volume. So the library is copied to where every account can read it, is tried
+/// there, and the instance checks that a started engine has it mapped.
 package enum ShimLibrary {
     package static let name = "libborealis_shim.so"
 
@@ -45,6 +45,18 @@ package enum ShimLibrary {
     package static func install(from source: String, to target: String) throws {
         try copy(source, to: target)
         try copy(loginPlugin(beside: source), to: loginPlugin(beside: target))
+        try checkLoads(target)
+    }
+
+    /// The loader takes spaces and colons for the end of a path (ld.so(8)), and maps nothing from a disk that is mounted `noexec`.
+    private static func checkLoads(_ library: String) throws {
+        // The shim ends a program whose ring is none; without the shim this one succeeds.
+        var launch = Launch(path: "/bin/true", environment: ["LD_PRELOAD": library, "BOREALIS_RING": "none"])
+        launch.outputFile = "/dev/null"
+        guard try ChildProcess.spawn(launch).wait() == .code(0) else { return }
+        throw RegionError(
+            "programs cannot load \(library)",
+            remedy: "choose a --data without spaces and colons, on a disk that is not mounted noexec")
     }
 
     /// Does nothing if it is there already. Engines that run keep the old file.

@@ -55,8 +55,11 @@ package struct FailoverPolicy {
     package let writer: String
     /// Instances that were lately given up as a writer that does not come up.
     package let givenUp: Set<String>
+    /// For how long processes have been heard since all were silent, as on a machine that sleeps. They wake one after the other.
+    package let awakeMilliseconds: Int
 
-    package init(members: [Member], writer: String, givenUp: Set<String> = []) {
+    package init(members: [Member], writer: String, givenUp: Set<String> = [], awakeMilliseconds: Int = .max) {
+        self.awakeMilliseconds = awakeMilliseconds
         self.members = members
         self.writer = writer
         self.givenUp = givenUp
@@ -72,8 +75,9 @@ package struct FailoverPolicy {
             if wasAvailable { return "its process ended" }
             return isFailing ? "it does not start" : nil
         case .seen(let status, let ago):
-            if ago > Self.silenceLimitMilliseconds { return "its process has said nothing for \(ago) ms" }
             if let lost = status.watch.lost { return lost }
+            guard awakeMilliseconds > Self.silenceLimitMilliseconds else { return nil }
+            if ago > Self.silenceLimitMilliseconds { return "its process has said nothing for \(ago) ms" }
             let sinceFailure = Self.waitsForNodes(status) ? 0 : status.watch.sinceFailureMilliseconds ?? 0
             if isFailing, sinceFailure + ago < Self.verdictLimitMilliseconds { return "it does not come up" }
             guard let silent = status.watch.silentMilliseconds, silent + ago > Self.silenceLimitMilliseconds else {

@@ -20,6 +20,8 @@ extension Supervisor {
     struct Memory {
         /// By process.
         var heard: [String: Heard] = [:]
+        /// When a process was heard after all had been silent.
+        var woke: ContinuousClock.Instant?
         /// By instance: since when no process has it, and whether it had let clients in.
         var goneSince: [String: ContinuousClock.Instant] = [:]
         var wasAvailable: Set<String> = []
@@ -64,8 +66,14 @@ extension Supervisor {
         }
     }
 
+    /// When no process has spoken for so long, it is the machine or the supervisor that stood still.
+    private static let commonSilence = Duration.milliseconds(FailoverPolicy.silenceLimitMilliseconds / 2)
+
     private func hear(_ instances: [InstanceStatus], from role: String) {
         memory.withLock { memory in
+            if let last = memory.heard.values.lazy.map(\.at).max(), last.duration(to: .now) > Self.commonSilence {
+                memory.woke = .now
+            }
             memory.heard[role] = Heard(at: .now, instances: instances)
             for instance in instances {
                 memory.goneSince[instance.id] = nil
@@ -161,7 +169,11 @@ extension Supervisor {
         }
         guard records.count > 1 else { return }
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
-        let policy = FailoverPolicy(members: records.map(member), writer: writer, givenUp: Set(givenUp.keys))
+        let members = records.map(member)
+        // After these: one of them may have been the first to wake.
+        let awake = memory.withLock { $0.woke }.map { Int($0.duration(to: .now) / .milliseconds(1)) }
+        let policy = FailoverPolicy(
+            members: members, writer: writer, givenUp: Set(givenUp.keys), awakeMilliseconds: awake ?? .max)
         if let reason = policy.loss, let target = policy.candidate {
             if policy.isFailing { memory.withLock { $0.givenUp[writer] = .now } }
             return try failOver(cluster, to: target.id, reason: reason, isPlanned: false)

@@ -2,14 +2,19 @@
 
 internal import Glibc
 
-/// Takes signals in an ordinary thread instead of a handler.
+/// Takes the signals that ask a process to end in an ordinary thread instead of a handler: SIGINT, SIGTERM, and the SIGHUP of a
+/// terminal that is closed, unless that is ignored as under `nohup`.
 ///
 /// Make it in the first thread before any other starts: the signals are blocked there, and threads inherit that. Programs
 /// that are spawned get an empty mask.
 package struct SignalWaiter: Sendable {
     private let set: sigset_t
 
-    package init(_ numbers: [Int32]) {
+    package init() {
+        var hangUp = sigaction()
+        sigaction(SIGHUP, nil, &hangUp)
+        // Nobody has set a handler yet, so one that is not the default is `SIG_IGN`.
+        let numbers = [SIGINT, SIGTERM] + (hangUp.__sigaction_handler.sa_handler == nil ? [SIGHUP] : [])
         var set = sigset_t()
         sigemptyset(&set)
         for number in numbers { sigaddset(&set, number) }

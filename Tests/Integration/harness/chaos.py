@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kills at random: what they are, and rounds of them against a bank with a check after each."""
 
-import os
 import random
 import signal
 import time
@@ -197,7 +196,3 @@ class Torture:
     def end(self):
         if self.bank:
             self.bank.stop()
-
-
-def describe_host():
-    return f"load {os.getloadavg()[0]:.1f}, {os.cpu_count()} cores"

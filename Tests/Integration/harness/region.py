@@ -19,6 +19,7 @@ import tempfile
 import time
 import urllib.parse
 
+import boto3
 import psycopg
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -125,7 +126,9 @@ class Failed(Exception):
 class Region:
     """One data directory and whatever runs in it."""
 
-    def __init__(self, directory, layout="compact", port=None, arguments=()):
+    def __init__(self, directory, layout="compact", port=None, arguments=(), launcher=()):
+        """`launcher` is what comes before the program in each command."""
+        self.launcher = list(launcher)
         self.directory = pathlib.Path(directory)
         self.layout = layout
         self.port = port or free_port()
@@ -133,7 +136,7 @@ class Region:
 
     def command(self, *arguments, check=True, timeout=DEADLINE + 60, environment=None):
         """Runs `borealis ARGUMENTS --data DIRECTORY`."""
-        line = [BOREALIS, *map(str, arguments), "--data", str(self.directory)]
+        line = [*self.launcher, BOREALIS, *map(str, arguments), "--data", str(self.directory)]
         result = subprocess.run(
             line, capture_output=True, text=True, timeout=timeout, env={**os.environ, **(environment or {})},
             stdin=subprocess.DEVNULL)
@@ -256,6 +259,13 @@ class Region:
             if time.monotonic() > end:
                 raise AssertionError(f"no connection within {deadline:.0f} s\n{self.describe()}")
             time.sleep(0.1)
+
+    def aws(self, service="rds"):
+        """A client of its AWS API."""
+        told = json.loads(self.command("env", "--json").stdout)
+        return boto3.client(
+            service, endpoint_url=told["AWS_ENDPOINT_URL"], region_name=told["AWS_REGION"],
+            aws_access_key_id=told["AWS_ACCESS_KEY_ID"], aws_secret_access_key=told["AWS_SECRET_ACCESS_KEY"])
 
     def describe(self):
         """For a failure: the status and the ends of the logs."""

@@ -2,10 +2,8 @@
 """Regions for a global cluster, each of which is a data directory and a range of addresses of this machine."""
 
 import itertools
-import json
 import os
 
-import boto3
 import pytest
 
 from .region import free_port, until
@@ -25,10 +23,7 @@ class Regions:
             network = f"10.{214 + os.getpid() // 250 % 8}.{os.getpid() % 250}.{16 + 16 * number}/28"
             self.by_name[name] = region = make_region(arguments=["--api-port", free_port()])
             region.up("--network", network, "--region-name", name, *(["--no-demo"] if name != HOME else []))
-            found = json.loads(region.command("env", "--json").stdout)
-            self.rds[name] = boto3.client(
-                "rds", endpoint_url=found["AWS_ENDPOINT_URL"], region_name=found["AWS_REGION"],
-                aws_access_key_id=found["AWS_ACCESS_KEY_ID"], aws_secret_access_key=found["AWS_SECRET_ACCESS_KEY"])
+            self.rds[name] = region.aws()
 
     def introduce(self):
         for one, other in itertools.combinations(self.by_name.values(), 2):

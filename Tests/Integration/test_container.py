@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""As in a container: root with few capabilities and little shared memory, or an account that has no name."""
+
+import os
+import signal
+import subprocess
+
+import psycopg
+import pytest
+
+from harness.cluster import instances, wait_all
+from harness.region import free_port, is_alive, kill, until
+
+# What Docker gives by default.
+CAPABILITIES = "chown dac_override fowner fsetid kill setgid setuid setpcap net_bind_service net_raw sys_chroot mknod audit_write setfcap"
+CONTAINER = [
+    "unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=64m shm /dev/shm && exec "$@"', "sh",
+    "setpriv", "--bounding-set=-all," + ",".join(f"+{name}" for name in CAPABILITIES.split())]
+NAMELESS = 54321
+
+pytestmark = pytest.mark.skipif(
+    subprocess.run([*CONTAINER, "true"], capture_output=True).returncode != 0, reason="it takes all of root's rights to give them up")
+
+
+def segments(uid):
+    """How many System V segments an account has."""
+    with open("/proc/sysvipc/shm") as file:
+        return sum(line.split()[7] == str(uid) for line in file)
+
+
+def test_root_with_few_capabilities(make_region):
+    region = make_region(launcher=CONTAINER, arguments=["--no-api"])
+    region.up("--engine", "both", "--mariadb-port", free_port(), "--readers", 1)
+
+    def postgres(status=None):
+        return next(c for c in (status or region.status())["clusters"] if c["id"] == "demo-pg")
+
+    before = postgres()["writer"]
+    account = os.stat(f"/proc/{before['pid']}").st_uid
+    with psycopg.connect(before["url"], autocommit=True) as connection:
+        connection.execute("CREATE TABLE kept AS SELECT 1")
+        # Each takes a place in the ring's table of files.
+        connection.execute("COPY (SELECT) TO PROGRAM 'mkdir many && cd many && seq 20000 | xargs touch'")
+        # A session that does not notice the end of its postmaster would write into the next one's cache.
+        session = connection.info.backend_pid
+        kill(session, signal.SIGSTOP)
+        kill(before["pid"])
+
+        def has_failed_over(status):
+            cluster = postgres(status)
+            return cluster["writer"]["id"] != before["id"] and [i["state"] for i in instances(cluster)] == ["available"] * 2
+        region.wait("the reader has taken over", has_failed_over)
+        assert not is_alive(session)
+    with psycopg.connect(postgres()["writer"]["url"]) as connection:
+        assert connection.execute("TABLE kept").fetchone() == (1,)
+    region.down()
+    assert segments(account) == 0
+
+
+def test_an_account_without_a_name(make_region):
+    region = make_region(launcher=[
+        "setpriv", f"--reuid={NAMELESS}", f"--regid={NAMELESS}", "--clear-groups", "env", "-u", "USER", "-u", "LOGNAME", "HOME=/"])
+    region.directory.mkdir()
+    os.chown(region.directory, NAMELESS, NAMELESS)
+    region.up("--readers", 1)
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE streamed AS SELECT 1")
+    with psycopg.connect(wait_all(region, 2)["readers"][0]["url"], autocommit=True) as reader:
+        until("the reader has it", lambda: reader.execute("SELECT to_regclass('streamed')").fetchone()[0], context=region.describe)
+    defaults = region.aws().describe_engine_default_cluster_parameters(DBParameterGroupFamily="aurora-postgresql15")
+    assert defaults["EngineDefaults"]["Parameters"]
