@@ -8,6 +8,8 @@
 #include <linux/close_range.h>
 #include <linux/futex.h>
 #include <malloc.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pwd.h>
 #include <sched.h>
@@ -17,6 +19,7 @@
 #include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -107,6 +110,23 @@ int bx_user_ids(const char *name, int *uid, int *gid) {
     *uid = (int)entry.pw_uid;
     *gid = (int)entry.pw_gid;
     return 0;
+}
+
+#ifndef TCP_RTO_MAX_MS
+#define TCP_RTO_MAX_MS 44 /* Linux 6.15 */
+#endif
+
+void bx_watch_peer(int fd, int limit_seconds) {
+    const int options[][3] = {
+        {IPPROTO_TCP, TCP_NODELAY, 1},
+        {SOL_SOCKET, SO_KEEPALIVE, 1},
+        {IPPROTO_TCP, TCP_KEEPIDLE, 5},
+        {IPPROTO_TCP, TCP_KEEPINTVL, 2},
+        {IPPROTO_TCP, TCP_USER_TIMEOUT, 1000 * limit_seconds},
+        /* Else one that is back is tried again after as long as it was away. */
+        {IPPROTO_TCP, TCP_RTO_MAX_MS, 1000}};
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        setsockopt(fd, options[i][0], options[i][1], &options[i][2], sizeof(int));
 }
 
 /* Linux forgets a thread's death signal with each change of its ids. */

@@ -2,8 +2,8 @@
 
 public import VolumeModel
 
-/// The order in which nodes are asked for blocks: those that answered last first, beginning with another one each time, and
-/// those that failed lately at the end.
+/// The order in which nodes are asked for blocks: those of this machine first, then others, each beginning with another one each
+/// time, and those that failed lately at the end.
 ///
 /// A node that hangs would delay every read otherwise. A failure is forgotten after a while.
 public struct NodePreference: Sendable {
@@ -15,14 +15,15 @@ public struct NodePreference: Sendable {
 
     public init() {}
 
-    public mutating func order(_ nodes: [NodeID], now: Int64) -> [NodeID] {
+    public mutating func order(_ nodes: [NodeID], now: Int64, isRemote: (NodeID) -> Bool = { _ in false }) -> [NodeID] {
         if !failures.isEmpty { failures = failures.filter { now - $0.value < Self.memory } }
         let good = nodes.filter { failures[$0] == nil }
         // The one that failed longest ago may have recovered.
         let bad = nodes.filter { failures[$0] != nil }.sorted { (failures[$0] ?? 0, $0) < (failures[$1] ?? 0, $1) }
-        guard !good.isEmpty else { return bad }
-        turn = (turn + 1) % good.count
-        return Array(good[turn...] + good[..<turn]) + bad
+        turn += 1
+        func inTurn(_ nodes: [NodeID]) -> [NodeID] { nodes.indices.map { nodes[($0 + turn) % nodes.count] } }
+        let remote = good.filter(isRemote)
+        return inTurn(good.filter { !remote.contains($0) }) + inTurn(remote) + bad
     }
 
     public mutating func answered(_ node: NodeID) { failures[node] = nil }

@@ -22,9 +22,13 @@ struct GossipState: Hashable, Sendable {
 /// has shown the same state. Then it is settled. One that changes or starts again has been shown its new state by nobody, and
 /// asks until everybody has it, also those that are away now.
 extension SegmentMachine {
+    /// A segment whose chain the writer has made longer within so many ticks, two seconds' worth, copies no peer's layers.
+    static let fedTicks = 20
+
     /// Time to gossip: a summary to one other member, and first to those that may have another state.
     public mutating func tick(random: inout some RandomNumberGenerator, into actions: inout [SegmentAction]) {
         tickTokens = (flushedToken, tickTokens.last)
+        ticksFed = max(0, ticksFed - 1)
         guard isMember else { return }
         let peers = tenure.membership.nodes.filter { $0 != node }
         let others = isQuiet ? peers.filter { !agrees($0) } : []

@@ -27,6 +27,7 @@ extension SegmentMachine {
         learn(vdl: vdl, under: header.epoch)
         switch store(header, into: &actions) {
         case .underWay(let token):
+            ticksFed = Self.fedTicks
             unacknowledged =
                 min(unacknowledged?.lowerBound ?? token, token)...max(unacknowledged?.upperBound ?? token, token)
             if !rules.acknowledgeAfterFlush {

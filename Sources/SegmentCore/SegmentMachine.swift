@@ -49,6 +49,8 @@ public struct SegmentMachine: Sendable {
     var flushedToken: UInt64 = 0
     /// What `flushedToken` was at the last tick and at the one before.
     var tickTokens: (last: UInt64, previous: UInt64) = (0, 0)
+    /// For so many more ticks the writer is taken to be feeding it.
+    var ticksFed = 0
     /// What this segment had when it heard from a peer last, and the peers that had the same.
     var agreement: (state: GossipState?, peers: [NodeID]) = (nil, [])
     var waiting = Window<Waiting>()
@@ -147,6 +149,8 @@ public struct SegmentMachine: Sendable {
         case .pull(let end, let epoch): pull(end, epoch: epoch, from: peer, into: &actions)
         case .summary(let summary): answer(summary, from: peer, into: &actions)
         case .tooOld(let floor):
+            // What a slow link has yet to bring is less than all of a peer's layers.
+            if ticksFed > 0, loose.isEmpty { return }
             if case .node(let node) = peer, floor > complete { actions.append(.needSnapshot(from: node, after: scl)) }
         }
     }

@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Glibc
 
 /// Where a storage process listens: a TCP port, and beside it a Unix socket, which is quicker, for the processes of the same
 /// machine. Its name is an abstract one (unix(7)), so no file is left behind. Who is on the other side is for TLS to say, here
 /// as there.
 struct StorageAddress {
-    private static let connectMilliseconds: Int32 = 2000
+    /// Of a tenth of a second each.
+    private static let connectLooks = 20
+    /// After so long without a sign of the other machine a connection ends. So it does where a storage process takes nothing, as while
+    /// it waits for its layers: what was on its way is repeated.
+    private static let silenceSeconds: Int32 = 30
 
     let host: String
     let port: Int
@@ -44,7 +49,7 @@ struct StorageAddress {
         guard descriptor >= 0 else { return -1 }
         _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
         _ = fcntl(descriptor, F_SETFL, O_NONBLOCK)
-        sendAtOnce(descriptor)
+        bx_watch_peer(descriptor, silenceSeconds)
         return descriptor
     }
 
@@ -52,40 +57,37 @@ struct StorageAddress {
 
     /// A connection within this machine, or -1.
     func connectLocally() -> CInt {
-        withLocalAddress { Self.connected(socket(AF_UNIX, Self.kind, 0), $0, $1) }
+        withLocalAddress { Self.connected(socket(AF_UNIX, Self.kind, 0), $0, $1) { true } }
     }
 
     /// A connection over TCP, or -1.
-    func connect() -> CInt {
-        (try? withInternetAddress { Self.connected(socket($0, Self.kind, 0), $1, $2) }) ?? -1
+    func connect(while isWanted: () -> Bool) -> CInt {
+        (try? withInternetAddress { Self.connected(socket($0, Self.kind, 0), $1, $2, isWanted) }) ?? -1
     }
 
-    private static func connected(_ descriptor: CInt, _ address: UnsafePointer<sockaddr>, _ length: socklen_t) -> CInt {
+    private static func connected(
+        _ descriptor: CInt, _ address: UnsafePointer<sockaddr>, _ length: socklen_t, _ isWanted: () -> Bool
+    ) -> CInt {
         guard descriptor >= 0 else { return -1 }
         if Glibc.connect(descriptor, address, length) != 0 {
             var look = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
             var code = errno
             var size = socklen_t(MemoryLayout<CInt>.size)
-            guard code == EINPROGRESS, poll(&look, 1, connectMilliseconds) == 1,
+            guard code == EINPROGRESS,
+                (0..<connectLooks).contains(where: { _ in isWanted() && poll(&look, 1, 100) == 1 }),
                 getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &code, &size) == 0, code == 0
             else {
                 close(descriptor)
                 return -1
             }
         }
-        sendAtOnce(descriptor)
+        bx_watch_peer(descriptor, silenceSeconds)
         return descriptor
     }
 
     // MARK: - Addresses
 
     private static let kind = CInt(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
-
-    /// A frame does not wait for the next one. A Unix socket has no such option, and no such habit.
-    private static func sendAtOnce(_ descriptor: CInt) {
-        var yes: CInt = 1
-        setsockopt(descriptor, CInt(IPPROTO_TCP), TCP_NODELAY, &yes, socklen_t(MemoryLayout<CInt>.size))
-    }
 
     private func withInternetAddress(
         _ body: (_ family: CInt, UnsafePointer<sockaddr>, socklen_t) -> CInt

@@ -26,6 +26,7 @@ package final class StorageClient: Sendable {
         var lastCall: UInt64 = 0
     }
     private let state = Mutex(State())
+    private let wasRemote = Atomic(false)
     private let thread = StoppableThread()
     /// Ends the pause between two attempts.
     private let closing = EventCount()
@@ -63,6 +64,9 @@ package final class StorageClient: Sendable {
     }
 
     private var link: Link? { state.withLock { $0.link } }
+
+    /// Whether the process was on another machine when it was reached last.
+    package var isRemote: Bool { wasRemote.load(ordering: .relaxed) }
 
     /// Whether there is a connection, and the other side takes what it is sent.
     package var isWritable: Bool { link.map { !$0.isCongested } ?? false }
@@ -115,7 +119,10 @@ package final class StorageClient: Sendable {
 
     private func connect() -> Link? {
         let place = StorageAddress(host: address.host, port: address.port)
-        guard let socket = open(place.connectLocally()) ?? open(place.connect()) else { return nil }
+        let local = open(place.connectLocally())
+        let isLocal = local != nil
+        guard let socket = local ?? open(place.connect { !thread.isStopping }) else { return nil }
+        wasRemote.store(!isLocal, ordering: .relaxed)
         let link = Link(socket)
         link.send(.hello(version: Frame.version(of: role), role))
         // A client that is closed at this moment ends it: `close` goes on until the thread is through.

@@ -112,7 +112,9 @@ extension VolumeDriver {
         let deadline = bx_monotonic_ns() + patience
         var failures: [String] = []
         repeat {
-            let order = core.withLock { $0.preference.order(nodes, now: bx_monotonic_ns()) }
+            let order = core.withLock {
+                $0.preference.order(nodes, now: bx_monotonic_ns(), isRemote: transport.isRemote)
+            }
             let found = transport.answers(from: order, to: call) { node, answer in
                 try BlockAnswer.read(answer, into: buffer)
                 return node

@@ -55,5 +55,7 @@ final class FaultyTransport: StorageTransport {
 
     func isCongested(_ node: NodeID) -> Bool { isCut || inner.isCongested(node) }
 
+    func isRemote(_ node: NodeID) -> Bool { inner.isRemote(node) }
+
     func close() { inner.close() }
 }

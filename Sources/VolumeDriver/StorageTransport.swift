@@ -49,6 +49,8 @@ protocol StorageTransport: Sendable {
     func ask(_ question: ServiceCall, node: NodeID, onAnswer: @escaping @Sendable () -> Void) -> PendingCall
     /// Whether there is no connection to the node, or more is under way than it takes.
     func isCongested(_ node: NodeID) -> Bool
+    /// Whether the node is on another machine.
+    func isRemote(_ node: NodeID) -> Bool
     func close()
 }
 
@@ -149,6 +151,8 @@ final class LocalTransport: StorageTransport {
 
     func isCongested(_ node: NodeID) -> Bool { false }
 
+    func isRemote(_ node: NodeID) -> Bool { false }
+
     func close() { host.disconnect(connection) }
 }
 
@@ -189,8 +193,10 @@ final class RemoteTransport: StorageTransport {
         if late.withLock({ $0.isFarBehind(now: now) }) { catchUp(awaitedSince: nil) }
     }
 
-    /// Whether a batch can become durable without a process.
+    /// Whether a batch can become durable without a process, and no later for that. Other machines take no processor from this one,
+    /// and the quicker of two is to count.
     private func canSpare(_ spared: Int, _ batch: Batch) -> Bool {
+        guard !clients.contains(where: \.isRemote) else { return false }
         let nodes = directory.nodes(at: spared)
         return batch.parts.allSatisfy { part in
             part.nodes.count { !nodes.contains($0) } >= Membership.writeQuorum
@@ -249,6 +255,8 @@ final class RemoteTransport: StorageTransport {
     }
 
     func isCongested(_ node: NodeID) -> Bool { !(client(of: node)?.isWritable ?? false) }
+
+    func isRemote(_ node: NodeID) -> Bool { client(of: node)?.isRemote ?? false }
 
     func close() { for client in clients { client.close() } }
 }

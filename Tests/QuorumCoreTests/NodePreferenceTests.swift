@@ -26,6 +26,14 @@ import VolumeModel
         #expect(ends(&preference, now: 1).first == Set(nodes))
     }
 
+    @Test func `nodes of this machine come first, unless they have failed`() {
+        var preference = NodePreference()
+        func first() -> Set<NodeID> { Set(nodes.map { _ in preference.order(nodes, now: 1) { $0 != nodes[1] }[0] }) }
+        #expect(first() == [nodes[1]])
+        preference.failed(nodes[1], now: 0)
+        #expect(first() == [nodes[0], nodes[2]])
+    }
+
     @Test func `a failure is forgotten after a while`() {
         var preference = NodePreference()
         preference.failed(nodes[0], now: 0)

@@ -197,6 +197,19 @@ private struct Counting: RandomNumberGenerator {
         #expect(segment.tell(.summary(summary), from: .node(F.nodes[3])).count == sent)
     }
 
+    @Test func `one that only lags copies no layers while its writer feeds it`() {
+        func copies(_ segment: inout F) -> Bool {
+            !segment.tell(.tooOld(floor: LSN(90)), from: .node(F.nodes[3])).isEmpty
+        }
+        var (lagging, returned) = (F(), F())
+        _ = lagging.append(F.part(1, 0, 10))
+        _ = returned.append(F.part(1, 90, 100))
+        #expect(!copies(&lagging) && copies(&returned))
+        var (random, actions) = (SystemRandomNumberGenerator(), [SegmentAction]())
+        for _ in 0..<20 { lagging.machine.tick(random: &random, into: &actions) }
+        #expect(copies(&lagging))
+    }
+
     @Test func `a peer behind our floor is told so and copies layers`() {
         var segment = filled(vdl: 20)
         var actions: [SegmentAction] = []

@@ -68,6 +68,9 @@ int bx_user_ids(const char *name, int *uid, int *gid);
 void bx_files_as(int uid, int gid);
 /* It has the process's own again. */
 void bx_files_as_process(void);
+/* For a TCP connection between a region's machines: nothing waits for more to send, and it ends when the other machine has not been
+   heard for so long, or has taken nothing. One that has lost its power says nothing. */
+void bx_watch_peer(int fd, int limit_seconds);
 /* Sets the effective user of the calling thread alone, which System V's shared memory goes by. */
 void bx_thread_acts_as(int uid);
 /* A descriptor N by which /proc/self/fd/N is what an absolute path names now. Neither of its last two parts is followed if it is a link:

@@ -192,7 +192,12 @@ package struct MariaConfiguration: Sendable {
     private static let mariaDefaults = [
         Setting(
             name: "innodb_log_file_size", value: "96M",
-            reason: "MariaDB's own default; what a crash recovery replays is at most this")
+            reason: "MariaDB's own default; what a crash recovery replays is at most this"),
+        Setting(
+            name: "tcp_keepalive_time", value: "30",
+            reason: "a client whose machine is lost, or the one that it came through, keeps its locks for a minute"),
+        Setting(name: "tcp_keepalive_interval", value: "10", reason: "and not for two hours"),
+        Setting(name: "tcp_keepalive_probes", value: "3", reason: "not every packet arrives"),
     ]
 
     /// Where there are none, the server would say so at each start.

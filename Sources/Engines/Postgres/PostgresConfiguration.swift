@@ -79,6 +79,11 @@ package struct PostgresConfiguration: Sendable {
             reason: "changed pages are written before a session needs their room and waits for their log"),
         Setting(name: "bgwriter_lru_maxpages", value: "1000", reason: "as many as a busy server reads meanwhile"),
         Setting(name: "bgwriter_lru_multiplier", value: "4", reason: "and more than it read last"),
+        Setting(
+            name: "tcp_keepalives_idle", value: "30",
+            reason: "a client whose machine is lost, or the one that it came through, keeps its locks for a minute"),
+        Setting(name: "tcp_keepalives_interval", value: "10", reason: "and not for two hours"),
+        Setting(name: "tcp_keepalives_count", value: "3", reason: "not every packet arrives"),
         Setting(name: "password_encryption", value: "scram-sha-256", reason: "the only method pg_hba.conf admits"),
         Setting(name: "log_line_prefix", value: "%m [%p] ", reason: "time and process"),
         Setting(name: "log_timezone", value: "UTC", reason: "one zone for all logs of a region"),

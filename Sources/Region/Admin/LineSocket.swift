@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Engines
 internal import Foundation
 internal import Glibc
@@ -11,7 +12,7 @@ final class LineSocket {
     /// tells of each: 20 MB.
     static let lineBytesMax = 64 << 20
     /// A machine that is gone says nothing. It is noticed after some ten seconds, whoever waits for whom.
-    private static let silence = (first: Int32(5), next: Int32(2), limitMilliseconds: Int32(10_000))
+    private static let silenceSeconds: Int32 = 10
 
     private enum Stream {
         /// A Unix socket, which blocks for as long as it was told.
@@ -36,11 +37,7 @@ final class LineSocket {
         securing descriptor: Int32, _ context: TLSContext, isServer: Bool, peer: String, patienceSeconds: Int?
     ) {
         _ = fcntl(descriptor, F_SETFL, O_NONBLOCK)
-        Self.set(descriptor, SOL_SOCKET, SO_KEEPALIVE, 1)
-        Self.set(descriptor, Int32(IPPROTO_TCP), TCP_KEEPIDLE, Self.silence.first)
-        Self.set(descriptor, Int32(IPPROTO_TCP), TCP_KEEPINTVL, Self.silence.next)
-        Self.set(descriptor, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, Self.silence.limitMilliseconds)
-        Self.set(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, 1)
+        bx_watch_peer(descriptor, Self.silenceSeconds)
         guard let socket = SecureSocket(descriptor, context, isServer: isServer, isWanted: { true }),
             socket.isPeer(peer)
         else { return nil }
@@ -48,11 +45,6 @@ final class LineSocket {
     }
 
     deinit { if case .local(let descriptor) = stream { close(descriptor) } }
-
-    private static func set(_ descriptor: Int32, _ level: Int32, _ option: Int32, _ value: Int32) {
-        var value = value
-        setsockopt(descriptor, level, option, &value, socklen_t(MemoryLayout<Int32>.size))
-    }
 
     /// Connects to a server on this machine. Nil, with errno set, if nobody listens.
     static func connect(_ path: String, timeoutSeconds: Int) -> LineSocket? {

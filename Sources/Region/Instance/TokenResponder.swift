@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis  // It may be the module that the compiler takes `MSG_NOSIGNAL` from.
 internal import Engines
 internal import Foundation
 internal import Glibc

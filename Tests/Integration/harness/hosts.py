@@ -11,8 +11,9 @@ ADDRESSES = {"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
 class Machines:
     """Zone a begins as the one with the region. `by_zone` has their data directories, which end with the module."""
 
-    def __init__(self, make_region, *arguments):
-        self.by_zone = {"a": make_region(layout="zones"), "b": make_region(), "c": make_region()}
+    def __init__(self, make_region, *arguments, addresses=ADDRESSES, launcher=lambda zone: ()):
+        self.addresses = addresses
+        self.by_zone = {zone: make_region(layout="zones", launcher=launcher(zone)) for zone in "abc"}
         self.region = self.by_zone["a"]
         arguments = ["--api-port", free_port(), *arguments]
         # The last one, for those that follow are the machines' as well.
@@ -20,7 +21,7 @@ class Machines:
         self.up("a", "bc", "--address", self.address("a"), *arguments)
 
     def address(self, zone):
-        return f"{ADDRESSES[zone]}:{self.port}"
+        return f"{self.addresses[zone]}:{self.port}"
 
     def up(self, zone, hosts, *arguments):
         """Starts the region on the machine of a zone, and gives it hosts that are new to it."""
