@@ -3,7 +3,7 @@
 internal import Glibc
 
 /// Which file a path leads to: the same for every name of it, another after it was replaced (stat(2)).
-package struct FileIdentity: Equatable {
+package struct FileIdentity: Equatable, Sendable {
     package let device: UInt64
     package let inode: UInt64
 

@@ -31,7 +31,8 @@ extension DataDirectory {
     func removeMount(_ role: String) {
         // Those that cannot be read are another borealis's.
         let settings = try? RoleConfiguration.load(configuration(role))
-        for instance in settings?.instances ?? [] {
+        // In a copy of a data directory they name the original's files.
+        for instance in settings?.instances ?? [] where settings?.lock == lock(of: role) {
             Self.emptyInstance(instance.directory, of: instance.engine)
             // A user may have named it, and have put something there since.
             rmdir(instance.directory)

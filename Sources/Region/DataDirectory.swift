@@ -30,6 +30,9 @@ internal import Keyring
 package struct DataDirectory: Sendable {
     package static let format = 1
 
+    /// What the loader, or an engine in its configuration, does not take for a part of a path.
+    private static let special = #":,#$\'""#
+
     package let path: String
 
     package init(path: String) { self.path = path }
@@ -123,6 +126,10 @@ package struct DataDirectory: Sendable {
     package func make() throws {
         if exists {
             try checkFormat()
+        } else if let odd = path.first(where: { $0.isWhitespace || Self.special.contains($0) }) {
+            throw RegionError(
+                "\(path) has \(String(reflecting: odd)) in it",
+                remedy: "choose a --data without spaces and \(Self.special)")
         } else if access(path, F_OK) == 0 {
             guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
                 throw RegionError("cannot list \(path)", remedy: "run as its owner, or choose another --data")

@@ -40,7 +40,13 @@ enum Program {
         setrlimit(resource, &limit)
     }
 
+    /// Else a file of ours would get the number, and with it whatever is printed.
+    private static func openStandardStreams() {
+        for stream in Int32(0)...2 where fcntl(stream, F_GETFD) < 0 { _ = open("/dev/null", O_RDWR) }
+    }
+
     static func main() {
+        openStandardStreams()
         allowOpenFiles()
         do {
             var command = try Borealis.parseAsRoot()

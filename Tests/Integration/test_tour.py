@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pwd
+import shutil
 import signal
 import socket
 import sqlite3
@@ -246,11 +247,42 @@ def test_missing_engine(make_region):
     assert not (region.directory / "metadata.sqlite").exists()
 
 
-@pytest.mark.parametrize("name", ["my data", "a:b"])
-def test_a_path_that_the_loader_would_split(make_region, name):
-    """It only warns of a library that it does not find: engines would run on the cache alone."""
+@pytest.mark.parametrize("name", ["my data", "a:b", "build#12", "a,b"])
+def test_a_path_that_engines_would_cut(make_region, name):
     region = Region(make_region().directory / name)
-    refuse(region, "--detach", "--port", free_port(), says=["cannot load", "spaces"])
+    refuse(region, "--detach", says=["--data", "spaces"])
+    assert not region.directory.exists()
+
+
+def test_a_path_that_the_loader_would_split(make_region):
+    """It only warns of a library that it does not find: engines would run on the cache alone."""
+    region, moved = make_region(), make_region()
+    region.up("--no-demo", "--no-api")
+    region.down()
+    moved.directory = region.directory.rename(region.directory.with_name("my data"))
+    refuse(moved, "--detach", says=["cannot load", "spaces"])
+
+
+def test_a_directory_that_is_removed_ends_its_region(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    pids = region.pids()
+    rings = region.shared_memory()
+    # As `rm -rf` would, which does not get through while files are being made.
+    shutil.rmtree(region.directory.rename(region.directory.with_name("removed")), ignore_errors=True)
+    until("all has ended", lambda: not any(map(is_alive, pids)))
+    for ring in rings:
+        ring.unlink(missing_ok=True)
+
+
+def test_a_copy_keeps_out_of_its_originals_backups(make_region):
+    original, copy = make_region(arguments=["--no-api"]), make_region(arguments=["--no-api"])
+    original.up("--no-demo", "--backups", original.directory.with_name("outside"))
+    original.down()
+    subprocess.run(["cp", "-a", original.directory, copy.directory], check=True)
+    refuse(copy, "--detach", says=["is a copy of", "outside", "--backups"])
+    shutil.rmtree(original.directory)
+    copy.up("--no-demo")
 
 
 def test_data_directory_is_a_file(make_region, tmp_path):

@@ -60,7 +60,7 @@ import Testing
             let place = directory.instance(mount)
             try files.createDirectory(atPath: "\(place)/volume/base", withIntermediateDirectories: true)
             let settings = """
-                {"format": 1, "role": "\(mount)", "peers": [], "keyring": "", "keys": [], "adminSocket": "", "lock": "",
+                {"format": 1, "role": "\(mount)", "peers": [], "keyring": "", "keys": [], "adminSocket": "", "lock": "\(directory.lock(of: mount))",
                  "tls": {"certificate": "", "key": "", "authority": ""},
                  "failureFile": "", "shim": "", "logLevel": "info", "instances": [
                     {"id": "\(mount)", "cluster": "c", "volume": "vol-0000000000000001", "directory": "\(place)",

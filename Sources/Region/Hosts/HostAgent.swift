@@ -58,6 +58,7 @@ package final class HostAgent: Sendable {
         case .held(let found): lock = found
         case .busy(let pid): throw RegionError.isRunning(pid)
         }
+        lock.endProcessWhenLost(directory.lock, logger: logger)
         if directory.hasMetadata { try retire(directory, for: invitation) }
         let agent = try HostAgent(
             options, invitation, directory, executable: executable, environment: environment, logger: logger)

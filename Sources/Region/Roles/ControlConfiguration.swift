@@ -109,10 +109,10 @@ extension DataDirectory {
 extension RegionSetup {
     private static let portSetting = "apiPort"
     private static let nameSetting = "regionName"
-    private static let stateSetting = "controlState"
+    static let stateSetting = "controlState"
     private static let filesSetting = "controlStateFiles"
     private static let auditSetting = "auditedCalls"
-    private static let sqlite = "sqlite"
+    static let sqlite = "sqlite"
 
     private var name: String { get throws { try metadata.setting(Self.nameSetting) ?? RegionDefaults.name } }
 

@@ -66,6 +66,7 @@ struct RegionSetup {
         if let old = options.keyring { try Self.take(keyring: old, into: directory, isNew: isNew) }
         keyring = try LocalKeyring(path: directory.keyring, create: isNew)
         metadata = try MetadataStore(path: directory.metadata)
+        try CopyCheck(directory: directory, metadata: metadata).run(backups: options.backups)
         // Clones that were being made when the region ended.
         try metadata.giveUp(nil)
         let known = try metadata.clusters()
@@ -93,6 +94,7 @@ struct RegionSetup {
         directory.removeLeftovers(except: Set(try metadata.instances().map(\.id)))
         try chooseName()
         if let address = options.backups { try metadata.set("backups", to: address) }
+        try metadata.set(CopyCheck.homeSetting, to: directory.path)
         if let seconds = options.patienceSeconds { try metadata.set(Self.patienceSetting, to: "\(seconds)") }
         try metadata.set(MachineRole.argumentsSetting, to: try MetadataStore.text(options.lastingArguments))
         if let bytes = options.prefetchBytes { try metadata.set("prefetchBytes", to: "\(bytes)") }

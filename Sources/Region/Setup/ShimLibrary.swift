@@ -56,7 +56,7 @@ package enum ShimLibrary {
         guard try ChildProcess.spawn(launch).wait() == .code(0) else { return }
         throw RegionError(
             "programs cannot load \(library)",
-            remedy: "choose a --data without spaces and colons, on a disk that is not mounted noexec")
+            remedy: "its path must have no spaces or colons, and its disk not be mounted noexec")
     }
 
     /// Does nothing if it is there already. Engines that run keep the old file.

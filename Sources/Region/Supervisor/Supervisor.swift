@@ -83,6 +83,7 @@ package final class Supervisor: Sendable {
         case .held(let lock): self.lock = lock
         case .busy(let pid): throw RegionError.isRunning(pid)
         }
+        lock.endProcessWhenLost(directory.lock, logger: logger)
         if options.takesOver, directory.isOfHost {
             try TakeOver.run(in: directory, logger: logger)
         } else if options.takesOver, !directory.hasMetadata {

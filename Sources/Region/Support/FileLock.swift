@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import Foundation
 internal import Glibc
+internal import Logging
 
 /// An exclusive flock(2) on a file that holds the owner's process id. Let go when the process ends, however it ends.
 package final class FileLock: Sendable {
@@ -39,6 +41,24 @@ package final class FileLock: Sendable {
         ftruncate(fd, 0)
         _ = pwrite(fd, text, text.count, 0)
         return .held(FileLock(descriptor: fd))
+    }
+
+    /// Ends this process, and what dies with it, once the path leads to another file or to none: as when a data directory is removed
+    /// while it is in use. Commits would go into files that nobody finds again, and the next region there would be in this one's way.
+    /// Nothing is cleared up, for it may be that one's.
+    func endProcessWhenLost(_ path: String, logger: Logger) {
+        let held = FileIdentity(path)
+        Thread.detachNewThread { [weak self] in
+            while self != nil {
+                // A disk that fails says nothing of that.
+                if FileIdentity(path).map({ $0 != held }) ?? (errno == ENOENT) {
+                    logger.critical(
+                        "the data directory was removed or moved: the region ends", metadata: ["lock": "\(path)"])
+                    _exit(1)
+                }
+                usleep(200_000)
+            }
+        }
     }
 
     /// The process that holds the lock now, 0 if it does not say who it is, nil if nobody does.

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Foundation
+
+/// Keeps a copy of a data directory from what its original has elsewhere: it would write over that, and remove it.
+///
+/// The metadata know where they were last used. It is a copy if the same region is still there, and was moved if not. A copy on
+/// another machine is not told from a move.
+struct CopyCheck {
+    static let homeSetting = "home"
+
+    let directory: DataDirectory
+    let metadata: MetadataStore
+
+    /// - Parameter backups: the place that was named for them just now
+    func run(backups: String?) throws {
+        // Several machines have each other's metadata on purpose.
+        guard let home = try metadata.setting(Self.homeSetting), isCopy(of: DataDirectory(path: home)),
+            try metadata.hosts().isEmpty, let (place, remedy) = try shared(backups: backups)
+        else { return }
+        throw RegionError("\(directory.path) is a copy of \(home), and would use its \(place)", remedy: remedy)
+    }
+
+    private func isCopy(of other: DataDirectory) -> Bool {
+        FileIdentity(directory.path) != FileIdentity(other.path)
+            && FileManager.default.contentsEqual(atPath: directory.authorityFile, andPath: other.authorityFile)
+    }
+
+    private func shared(backups: String?) throws -> (place: String, remedy: String)? {
+        let replace = "if it is to take that one's place, move that away"
+        if let path = try metadata.nodes().compactMap(\.directory).first { return ("storage node in \(path)", replace) }
+        if let state = try metadata.setting(RegionSetup.stateSetting), state != RegionSetup.sqlite {
+            return ("state in \(state)", replace)
+        }
+        guard backups == nil, let address = try metadata.setting("backups") else { return nil }
+        return ("backups in \(address)", "name a place for its own with --backups")
+    }
+}
