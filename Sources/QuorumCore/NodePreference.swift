@@ -2,7 +2,7 @@
 
 public import VolumeModel
 
-/// The order in which nodes are asked for blocks: those of this machine first, then others, each beginning with another one each
+/// The order in which nodes are asked for blocks: one of this machine first, then others, beginning with another one each
 /// time, and those that failed lately at the end.
 ///
 /// A node that hangs would delay every read otherwise. A failure is forgotten after a while.
@@ -23,7 +23,9 @@ public struct NodePreference: Sendable {
         turn += 1
         func inTurn(_ nodes: [NodeID]) -> [NodeID] { nodes.indices.map { nodes[($0 + turn) % nodes.count] } }
         let remote = good.filter(isRemote)
-        return inTurn(good.filter { !remote.contains($0) }) + inTurn(remote) + bad
+        let local = inTurn(good.filter { !remote.contains($0) })
+        // Those of one machine hang together.
+        return Array(local.prefix(1)) + inTurn(remote) + Array(local.dropFirst()) + bad
     }
 
     public mutating func answered(_ node: NodeID) { failures[node] = nil }

@@ -32,7 +32,8 @@ extension DataDirectory {
         // Those that cannot be read are another borealis's.
         let settings = try? RoleConfiguration.load(configuration(role))
         // In a copy of a data directory they name the original's files.
-        for instance in settings?.instances ?? [] where settings?.lock == lock(of: role) {
+        let home = settings.flatMap { FileIdentity(($0.lock as NSString).deletingLastPathComponent) }
+        for instance in settings?.instances ?? [] where home == nil || home == FileIdentity(run) {
             Self.emptyInstance(instance.directory, of: instance.engine)
             // A user may have named it, and have put something there since.
             rmdir(instance.directory)

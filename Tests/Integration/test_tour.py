@@ -280,7 +280,8 @@ def test_a_copy_keeps_out_of_its_originals_backups(make_region):
     original.up("--no-demo", "--backups", original.directory.with_name("outside"))
     original.down()
     subprocess.run(["cp", "-a", original.directory, copy.directory], check=True)
-    refuse(copy, "--detach", says=["is a copy of", "outside", "--backups"])
+    for named in [[], ["--backups", original.directory.with_name("outside")]]:
+        refuse(copy, "--detach", *named, says=["is a copy of", "outside", "--backups"])
     shutil.rmtree(original.directory)
     copy.up("--no-demo")
 

@@ -73,6 +73,11 @@ import Testing
         }
         _ = try FileLock.acquire(directory.lock(of: mounts[0]))
         let running = try FileLock.acquire(directory.lock(of: mounts[1]))
+        let copy = DataDirectory(path: directory.path + "-copy")
+        defer { try? files.removeItem(atPath: copy.path) }
+        try files.copyItem(atPath: directory.path, toPath: copy.path)
+        copy.removeLeftovers(except: [])
+        #expect(mounts.allSatisfy { files.fileExists(atPath: directory.instance($0) + "/volume/base") })
         withExtendedLifetime(running) {
             directory.removeKilledMounts()
             #expect(left() == ["mount-2-7", "mount-3-7"])

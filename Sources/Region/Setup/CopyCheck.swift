@@ -33,7 +33,7 @@ struct CopyCheck {
         if let state = try metadata.setting(RegionSetup.stateSetting), state != RegionSetup.sqlite {
             return ("state in \(state)", replace)
         }
-        guard backups == nil, let address = try metadata.setting("backups") else { return nil }
+        guard let address = try metadata.setting("backups"), backups ?? address == address else { return nil }
         return ("backups in \(address)", "name a place for its own with --backups")
     }
 }
