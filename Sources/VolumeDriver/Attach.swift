@@ -87,9 +87,7 @@ extension VolumeDriver {
         let namespace = try readNamespace(at: recovered.vdl, required: required, recovered: recovered)
         core.withLock { core in
             core.required = required
-            core.vdl = recovered.vdl
-            core.epoch = recovered.epoch
-            core.writer = WriterMachine(recovered, lal: configuration.allocationLimit)
+            core.beginTenure(recovered, lal: configuration.allocationLimit)
             let filling = recovered.groups.last?.group ?? .namespace
             core.builder = BatchBuilder(
                 epoch: recovered.epoch, position: recovered.start, namespace: namespace,
@@ -105,7 +103,7 @@ extension VolumeDriver {
             core.phase = .attached
             core.prefetch = PrefetchPlan(budget: warm == nil ? prefetchBudget : 0)
         }
-        pump.start(name: "pump") { [self] in runPump() }
+        startPump()
         startKeeper()
         return attachment
     }
@@ -146,7 +144,7 @@ extension VolumeDriver {
         core.withLock { $0.namespace = namespace }
         let attachment = try mount(namespace, mode: UInt32(BX_MODE_LOCAL))
         core.withLock { $0.phase = .attached }
-        pump.start(name: "pump") { [self] in runPump() }
+        startPump()
         return attachment
     }
 

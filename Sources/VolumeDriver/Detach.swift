@@ -27,7 +27,7 @@ extension VolumeDriver {
         if core.withLock({ $0.phase }) == .attached, let inDoubt, awaitDurable(milliseconds: 10_000), keepingCache {
             let namespace = core.withLock { $0.builder?.namespace } ?? Namespace()
             if let attachment = kept(namespace, inDoubt: inDoubt) {
-                pump.start(name: "pump") { [self] in runPump() }
+                startPump()
                 startKeeper()
                 return attachment
             }

@@ -32,7 +32,9 @@ extension VolumeDriver {
     /// Without an entry for this long, the next one rings the doorbell.
     private static let idleNanoseconds: Int64 = 500_000_000
 
-    func runPump() {
+    func startPump() { pump.start(name: "pump") { [self] in runPump() } }
+
+    private func runPump() {
         bx_thread_is_commit_path()
         var lastWork = bx_monotonic_ns()
         var lastTick = lastWork

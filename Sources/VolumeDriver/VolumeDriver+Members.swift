@@ -11,6 +11,24 @@ extension VolumeDriver {
         perform(core.withLock { core in core.replacements.replace(old, by: new, in: &core.writer) })
     }
 
+    /// Takes the volume over without an engine or a cache, so that `replace` works while it has no writer. Blocks.
+    ///
+    /// - Parameter goesOn: as for `recoverAndDetach`
+    /// - Throws: if the takeover is given up; the driver is detached then
+    package func standIn(while goesOn: () -> Bool) throws {
+        do {
+            let recovered = try recover(while: goesOn) { _ in }
+            core.withLock { core in
+                core.beginTenure(recovered, lal: configuration.allocationLimit)
+                core.phase = .attached
+            }
+        } catch {
+            detach()
+            throw error
+        }
+        startPump()
+    }
+
     /// Forgets a node that has left.
     package func forget(_ node: NodeID) { core.withLock { $0.replacements.forget(node) } }
 }

@@ -54,6 +54,13 @@ package final class VolumeDriver: Sendable {
         var pin: MountPin?
         var preference = NodePreference()
         var isRingPrivate = false
+
+        /// Becomes the volume's writer where a recovery has left off.
+        mutating func beginTenure(_ recovered: RecoveredVolume, lal: UInt64) {
+            vdl = recovered.vdl
+            epoch = recovered.epoch
+            writer = WriterMachine(recovered, lal: lal)
+        }
     }
 
     struct Counters {

@@ -7,6 +7,7 @@ import shutil
 import sqlite3
 import subprocess
 
+import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
@@ -182,7 +183,33 @@ def test_lost_metadata(region):
 @pytest.mark.long("zones")
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_the_new_node_is_lost_before_the_end(make_region, layout):
-    """One cluster has b3 by then, and one that does not run still has b2."""
+    """One cluster has b3 by then, and one whose writer is cut off still has b2."""
+    region = make_region(layout=layout, arguments=["--no-api", "--group-bytes", "8M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
+    region.command("clone", "twin")
+    region.fault("partition-writer", "--cluster", "twin")
+    [place] = region.directory.glob("storage/*/b2")
+    lose(region, "b2")
+    assert "directory of b2" in region.command("volume", "replace", "b2", "--directory", place, check=False).stderr
+    with replacing(region, "b2", "b3"):
+        until("demo has b3", lambda: all(g["sets"] == [["a1", "a2", "b1", "b3", "c1", "c2"]] for g in stat(region)["groups"]))
+    assert "replace b3" in region.command("volume", "replace", "a1", check=False).stderr
+    lose(region, "b3")
+    with replacing(region, "b3", "b4") as command:
+        region.command("fault", "heal", check=False)
+        assert command.wait(120) == 0
+    until("b2 and b3 are gone", lambda: node_names(region) == ["a1", "a2", "b1", "b4", "c1", "c2"])
+    for cluster in "demo", "twin":
+        verified = json.loads(region.command("volume", "verify", "--cluster", cluster, "--json").stdout.splitlines()[-1])
+        assert verified["isSound"] and verified["copies"]["b4"] == verified["copies"]["a1"] > 0
+
+
+@pytest.mark.long("zones")
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
+    """One cluster is paused and one has no instance. Neither keeps the replacement waiting, and neither is started for it."""
     region = make_region(layout=layout, arguments=["--no-api", "--group-bytes", "8M"])
     region.up()
     with region.connect() as connection:
@@ -193,20 +220,25 @@ def test_the_new_node_is_lost_before_the_end(make_region, layout):
         region.order("removeInstance", instance="twin-1")
         return not (region.directory / "instances/twin-1").exists()
     until("twin has no instance", has_no_instance)
-    [place] = region.directory.glob("storage/*/b2")
+    region.down()
+    region.up("--pause-after", "1s")
+    region.wait("demo is paused", lambda s: s["clusters"][0]["status"] == "paused")
+    log = region.directory / "instances/demo-1/engine/postgres.log"
+    starts = log.read_text().count("starting PostgreSQL")
+
     lose(region, "b2")
-    assert "directory of b2" in region.command("volume", "replace", "b2", "--directory", place, check=False).stderr
-    with replacing(region, "b2", "b3"):
-        until("demo has b3", lambda: all(g["sets"] == [["a1", "a2", "b1", "b3", "c1", "c2"]] for g in stat(region)["groups"]))
-    assert "replace b3" in region.command("volume", "replace", "a1", check=False).stderr
-    lose(region, "b3")
-    with replacing(region, "b3", "b4") as command:
-        region.command("instance", "add", "--cluster", "twin")
-        assert command.wait(120) == 0
-    until("b2 and b3 are gone", lambda: node_names(region) == ["a1", "a2", "b1", "b4", "c1", "c2"])
-    for cluster in "demo", "twin":
-        verified = json.loads(region.command("volume", "verify", "--cluster", cluster, "--json").stdout.splitlines()[-1])
-        assert verified["isSound"] and verified["copies"]["b4"] == verified["copies"]["a1"] > 0
+    region.command("volume", "replace", "b2")
+    assert log.read_text().count("starting PostgreSQL") == starts > 0
+    until("the metadata follows", lambda: all(
+        sets == [["a1", "a2", "b1", "b3", "c1", "c2"]] for sets in recorded_groups(region).values()), 30)
+
+    # With two more nodes away, neither writer has a quorum without the new one.
+    for node in "a1", "a2":
+        region.fault("kill-node", node)
+    region.command("instance", "add", "--cluster", "twin")
+    for cluster in region.status()["clusters"]:
+        with psycopg.connect(cluster["writer"]["url"], autocommit=True) as connection:
+            assert connection.execute("DELETE FROM ballast WHERE body = repeat(md5(i::text), 30)").rowcount == 12000
 
 
 @pytest.mark.long("crash", "at once")

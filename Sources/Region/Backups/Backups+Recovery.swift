@@ -28,7 +28,7 @@ extension Backups {
         while true {
             let known = try reader.tail(reaching: .zero).lsn
             let copies = reader.segments(of: reader.survey().nodes).map(\.segment)
-            if !mayGetWriter(volume), copies.contains(where: { $0.scl > $0.vdl }), let end = try? recover(volume) {
+            if !setup.mayGetWriter(volume), copies.contains(where: { $0.scl > $0.vdl }), let end = try? recover(volume) {
                 return end
             }
             // Under a writer that is merely not heard the log goes on growing.
@@ -49,22 +49,9 @@ extension Backups {
         }
     }
 
-    /// Whether an instance runs on it, or is to. Also if that is not known.
-    private func mayGetWriter(_ volume: VolumeID) -> Bool {
-        guard let clusters = try? setup.metadata.clusters(), let instances = try? setup.metadata.instances() else {
-            return true
-        }
-        guard let cluster = clusters.first(where: { $0.volume == volume }), !cluster.isPaused else { return false }
-        return instances.contains { $0.cluster == cluster.id && $0.isRunning }
-    }
-
-    private func recover(_ volume: VolumeID) throws -> LSN? {
-        guard let record = try setup.metadata.volumes().first(where: { $0.id == volume }) else { return nil }
-        let key = try setup.keyring.unwrap(record.dataKey, context: VolumeKeys.context(volume))
-        let driver = try VolumeDriver(
-            DriverConfiguration(volume: volume, instance: "backup", directory: "", mode: .writer),
-            storage: setup.base("backup").remoteAccess(), keys: FixedVolumeKey(key), logger: logger)
+    private func recover(_ volume: VolumeID) throws -> LSN {
+        let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
         let deadline = ContinuousClock.now + Self.recoveryPatience
-        return try driver.recoverAndDetach { ContinuousClock.now < deadline && !mayGetWriter(volume) }
+        return try driver.recoverAndDetach { ContinuousClock.now < deadline && !setup.mayGetWriter(volume) }
     }
 }

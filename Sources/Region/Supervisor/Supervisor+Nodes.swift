@@ -148,6 +148,8 @@ extension Supervisor {
             do {
                 try noteGroups(instances(), &noted)
                 isBusy = try advanceReplacement()
+                // Only now: the metadata have got their last memberships.
+                if !isBusy { endStandIns() }
                 try removeLeaving()
             } catch {
                 logger.error("cannot look after the storage nodes", metadata: ["error": "\(error)"])
@@ -161,9 +163,8 @@ extension Supervisor {
     private func noteGroups(_ instances: [InstanceStatus], _ noted: inout [VolumeID: Set<GroupMembers>]) throws {
         var isNews = false
         defer { if isNews { try? setup.saveCopies() } }
-        for cluster in try setup.clusters() {
-            let writer = instances.first { $0.cluster == cluster.id && $0.part == .writer }
-            for group in writer?.driver?.members ?? [] where noted[cluster.volume]?.contains(group) != true {
+        for cluster in try setup.metadata.clusters() {
+            for group in members(of: cluster, instances) where noted[cluster.volume]?.contains(group) != true {
                 let membership = Membership(epoch: MembershipEpoch(group.epoch), sets: group.sets)
                 let record = GroupRecord(volume: cluster.volume, group: GroupID(group.group), membership: membership)
                 if try setup.metadata.save(record) { isNews = true }
@@ -193,6 +194,10 @@ extension Supervisor {
         }
         // Nobody is told of the new node any more once the old one leaves.
         guard isKnown else { return true }
+        do { try runStandIns(replacing: nodes.replaced, by: new.id) } catch {
+            replacementTrouble.withLock { $0 = "a volume without a writer: \(error)" }
+            return true
+        }
         replacementTrouble.withLock { $0 = nil }
         // Asked only now: a writer that has not known that a replacement was called off would say that nothing is left to be done.
         let instances = instances()
@@ -216,12 +221,8 @@ extension Supervisor {
         return try setup.metadata.clusters().flatMap { cluster -> [String] in
             // Its volume is empty, and its first instance gets one on the nodes that there are then.
             if cluster.state == .creating, !known.contains(where: { $0.cluster == cluster.id }) { return [] }
-            guard
-                let groups = instances.first(where: { $0.cluster == cluster.id && $0.part == .writer })?
-                    .driver?.members, !groups.isEmpty
-            else {
-                return ["\(cluster.id) is not running"]
-            }
+            let groups = members(of: cluster, instances)
+            guard !groups.isEmpty else { return ["the writer of \(cluster.id)"] }
             return groups.filter { $0.sets.count != 1 || !$0.sets[0].contains(new) }
                 .map { "\(cluster.id) g\($0.group)\($0.sets.count > 1 ? " (being filled)" : "")" }
         }

@@ -65,9 +65,7 @@ extension Supervisor {
             endpoints: endpoints.map {
                 PausePolicy.Endpoint(waiting: $0.waiting, quietMilliseconds: $0.quietMilliseconds)
             })
-        // Only a writer can give its volume's protection groups other nodes.
-        policy.isNeeded = try setup.metadata.nodes().contains { $0.state == .joining }
-        if memory.withLock({ $0.goingBack[cluster.id] != nil }) { policy.isNeeded = true }
+        policy.isNeeded = memory.withLock { $0.goingBack[cluster.id] != nil }
         return policy
     }
 

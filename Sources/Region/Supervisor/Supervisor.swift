@@ -64,6 +64,8 @@ package final class Supervisor: Sendable {
     let replacing = Mutex<Void>(())
     /// Why a replacement does not get on.
     let replacementTrouble = Mutex<String?>(nil)
+    /// Only the thread that watches the storage nodes changes them.
+    let standIns = Mutex(StandIns())
 
     struct Faults {
         var texts: [String] = []

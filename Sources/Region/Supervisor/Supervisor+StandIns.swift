@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Keyring
+internal import Synchronization
+internal import VolumeDriver
+internal import VolumeModel
+
+/// Replacing a storage node in volumes that have no writer.
+///
+/// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or without
+/// instances, the supervisor runs a *stand-in*: a driver with no engine and no cache, which appends nothing. A writer that starts
+/// meanwhile fences it and continues the change, as after any takeover.
+extension Supervisor {
+    /// The drivers that work towards one new node. They know the nodes that there were when they started.
+    struct StandIns {
+        var node: NodeID?
+        var drivers: [VolumeID: VolumeDriver] = [:]
+    }
+
+    /// A takeover that has no write quorum by then is tried again later.
+    private static let takeoverPatience: Duration = .seconds(20)
+
+    /// Gives every volume without a writer a stand-in, and ends those that are fenced or no longer needed. Blocks for takeovers.
+    ///
+    /// - Throws: if a volume cannot be taken over now
+    func runStandIns(replacing old: [NodeID], by new: NodeID) throws {
+        let unattended = try setup.metadata.clusters().map(\.volume).filter(isUnattended)
+        let isSameNode = standIns.withLock { exchange(&$0.node, with: new) == new }
+        endStandIns { !isSameNode || !unattended.contains($0.configuration.volume) || $0.isFenced }
+        for volume in unattended where standIns.withLock({ $0.drivers[volume] == nil }) {
+            let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
+            let deadline = ContinuousClock.now + Self.takeoverPatience
+            try driver.standIn { ContinuousClock.now < deadline && !isEnding && isUnattended(volume) }
+            driver.replace(old, by: new)
+            standIns.withLock { $0.drivers[volume] = driver }
+        }
+    }
+
+    func endStandIns(where isOver: (VolumeDriver) -> Bool = { _ in true }) {
+        for (volume, driver) in standIns.withLock({ $0.drivers }) where isOver(driver) {
+            standIns.withLock { $0.drivers[volume] = nil }
+            driver.detach()
+        }
+    }
+
+    /// The members of a cluster's protection groups, according to its writer or its stand-in; empty if it has neither.
+    func members(of cluster: ClusterRecord, _ instances: [InstanceStatus]) -> [GroupMembers] {
+        let writer = instances.first { $0.cluster == cluster.id && $0.part == .writer }
+        return (writer?.driver ?? standIns.withLock { $0.drivers[cluster.volume] }?.status())?.members ?? []
+    }
+
+    /// Whether a cluster's volume has data, and no writer runs on it or is about to.
+    private func isUnattended(_ volume: VolumeID) -> Bool {
+        guard let cluster = try? setup.metadata.clusters().first(where: { $0.volume == volume }),
+            cluster.state != .creating, cluster.writer.flatMap({ heard(of: $0) }) == nil
+        else { return false }
+        return !setup.mayGetWriter(volume) || setup.keyObstacle(to: cluster) != nil
+    }
+}
