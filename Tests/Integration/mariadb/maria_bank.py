@@ -4,7 +4,7 @@
 Of each serial number a client knows one of: *acknowledged* (COMMIT returned: it must be there exactly once, for ever),
 *doubtful* (COMMIT was sent, no answer came: once or not at all, and then for good), *refused* (it must not be there).
 For XA the acknowledgement of PREPARE counts already: such a transaction must be found prepared, and is then committed. Not
-so with the binlog on and the settings of a cluster: ARCHITECTURE.md says why, and there the COMMIT counts.
+so with the binlog on and the settings of a cluster: there the COMMIT counts (see docs/internals/mariadb.md).
 Beside them a client makes, changes and drops tables of every kind.
 """
 
