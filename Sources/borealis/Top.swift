@@ -12,7 +12,7 @@ struct Top: ParsableCommand {
         abstract: "Watch an instance for some seconds, and show what its sessions are busy with.",
         discussion: """
             Load is the average number of sessions that are in a statement. What is more than there are processors waits. \
-            Performance Insights keeps the same for weeks: see docs/api.md.
+            Performance Insights keeps the same for weeks: see docs/api/monitoring.md.
             """)
 
     /// InnoDB tells anew of its transactions after a tenth of a second in which nobody has asked.
