@@ -56,6 +56,10 @@ public enum LayerCoreError: Error, Hashable, Sendable {
     case badRecord(RecordTrouble)
     /// An opened chunk does not have the documented layout.
     case badChunk
+    /// Versions that a read at this LSN needs were collected.
+    case notRetained(LSN)
+    /// A batch does not follow what is in the layers.
+    case brokenChain(expected: LSN, found: LSN)
 }
 
 /// Which record was malformed, and how.

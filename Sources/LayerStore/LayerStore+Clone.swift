@@ -67,7 +67,8 @@ extension LayerStore {
             try writer.append(StoredChunk(chunk))
         }
         var merge = LayerMerge(
-            image: nil, deltas: [try cursor([delta], BlockKey.lowest...BlockKey.highest)], tombstones: TombstoneSet(),
+            image: nil, deltas: [try reader.cursor([delta], BlockKey.lowest...BlockKey.highest)],
+            tombstones: TombstoneSet(),
             after: .zero, through: lsn)
         // Without points it puts nothing together.
         var entries = DeltaThinner(points: [])
@@ -78,7 +79,7 @@ extension LayerStore {
             try entries.append(group, append)
         }
         try entries.flush(append)
-        var zeros = try tombstones([delta]).sorted.filter { $0.lsn <= lsn }
+        var zeros = try reader.tombstones([delta]).sorted.filter { $0.lsn <= lsn }
         try ChunkRows.emit(tombstones: &zeros, append)
         for index in delta.file.chunks(of: .records) {
             let records = try Self.records(try delta.file.chunk(index), upTo: lsn)

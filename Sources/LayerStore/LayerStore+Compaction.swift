@@ -86,7 +86,7 @@ extension LayerStore {
     private func goneBytes(of set: LayerSet, through lsn: LSN) throws -> UInt64 {
         let deltas = set.deltas.filter { $0.layer.end <= lsn }
         // Of each file the one that leaves least.
-        let cuts = try tombstones(deltas).sorted.filter { $0.to == Tombstone.endless }.map { ($0.file, $0) }
+        let cuts = try reader.tombstones(deltas).sorted.filter { $0.to == Tombstone.endless }.map { ($0.file, $0) }
         var bytes: UInt64 = 0
         for cut in Dictionary(cuts, uniquingKeysWith: { $0.from < $1.from ? $0 : $1 }).values {
             let first = BlockKey(file: cut.file, block: cut.from / UInt64(BlockKey.blockBytes))
@@ -125,46 +125,24 @@ extension LayerStore {
     private func makeImages(
         _ set: LayerSet, _ twins: LayerTwins, _ run: [LayerDescriptor], _ points: [LSN], advanced: [UInt32]
     ) throws -> CompactionWork {
-        guard let target = points.last, let head = run.first, let tail = run.last else { return .none }
-        let keys = head.first...tail.last
-        let old = set.images.filter { live in run.contains { $0.number == live.layer.number } }
-        let deltas = set.deltas.filter { $0.layer.end > head.through && $0.layer.start < target }
-        // A pin that these cannot be read at any more is lost already.
-        let sources = run + deltas.map(\.layer)
-        let readable = points.dropLast().filter { point in sources.allSatisfy { $0.answers(point) } } + [target]
-        var merge = LayerMerge(
-            image: old.isEmpty ? nil : try cursor(old, keys), deltas: try deltas.map { try cursor([$0], keys) },
-            tombstones: try tombstones(deltas), after: head.through, through: target)
+        guard let target = points.last, let end = run.last?.last else { return .none }
         var made: [[LiveLayer?]] = []
         do {
-            var builder = ImageLayerBuilder(points: readable)
             var writer = try twins.newWriter()
-            var first = keys.lowerBound
-            func close(_ last: BlockKey) throws {
-                try builder.flush { try writer.append($0) }
-                let layer = LayerDescriptor(
-                    number: 0, kind: .image, start: target, end: target, first: first, last: last,
-                    points: Array(readable.dropLast()))
-                made.append(try writer.finish(layer))
-            }
-            while let group = try merge.next() {
-                if writer.bytes >= limits.imageBytes {
-                    try close(group.key.predecessor)
-                    writer = try twins.newWriter()
-                    first = group.key
-                }
-                try builder.append(group) { try writer.append($0) }
-            }
-            try close(keys.upperBound)
+            try set.writeImages(
+                of: run, at: points, reader: reader, isFull: { writer.bytes >= limits.imageBytes },
+                emit: { try writer.append($0) },
+                finish: { layer in
+                    made.append(try writer.finish(layer))
+                    if layer.last < end { writer = try twins.newWriter() }
+                })
         } catch {
             twins.discard(made)
             throw error
         }
         try twins.commit(made) { set, made, own in
-            set.remove(own(run.map(\.number)))
-            set.images += made
+            set.replace(own(run.map(\.number)), with: made)
             set.note(advanced: own(advanced), through: target)
-            set.sort()
         }
         return .image
     }
@@ -198,14 +176,10 @@ extension LayerStore {
         }
         let old = set.namespaces.map(\.layer.number).filter { !kept.contains($0) }
         try twins.commit(made) { set, made, own in
-            set.remove(own(gone.map(\.layer.number) + old))
-            set.namespaces += made
-            set.retiredLSN = max(set.retiredLSN, target)
-            set.timelineBase = base
+            set.replace(own(old), with: made)
             set.note(advanced: own(advanced), through: target)
-            // Pins that are gone; the entries kept for them go when the image is next rewritten.
-            for index in set.images.indices { set.images[index].layer.points.removeAll { !points.contains($0) } }
-            set.sort()
+            set.retire(through: target, keeping: points)
+            set.timelineBase = base
         }
         return .retire
     }
@@ -220,11 +194,7 @@ extension LayerStore {
         let made = try writeNamespace(try namespace(in: set, at: lsn).1, at: lsn, twins)
         // Those of the last round stand for deltas that are gone.
         let former = set.namespaces.filter { $0.layer.end > set.retiredLSN }.map(\.layer.number)
-        try twins.commit([made]) { set, made, own in
-            set.remove(own(former))
-            set.namespaces += made
-            set.sort()
-        }
+        try twins.commit([made]) { set, made, own in set.replace(own(former), with: made) }
         return .snapshot
     }
 
@@ -233,26 +203,9 @@ extension LayerStore {
     private func merge(
         _ set: LayerSet, _ twins: LayerTwins, _ run: [LayerDescriptor], _ points: [LSN]
     ) throws -> CompactionWork {
-        guard let head = run.first, let tail = run.last else { return .none }
-        let old = set.deltas.filter { live in run.contains { $0.number == live.layer.number } }
-        let all = BlockKey.lowest...BlockKey.highest
-        var zeros = try tombstones(old)
-        var merge = LayerMerge(
-            image: nil, deltas: try old.map { try cursor([$0], all) }, tombstones: zeros, after: .zero,
-            through: LSN(.max))
+        let old = set.listed(run)
         let writer = try twins.newWriter()
-        var thinner = DeltaThinner(points: points)
-        var first: BlockKey?
-        var last = BlockKey.lowest
-        while let group = try merge.next() {
-            if first == nil { first = group.key }
-            last = group.key
-            try thinner.append(group) { try writer.append($0) }
-        }
-        try thinner.flush { try writer.append($0) }
-        var rows = zeros.sorted
-        zeros = TombstoneSet()
-        try ChunkRows.emit(tombstones: &rows) { try writer.append($0) }
+        let layer = try set.writeDelta(merging: run, at: points, reader: reader) { try writer.append($0) }
         for kind in [ChunkKind.records, .timeline] {
             for live in old {
                 for index in live.file.chunks(of: kind) {
@@ -261,41 +214,8 @@ extension LayerStore {
                 }
             }
         }
-        let made = try writer.finish(
-            LayerDescriptor(
-                number: 0, kind: .delta, start: head.start, end: tail.end, first: first ?? .lowest, last: last,
-                points: LayerDescriptor.points(merging: run, at: points)))
-        try twins.commit([made]) { set, made, own in
-            set.remove(own(run.map(\.number)))
-            set.deltas += made
-            set.sort()
-        }
+        let made = try writer.finish(layer)
+        try twins.commit([made]) { set, made, own in set.replace(own(run.map(\.number)), with: made) }
         return .merge
-    }
-
-    // MARK: - Reading layers through
-
-    /// The entries of layers that follow each other in key order. Goes past the cache.
-    func cursor(_ layers: [LiveLayer], _ keys: ClosedRange<BlockKey>) throws -> EntryCursor {
-        var chunks: [(LayerFile, Int)] = []
-        for live in layers {
-            try live.checkWhole()
-            for index in live.file.entryChunks(keys) { chunks.append((live.file, index)) }
-        }
-        var next = chunks.makeIterator()
-        return try EntryCursor(keys) {
-            guard let (file, index) = next.next() else { return nil }
-            return try file.chunk(index)
-        }
-    }
-
-    func tombstones(_ deltas: [LiveLayer]) throws -> TombstoneSet {
-        var set = TombstoneSet()
-        for live in deltas {
-            for index in live.file.chunks(of: .tombstones) {
-                for row in try Tombstone.decode(try live.file.chunk(index)) { set.insert(row) }
-            }
-        }
-        return set
     }
 }

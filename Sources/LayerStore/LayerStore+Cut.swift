@@ -10,20 +10,17 @@ package import VolumeModel
 /// The nodes of a host that stand at the same place share one, for the work is the same; each seals it under its own key.
 package struct LayerDraft {
     fileprivate struct Layer {
-        var start: LSN
-        var end: LSN
-        /// First and last key of the entries.
-        var keys: ClosedRange<BlockKey>
+        var descriptor: LayerDescriptor
         var chunks: [StoredChunk]
     }
 
     /// Where a store has to stand to take it.
     fileprivate let layeredLSN: LSN
     fileprivate let previousEnd: LSN
-    fileprivate var layers: [Layer] = []
+    fileprivate let layers: [Layer]
     /// Where the store stands afterwards.
-    package fileprivate(set) var end: LSN
-    fileprivate var lastEnd: LSN
+    package let end: LSN
+    fileprivate let lastEnd: LSN
 }
 
 extension LayerStore {
@@ -48,33 +45,19 @@ extension LayerStore {
     /// Sorts the batches into layers; see `cut(batches:upTo:)`. Writes nothing.
     package func draft(batches: [(BatchHeader, ByteBuffer)], upTo: LSN) throws -> LayerDraft {
         let now = current
-        var draft = LayerDraft(
-            layeredLSN: now.layeredLSN, previousEnd: now.previousEnd, end: max(upTo, now.layeredLSN),
-            lastEnd: now.previousEnd)
-        var start = now.layeredLSN
-        var builder = DeltaLayerBuilder()
-        func close(_ end: LSN) throws {
-            var chunks: [StoredChunk] = []
-            let keys = try builder.build { chunks.append(StoredChunk($0)) } ?? BlockKey.lowest...BlockKey.lowest
-            if !chunks.isEmpty { draft.layers.append(.init(start: start, end: end, keys: keys, chunks: chunks)) }
-            builder = DeltaLayerBuilder()
-            start = end
-        }
+        var layers: [LayerDraft.Layer] = []
+        var chunks: [StoredChunk] = []
         do {
-            for (header, payload) in batches where header.end > now.previousEnd {
-                guard header.previous == draft.lastEnd else {
-                    throw LayerStoreError.brokenChain(expected: draft.lastEnd, found: header.previous)
-                }
-                if header.end > upTo { break }
-                try builder.add(header, payload)
-                draft.lastEnd = header.end
-                if UInt64(builder.bytes) >= limits.deltaBytes { try close(header.end) }
-            }
-            if builder.bytes > 0 { try close(draft.end) }
+            let (end, lastEnd) = try now.writeDeltas(
+                of: batches, upTo: upTo, deltaBytes: limits.deltaBytes, emit: { chunks.append(StoredChunk($0)) },
+                finish: { layers.append(.init(descriptor: $0, chunks: exchange(&chunks, with: []))) })
+            return LayerDraft(
+                layeredLSN: now.layeredLSN, previousEnd: now.previousEnd, layers: layers, end: end, lastEnd: lastEnd)
+        } catch LayerCoreError.brokenChain(let expected, let found) {
+            throw LayerStoreError.brokenChain(expected: expected, found: found)
         } catch LayerCoreError.badRecord(let trouble) {
             throw LayerStoreError.badRecord(trouble)
         }
-        return draft
     }
 
     /// Writes the layers of a draft; durable on return.
@@ -102,9 +85,6 @@ extension LayerStore {
     private func write(_ draft: LayerDraft.Layer) throws -> LiveLayer {
         let writer = try newWriter()
         for chunk in draft.chunks { try writer.append(chunk) }
-        return try writer.finish(
-            LayerDescriptor(
-                number: 0, kind: .delta, start: draft.start, end: draft.end, first: draft.keys.lowerBound,
-                last: draft.keys.upperBound))
+        return try writer.finish(draft.descriptor)
     }
 }

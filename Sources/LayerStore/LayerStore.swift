@@ -107,12 +107,9 @@ package final class LayerStore: Sendable {
     /// there pins it first and asks then: so either the change is told of the pin, or the answer is of the change.
     package func isReadable(at lsn: LSN) -> Bool {
         let (set, coming) = state.withLock { ($0.set, $0.coming) }
-        return isReadable(at: lsn, in: set) && (coming.map { isReadable(at: lsn, in: $0) } ?? true)
+        return set.isReadable(at: lsn, in: identity.group) && (coming?.isReadable(at: lsn, in: identity.group) ?? true)
     }
 
-    private func isReadable(at lsn: LSN, in set: LayerSet) -> Bool {
-        set.all.map(\.layer).answer(lsn, in: identity.group, retired: set.retiredLSN)
-    }
     package var layers: [LayerDescriptor] { current.all.map(\.layer) }
 
     // MARK: - Changing the set
@@ -148,8 +145,7 @@ package final class LayerStore: Sendable {
             // Before the pins are asked for: see `isReadable`.
             state.withLock { $0.coming = new }
             defer { state.withLock { $0.coming = nil } }
-            let isOvertaken = pins().contains { isReadable(at: $0, in: old) && !isReadable(at: $0, in: new) }
-            if isOvertaken { throw OvertakenStep() }
+            if new.loses(pins(), of: old, in: identity.group) { throw OvertakenStep() }
             let below = next.addingReportingOverflow(Self.numbersAhead)
             let numbersBelow = below.overflow ? UInt32.max : below.partialValue
             try write(new.manifest(numbersBelow: numbersBelow))

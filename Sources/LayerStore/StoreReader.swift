@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import LayerCore
+internal import NIOCore
+internal import VolumeModel
+
+/// Looks into a store's layer files: reads go through the chunk cache, compaction goes past it.
+struct StoreReader: LayerReader {
+    typealias File = LayerFile
+
+    let store: LayerStore
+
+    func scan(_ live: LiveLayer, _ keys: ClosedRange<BlockKey>, _ body: (BlockEntry) -> Void) throws {
+        try live.checkWhole()
+        for index in live.file.entryChunks(keys) {
+            let chunk = try store.chunk(live.file, index)
+            try checked(live, index) { () throws(LayerCoreError) in try BlockEntry.scan(chunk, keys, body) }
+        }
+    }
+
+    func tombstones(of file: FileID, in live: LiveLayer) throws -> [Tombstone] {
+        try live.file.tombstoneChunks(file).flatMap { index in
+            let chunk = try store.chunk(live.file, index)
+            return try checked(live, index) { () throws(LayerCoreError) in try Tombstone.rows(of: file, in: chunk) }
+        }
+    }
+
+    func cursor(_ layers: [LiveLayer], _ keys: ClosedRange<BlockKey>) throws -> EntryCursor {
+        var chunks: [(LayerFile, Int)] = []
+        for live in layers {
+            try live.checkWhole()
+            for index in live.file.entryChunks(keys) { chunks.append((live.file, index)) }
+        }
+        var next = chunks.makeIterator()
+        return try EntryCursor(keys) {
+            guard let (file, index) = next.next() else { return nil }
+            return try file.chunk(index)
+        }
+    }
+
+    func tombstones(_ deltas: [LiveLayer]) throws -> TombstoneSet {
+        var set = TombstoneSet()
+        for live in deltas {
+            for index in live.file.chunks(of: .tombstones) {
+                for row in try Tombstone.decode(try live.file.chunk(index)) { set.insert(row) }
+            }
+        }
+        return set
+    }
+
+    private func checked<R>(
+        _ live: LiveLayer, _ chunk: Int, _ body: () throws(LayerCoreError) -> R
+    ) throws(LayerStoreError) -> R {
+        do { return try body() } catch {
+            throw .damaged(layer: live.layer.number, chunk: UInt32(chunk), what: "malformed")
+        }
+    }
+}
+
+extension LayerStore {
+    var reader: StoreReader { StoreReader(store: self) }
+}
