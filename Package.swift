@@ -163,7 +163,9 @@ let package = Package(
             ],
             swiftSettings: management),
         .target(
-            name: "SimulationKit", dependencies: ["QuorumCore", "SegmentCore", "VolumeModel"], swiftSettings: house),
+            name: "SimulationKit",
+            dependencies: ["QuorumCore", "SegmentCore", "LayerCore", "LogWire", "VolumeModel", "CBorealis", nioCore],
+            swiftSettings: house),
         // The codecs as a filter: tests hold them against botocore's.
         .executableTarget(name: "codecprobe", dependencies: ["AWSProtocol"], swiftSettings: house),
         .executableTarget(name: "simulate", dependencies: ["SimulationKit", arguments], swiftSettings: house),

@@ -10,6 +10,7 @@ internal import VolumeModel
 /// - A takeover's end is at or beyond the history's end, and its own past is that history (nothing lost, prefix order).
 /// - No LSN is used twice; no epoch has two writers.
 /// - What a segment calls complete is, part for part and byte for byte, the history of its group (nothing annulled is seen).
+/// - A read gives what the history says at its LSN; no LSN is collected while it is recent or under a lease (`Oracle+Reads`).
 final class Oracle {
     struct Part {
         var header: BatchHeader

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import LayerCore
 internal import QuorumCore
 internal import SegmentCore
 internal import VolumeModel
@@ -27,8 +28,13 @@ final class SimulatedNode {
     var flushTime = 900
     /// Its clock's rate, in quarters.
     var clockRate = 4
+    /// In memory only: after a restart nothing is collected until its clock shows `graceUntil`.
+    var pins = ReadPins()
+    var graceUntil: Int64 = 0
 
     init(id: NodeID) { self.id = id }
+
+    func clock(at now: UInt64) -> Int64 { Int64(now) * Int64(clockRate) / 4 }
 }
 
 /// A driver: first recovering, then writing, at last stopped.
@@ -63,6 +69,7 @@ enum Parcel {
     /// Like an `install` from a driver, but the node makes the segment if it has none.
     case create(GroupID, Tenure, from: Peer)
     case toDriver(Int, GroupID, NodeID, SegmentReply, payload: UInt64)
+    case call(Simulation.MountCall)
 }
 
 /// What happens at a point of virtual time.
@@ -73,6 +80,7 @@ enum SimulationEvent {
     case nodeTick(node: Int, life: Int)
     case driverTick(Int)
     case driverAppend(Int)
+    case mountTick(Int)
     case restart(node: Int, life: Int)
     case snapshot(node: Int, life: Int, GroupID, from: Int)
     case fault

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import LayerCore
+internal import NIOCore
 internal import SegmentCore
 internal import VolumeModel
 
@@ -26,7 +28,11 @@ final class SimulatedSegment {
     var flushing = 0
     /// Payloads of the parts above the floor, by end.
     var payloads: [LSN: UInt64] = [:]
-    var layers: [Oracle.Part] = []
+    var layers = LayerMap<MemoryLayer>()
+    var compaction = Simulation.Compaction.idle
+    /// For the oracle: the parts that went into the layers, and the leases that were granted on them.
+    var layered: [Oracle.Part] = []
+    var leases: [Oracle.Lease] = []
     /// Parts whose record has rotted, unknown to the machine.
     var rotten: [LSN] = []
     /// Up to here the oracle has compared this segment's history.
@@ -72,22 +78,31 @@ final class SimulatedSegment {
             }
             machine.replay(record.record)
         }
+        compaction = .idle
         checked = .zero
     }
 
-    /// Makes layers of what is history, as far as it can be read.
-    /// - Returns: how many parts
-    func layer(upTo lsn: LSN, into actions: inout [SegmentAction]) -> Int {
-        let parts = machine.history(after: machine.floor.lsn, upTo: min(lsn, machine.complete))
-        if let bad = parts.first(where: { rotten.contains($0.end) }) {
-            lose(bad.end, into: &actions)
-            return 0
-        }
-        for header in machine.layered(upTo: lsn, into: &actions) {
+    /// Tells the machine what the layers hold: after a cut, and at start-up.
+    func noteLayers(into actions: inout [SegmentAction]) {
+        for header in machine.layered(upTo: layers.layeredLSN, last: layers.previousEnd, into: &actions) {
             let payload = payloads.removeValue(forKey: header.end) ?? 0
-            if header.end > layers.last?.header.end ?? .zero { layers.append(.init(header: header, payload: payload)) }
+            if header.end > layered.last?.header.end ?? .zero {
+                layered.append(.init(header: header, payload: payload))
+            }
         }
-        return parts.count
+        if case .idle = compaction { compaction = .due }
+    }
+
+    /// A file's blocks as of an LSN, from the layers and the log's tail.
+    func read(_ file: FileID, at lsn: LSN, complete: LSN) throws -> [ByteBuffer?] {
+        let tail = TailIndex()
+        let limit = max(complete, machine.complete)
+        for header in machine.history(after: machine.floor.lsn, asOf: lsn) where header.end <= limit {
+            tail.append(header, Oracle.Part(header: header, payload: payloads[header.end] ?? 0).records)
+        }
+        let range = 0..<UInt64(Edit.blocks)
+        let newest = try tail.versions(file: file, blocks: range, at: lsn)
+        return try layers.blocks(file: file, range: range, at: lsn, tail: newest, reader: MemoryLayer.Reader())
     }
 
     /// A part turned out to be unreadable.
@@ -115,9 +130,9 @@ final class SimulatedSegment {
         var found: [Oracle.Part] = []
         let floor = machine.floor.lsn
         if after < floor {
-            var index = layers.count
-            while index > 0, layers[index - 1].header.end > after { index -= 1 }
-            found = layers[index...].filter { $0.header.end <= min(floor, upTo) }
+            var index = layered.count
+            while index > 0, layered[index - 1].header.end > after { index -= 1 }
+            found = layered[index...].filter { $0.header.end <= min(floor, upTo) }
         }
         for header in machine.history(after: max(after, floor), upTo: upTo) {
             found.append(.init(header: header, payload: payloads[header.end] ?? 0))

@@ -9,6 +9,7 @@ extension Simulation {
     private static let patience: UInt64 = 30_000_000
 
     func conclude() {
+        if !options.beyondPromise, random.chance(1, in: 4) { strikeFlushes() }
         if !options.beyondPromise, random.chance(1, in: 2) { strikeTakeover() }
         heal()
         let before = oracle.end
@@ -36,6 +37,14 @@ extension Simulation {
             for _ in 0..<64 where oracle.violation == nil { _ = step() }
         }
         if oracle.violation == nil, !hasConverged { oracle.stall("segments did not converge: \(divergence)") }
+    }
+
+    /// All disks stall, and then the power fails: the newest batches have reached every node and no disk.
+    private func strikeFlushes() {
+        let until = now + 10000
+        for node in nodes { node.fullUntil = max(node.fullUntil, until) }
+        while oracle.violation == nil, now < until, step() {}
+        powerFailure()
     }
 
     /// The last fault: disks are lost while a driver takes over, and no other one comes that would find things easier.

@@ -46,7 +46,7 @@ extension Simulation {
     }
 
     /// All hosts lose power at once, with whatever had not been flushed.
-    private func powerFailure() {
+    func powerFailure() {
         totals.powerFailures += 1
         note("power failure")
         for index in nodes.indices { crash(index, for: random.pick(1000...20000), losingAll: random.chance(1, in: 2)) }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import LayerCore
 internal import SegmentCore
 internal import VolumeModel
 
@@ -32,7 +33,7 @@ extension Simulation {
         swap(&actions, &self.actions)
     }
 
-    func tick(_ segment: SimulatedSegment, at index: Int) {
+    func tick(_ segment: SimulatedSegment, at index: Int) throws {
         var actions: [SegmentAction] = []
         // A host leaves settled segments alone for minutes; a run lasts seconds.
         if !segment.machine.isSettled || random.chance(1, in: 20) {
@@ -41,9 +42,9 @@ extension Simulation {
         let retained = segment.machine.complete
         // Layers follow the history at a distance, so that gossip mostly finds headers.
         if !isQuiet, random.chance(1, in: 6), retained > segment.machine.floor.lsn.advanced(by: 2000) {
-            let target = LSN(retained.value - UInt64(random.pick(0...1500)))
-            totals.layered += segment.layer(upTo: target, into: &actions)
+            try cut(segment, lag: max(0, random.pick(-500...1500)), into: &actions)
         }
+        try compact(segment, at: nodes[index])
         if random.chance(1, in: 12) { segment.recycle() }
         perform(&actions, of: segment, at: index, payload: 0)
     }
@@ -178,6 +179,7 @@ extension Simulation {
             let open = segment.journal.count - segment.flushed
             let kept = open > 0 && !losingAll ? random.pick(0...open) : 0
             totals.tornRecords += open - kept
+            if case .written = segment.compaction { totals.crashedSteps += 1 }
             segment.crash(keeping: kept)
             segment.restart()
             // The host finds its segments in the journal.
@@ -191,24 +193,15 @@ extension Simulation {
         guard node.life == life, !node.isUp else { return }
         mix(4, UInt64(index))
         node.isUp = true
+        node.pins = ReadPins()
+        node.graceUntil = node.clock(at: now) + 2 * Self.lease
         if let replacement, node.id != replacement.old, node.id != replacement.new { totals.returnsInChange += 1 }
         scheduleTick(index)
-        for segment in node.segments.compactMap({ $0 }) { inspect(segment) }
+        for segment in node.segments.compactMap({ $0 }) {
+            var actions: [SegmentAction] = []
+            segment.noteLayers(into: &actions)
+            perform(&actions, of: segment, at: index, payload: 0)
+        }
         reinstate(index)
-    }
-
-    func copySnapshot(_ index: Int, _ life: Int, _ group: GroupID, _ source: Int) {
-        let place = Int(group.value)
-        guard nodes[index].life == life, nodes[index].isUp, nodes[source].isUp,
-            let segment = nodes[index].segments[place],
-            let origin = nodes[source].segments[place]
-        else { return }
-        var actions: [SegmentAction] = []
-        let floor = origin.machine.floor
-        let layers = origin.layers.filter { $0.header.end <= floor.lsn }
-        guard segment.machine.installSnapshot(floor, into: &actions) else { return }
-        totals.snapshots += 1
-        segment.layers = layers
-        perform(&actions, of: segment, at: index, payload: 0)
     }
 }

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import LayerCore
 internal import QuorumCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// One volume, its storage nodes and its drivers, in virtual time: the machines that ship, on a disk and a network that
+/// One volume, its storage nodes, drivers and mounts, in virtual time: the machines that ship, on a disk and a network that
 /// fail as a seed says.
 ///
 /// Time is in microseconds. One thread, one queue of events, one random generator; nothing walks a dictionary or a set.
 /// After each event the oracle compares what the segment touched calls complete, and whatever a driver announced.
+/// It also judges every read, and every LSN that a segment has collected.
 ///
 /// Faults, within the promise: messages lost, late, doubled, reordered; one-way partitions; crashes of nodes and drivers,
 /// with un-flushed writes lost; drivers that pause and wake as zombies; rivals for one epoch; flushes that fail and disks
@@ -28,6 +30,12 @@ package final class Simulation {
     var now: UInt64 = 0
     var nodes: [SimulatedNode] = []
     var drivers: [SimulatedDriver] = []
+    var mounts: [Mount?] = [nil, nil]
+    let layerWriter = MemoryLayer.Writer()
+    /// Tiny, so that a few hundred batches go through several rounds of images.
+    var limits = CompactionLimits()
+    /// How much of the log stays readable at every LSN.
+    var historyBytes = 0
     /// The driver that the control plane wants, and the newest epoch that it knows of.
     var wanted: Int?
     var knownEpoch = VolumeEpoch.none
@@ -108,6 +116,10 @@ package final class Simulation {
                 node.segments[place] = segment
             }
         }
+        (limits.deltaBytes, limits.imageBytes, limits.roundBytes) = (1000, 400, 4000)
+        (limits.deltas, limits.mergeWidth) = (random.pick(2...4), random.pick(2...4))
+        historyBytes = random.pick([0, 1000, 4000, 16000])
+        for id in mounts.indices { queue.schedule(.mountTick(id), at: 0) }
         for index in nodes.indices { scheduleTick(index) }
         queue.schedule(.spawn, at: 0)
         queue.schedule(.fault, at: UInt64(random.pick(1000...40000)))
@@ -131,24 +143,25 @@ package final class Simulation {
         guard let (time, event) = queue.next() else { return false }
         now = time
         totals.events += 1
-        handle(event)
+        do { try handle(event) } catch { oracle.fail("layers failed: \(error)") }
         return true
     }
 
-    private func handle(_ event: SimulationEvent) {
+    private func handle(_ event: SimulationEvent) throws {
         switch event {
-        case .deliver(let parcel, let node, let disk): deliver(parcel, node: node, disk: disk)
+        case .deliver(let parcel, let node, let disk): try deliver(parcel, node: node, disk: disk)
         case .flushed(let node, let life): flushEnded(node, life)
         case .nodeTick(let index, let life):
             mix(3, UInt64(index))
             let node = nodes[index]
             guard node.life == life, node.isUp else { return }
             scheduleTick(index)
-            for segment in node.segments.compactMap({ $0 }) { tick(segment, at: index) }
+            for segment in node.segments.compactMap({ $0 }) { try tick(segment, at: index) }
         case .driverTick(let id): driverTick(drivers[id])
         case .driverAppend(let id): driverAppend(drivers[id])
+        case .mountTick(let id): mountTick(id)
         case .restart(let node, let life): restart(node, life)
-        case .snapshot(let node, let life, let group, let source): copySnapshot(node, life, group, source)
+        case .snapshot(let node, let life, let group, let source): try copySnapshot(node, life, group, source)
         case .fault: fault()
         case .spawn: spawn()
         }
@@ -195,7 +208,7 @@ package final class Simulation {
         return UInt64(random.pick(80...400))
     }
 
-    private func deliver(_ parcel: Parcel, node: Int, disk: Int) {
+    private func deliver(_ parcel: Parcel, node: Int, disk: Int) throws {
         guard nodes[node].disk == disk else { return }
         switch parcel {
         case .toSegment(let group, let message, let payload, let peer):
@@ -212,6 +225,9 @@ package final class Simulation {
             deliver(.install(tenure), to: node, group, payload: 0, from: peer)
         case .toDriver(let id, let group, let node, let reply, let payload):
             deliver(reply, to: drivers[id], group, from: node, payload: payload, parcel: parcel)
+        case .call(let call):
+            guard nodes[node].isUp else { return }
+            try answer(call, at: nodes[node])
         }
     }
 }

@@ -5,6 +5,7 @@ package import SegmentCore
 /// What to simulate.
 package struct SimulationOptions: Sendable {
     package var rules = SafetyRules.all
+    var layerRules = LayerRules()
     /// Lose more copies than the quorums survive. Then service may end, but nothing acknowledged may be lost in silence.
     package var beyondPromise = false
     /// How many batches a seed writes at least before its faults stop.
@@ -21,8 +22,12 @@ package struct SimulationOptions: Sendable {
             rules.writeQuorum = number
             return true
         }
-        guard let (_, path) = SafetyRules.switches.first(where: { $0.name == name }), value == "on" || value == "off"
-        else { return false }
+        guard value == "on" || value == "off" else { return false }
+        if let (_, path) = LayerRules.switches.first(where: { $0.name == name }) {
+            layerRules[keyPath: path] = value == "on"
+            return true
+        }
+        guard let (_, path) = SafetyRules.switches.first(where: { $0.name == name }) else { return false }
         rules[keyPath: path] = value == "on"
         return true
     }
@@ -86,6 +91,25 @@ package struct SimulationTotals: Sendable, Hashable {
     package var truncated = 0
     package var repaired = 0
     package var reads = 0
+    package var deltas = 0
+    package var merges = 0
+    package var images = 0
+    /// Images that reached a round's target without being rewritten.
+    package var advancedImages = 0
+    package var retirements = 0
+    /// Steps of compaction that were thrown away because of a new pin, and that a crash cut short.
+    package var overtakenSteps = 0
+    package var crashedSteps = 0
+    package var leases = 0
+    package var refusedLeases = 0
+    /// Live leases on a segment whose layers were replaced by those of a peer that had collected their LSN.
+    package var leasesLostToCopies = 0
+    /// Mounts that died and left their leases to expire.
+    package var abandonedMounts = 0
+    /// Reads of blocks that were answered; those of them below the retired LSN, where only pins are kept; those refused as collected.
+    package var blockReads = 0
+    package var pinnedReads = 0
+    package var refusedReads = 0
 
     package init() {}
 
@@ -102,7 +126,11 @@ package struct SimulationTotals: Sendable, Hashable {
         ("thirdNodes", \.thirdNodes), ("returnsInChange", \.returnsInChange),
         ("halfToldChanges", \.halfToldChanges), ("groups", \.groups), ("awaitedGroups", \.awaitedGroups),
         ("snapshots", \.snapshots), ("layered", \.layered), ("truncated", \.truncated), ("repaired", \.repaired),
-        ("reads", \.reads),
+        ("reads", \.reads), ("deltas", \.deltas), ("merges", \.merges), ("images", \.images),
+        ("advancedImages", \.advancedImages), ("retirements", \.retirements), ("overtakenSteps", \.overtakenSteps),
+        ("crashedSteps", \.crashedSteps), ("leases", \.leases), ("refusedLeases", \.refusedLeases),
+        ("leasesLostToCopies", \.leasesLostToCopies), ("abandonedMounts", \.abandonedMounts),
+        ("blockReads", \.blockReads), ("pinnedReads", \.pinnedReads), ("refusedReads", \.refusedReads),
     ]
 
     package static func += (a: inout SimulationTotals, b: SimulationTotals) {

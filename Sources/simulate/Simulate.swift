@@ -7,7 +7,7 @@ internal import SimulationKit
 @main
 struct Simulate: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run the quorum, recovery, gossip and membership machines on a simulated network and disk.",
+        abstract: "Run the quorum, recovery, gossip, membership and layer machines on a simulated network and disk.",
         discussion: "A failure prints its seed, and `--seeds N --verbose` replays it.")
 
     @Option(help: "A seed, or a range like 1..2000.")

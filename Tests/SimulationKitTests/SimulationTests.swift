@@ -38,6 +38,10 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         #expect(UInt64(summary.seeds) == seedCount || !summary.failures.isEmpty)
         #expect(summary.totals.takeovers >= summary.seeds * 2, "a run that exercises nothing proves nothing")
         #expect(summary.totals.batches >= summary.seeds * 200)
+        #expect(summary.totals.blockReads >= summary.seeds * 20)
+        #expect(summary.totals.pinnedReads >= summary.seeds)
+        #expect(summary.totals.merges >= summary.seeds * 10)
+        #expect(summary.totals.retirements >= summary.seeds * 5)
         for (name, path) in SimulationTotals.fields where name != "blocked" && seedCount >= 100 {
             #expect(summary.totals[keyPath: path] > 0, "\(name) never happened")
         }
@@ -58,7 +62,9 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("refuseOldEpochs", "off"), ("acknowledgeAfterFlush", "off"), ("writeQuorum", "3"),
         ("truncateOnTakeover", "off"),
         ("stopAtHoles", "off"), ("repairBeforeTruncation", "off"), ("jumpOverAllocations", "off"),
-        ("vdlNeedsTenure", "off"),
+        ("vdlNeedsTenure", "off"), ("cutBelowVDL", "off"), ("collectionHonoursPins", "off"),
+        ("discardOvertakenSteps", "off"), ("refuseLatePins", "off"), ("graceAfterRestart", "off"),
+        ("readNeedsSCL", "off"),
     ])
     func `a missing rule is noticed`(rule: String, value: String) {
         let isUnsafe = (1...500).lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
