@@ -78,6 +78,7 @@ let package = Package(
         .target(name: "CBorealis", cSettings: [.unsafeFlags(["-O2"])], linkerSettings: [.linkedLibrary("z")]),
         .systemLibrary(name: "CLZ4", providers: [.apt(["liblz4-dev"])]),
         .systemLibrary(name: "COpenSSL", providers: [.apt(["libssl-dev"])]),
+        .target(name: "Locks", dependencies: [nioLocks], swiftSettings: hotPath),
         // Vocabulary.
         .target(name: "VolumeModel", swiftSettings: hotPath),
         .target(name: "NetworkModel", swiftSettings: house),
@@ -92,7 +93,7 @@ let package = Package(
             name: "StorageWire", dependencies: ["VolumeModel", "SegmentCore", "LogWire", "CBorealis", nioCore],
             swiftSettings: hotPath),
         .target(name: "QuorumCore", dependencies: ["VolumeModel", "SegmentCore"], swiftSettings: hotPath),
-        .target(name: "LayerCore", dependencies: ["VolumeModel", "LogWire", nioCore], swiftSettings: hotPath),
+        .target(name: "LayerCore", dependencies: ["VolumeModel", "LogWire", "Locks", nioCore], swiftSettings: hotPath),
         .target(name: "NamespaceCore", dependencies: ["VolumeModel", "LogWire", nioCore], swiftSettings: hotPath),
         .target(name: "ProxyCore", dependencies: ["PostgresWire", "MySQLWire", nioCore], swiftSettings: hotPath),
         // Sockets, files, processes.
@@ -107,19 +108,21 @@ let package = Package(
             swiftSettings: hotPath),
         .target(
             name: "LayerStore",
-            dependencies: ["LayerCore", "NamespaceCore", "LogWire", "Keyring", "VolumeModel", "CBorealis", nioCore],
+            dependencies: [
+                "LayerCore", "NamespaceCore", "LogWire", "Keyring", "VolumeModel", "Locks", "CBorealis", nioCore,
+            ],
             swiftSettings: hotPath),
         .target(
             name: "StorageNode",
             dependencies: [
                 "SegmentCore", "LayerCore", "LayerStore", "NamespaceCore", "LogWire", "StorageWire", "Keyring",
-                "VolumeModel", "CBorealis", "COpenSSL", nioCore, nioPosix, logging,
+                "VolumeModel", "Locks", "CBorealis", "COpenSSL", nioCore, nioPosix, logging,
             ], swiftSettings: hotPath),
         .target(
             name: "VolumeDriver",
             dependencies: [
                 "QuorumCore", "SegmentCore", "NamespaceCore", "LogWire", "StorageWire", "StorageNode", "LayerCore",
-                "LayerStore", "Keyring", "VolumeModel", "CBorealis", nioCore, logging,
+                "LayerStore", "Keyring", "VolumeModel", "Locks", "CBorealis", nioCore, logging,
             ], swiftSettings: hotPath),
         .target(
             name: "ObjectStore", dependencies: ["AWSProtocol", httpClient, crypto, nioCore, nioFoundation, nioHTTP1],

@@ -25,6 +25,7 @@ static int track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t 
     file->synced = false;
     file->private_fd = 0;
     file->slot = slot;
+    file->last_chunk = 0;
     file->inode = inode;
     file->id = id;
     // Once it has lost its name, nothing tells whether blocks were evicted before that.
@@ -63,7 +64,7 @@ void bx_track_client(int client, int knock) {
     bx_fds[client].private_fd = knock + 1;
 }
 
-// A description of our own: SEEK_HOLE through the program's descriptor would move its offset.
+// A description of our own: SEEK_DATA through the program's descriptor would move its offset.
 int bx_private_descriptor(int fd, struct bx_fd *file) {
     int held = __atomic_load_n(&file->private_fd, __ATOMIC_ACQUIRE) - 1;
     if (held >= 0) return held;

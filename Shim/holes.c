@@ -42,14 +42,18 @@ ssize_t bx_pwrite_all(int fd, const char *from, size_t length, off_t offset) {
     return (ssize_t)done;
 }
 
-// The next hole in [from, to). False: none.
-static bool next_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end) {
-    off_t hole = lseek(fd, from, SEEK_HOLE);
-    if (hole < 0 || hole >= to) return false;
-    off_t data = lseek(fd, hole, SEEK_DATA);
-    *begin = hole;
-    *end = data < 0 || data > to ? to : data;
-    return true;
+// Block by block, and not by SEEK_HOLE: that walks every extent or page up to the next hole, in a file that has been fetched
+// completely up to its end.
+bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end) {
+    for (off_t at = from; at < to; at = (at | (BX_HOLE - 1)) + 1) {
+        const off_t data = bx_real.lseek(fd, at, SEEK_DATA);
+        if (data == at) continue;
+        if (data < 0 && errno != ENXIO) return false;
+        *begin = at;
+        *end = data < 0 || data > to ? to : data;
+        return true;
+    }
+    return false;
 }
 
 // A free one of the first `count` slots, claimed; NULL if there is none now.
@@ -100,7 +104,6 @@ static void post(bx_fetch *slot, struct bx_fd *file, off_t offset, uint32_t leng
     slot->length = length;
     slot->error = 0;
     __atomic_store_n(&slot->state, state, __ATOMIC_SEQ_CST);
-    __atomic_fetch_add(&bx.ring->fetch_asked, 1, __ATOMIC_SEQ_CST);
 }
 
 // Asks for [offset, offset + length) and waits. On success the slot is the caller's to release.
@@ -109,8 +112,9 @@ static bx_fetch *ask(struct bx_fd *file, off_t offset, uint32_t length) {
     if (!slot) return NULL;
     post(slot, file, offset, length, BX_FETCH_ASKED);
     bx_count(fetches, 1);
+    __atomic_fetch_add(&bx.ring->fetch_seq, 1, __ATOMIC_SEQ_CST);
+    bx_futex_rouse(&bx.ring->fetch_seq, 1);
     for (;;) {
-        bx_ring_doorbell_if_asleep();
         uint32_t state = bx_load(&slot->state);
         if (state == BX_FETCH_DONE) return slot;
         if (state == BX_FETCH_ERROR) {
@@ -129,21 +133,23 @@ static bx_fetch *ask(struct bx_fd *file, off_t offset, uint32_t length) {
     }
 }
 
-// Fetches one chunk and fills its holes. The caller holds the chunk's lock, so holes only vanish through us.
-static int fill_chunk(struct bx_fd *file, int fd, off_t chunk, off_t from, off_t to) {
+// Fetches [from, to), widened to multiples of `unit`, and fills the holes there. The caller holds the lock of the chunk that it
+// lies in, so holes only vanish through us.
+static int fill(struct bx_fd *file, int fd, off_t from, off_t to, off_t unit) {
     off_t begin, end;
     const off_t size = bx_size(fd);
     if (size < 0) return -1;
     if (to > size) to = size;
-    if (from >= to || !next_hole(fd, from, to, &begin, &end)) return 0;
-    off_t limit = chunk + (off_t)BX_FETCH_BYTES;
+    if (!bx_find_hole(fd, from, to, &begin, &end)) return 0;
+    const off_t start = begin & ~(unit - 1);
+    off_t limit = (to + unit - 1) & ~(unit - 1);
     if (limit > size) limit = size;
-    bx_fetch *slot = ask(file, chunk, (uint32_t)(limit - chunk));
+    bx_fetch *slot = ask(file, start, (uint32_t)(limit - start));
     if (!slot) return -1;
     const char *data = bx.fetch_data + (uint64_t)(slot - bx.fetches) * BX_FETCH_BYTES;
     int status = 0;
-    for (off_t at = chunk; status == 0 && at < limit && next_hole(fd, at, limit, &begin, &end); at = end)
-        if (bx_pwrite_all(fd, data + (begin - chunk), (size_t)(end - begin), begin) != end - begin) status = -1;
+    for (off_t at = start; status == 0 && bx_find_hole(fd, at, limit, &begin, &end); at = end)
+        if (bx_pwrite_all(fd, data + (begin - start), (size_t)(end - begin), begin) != end - begin) status = -1;
     int error = errno;
     bx_store(&slot->state, BX_FETCH_FREE);
     if (status != 0) {
@@ -153,6 +159,15 @@ static int fill_chunk(struct bx_fd *file, int fd, off_t chunk, off_t from, off_t
     return status;
 }
 
+// How much a read fetches at a time. A cache that is filling up gets whole chunks, and so does a scan. In a full one, the rest of a
+// random read's chunk would only push out as much that is just as likely to be needed.
+static off_t fetch_unit(struct bx_fd *file, off_t offset) {
+    const uint32_t chunk = (uint32_t)(offset / BX_FETCH_BYTES);
+    const uint32_t last = __atomic_exchange_n(&file->last_chunk, chunk, __ATOMIC_RELAXED);
+    const bool is_scan = chunk + 1 >= last && chunk <= last + 1;
+    return is_scan || bx_evictions(file) == 0 ? BX_FETCH_BYTES : BX_BLOCK;
+}
+
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked) {
     if (length == 0 || !bx_may_have_holes(file)) return 0;
     int own = bx_private_descriptor(fd, file);
@@ -160,21 +175,15 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     int saved = errno;
     off_t end = offset + (off_t)length;
     if (end < offset) end = INT64_MAX;
-    off_t hole = lseek(own, offset, SEEK_HOLE);
-    if (hole < 0 || hole >= end) { // beyond the end of the file, or all there
-        errno = saved;
-        return 0;
-    }
-    const off_t size = bx_size(own);
-    if (size < 0) return -1;
-    if (end > size) end = size;
-    for (off_t chunk = hole & ~(off_t)(BX_FETCH_BYTES - 1); chunk < end; chunk += BX_FETCH_BYTES) {
-        off_t from = chunk < offset ? offset : chunk;
-        off_t to = chunk + (off_t)BX_FETCH_BYTES < end ? chunk + (off_t)BX_FETCH_BYTES : end, begin, stop;
-        if (!next_hole(own, from, to, &begin, &stop)) continue;
+    const off_t unit = fetch_unit(file, offset);
+    for (off_t at = offset, from, stop, to; bx_find_hole(own, at, end, &from, &stop); at = to) {
+        const off_t size = bx_size(own), chunk = from & ~(off_t)(BX_FETCH_BYTES - 1);
+        if (size < 0) return -1;
+        if (from >= size) break;
+        to = chunk + (off_t)BX_FETCH_BYTES < end ? chunk + (off_t)BX_FETCH_BYTES : end;
         uint32_t index = bx_lock_index(file->inode, (uint64_t)chunk);
         if (!locked) bx_lock(index);
-        int status = fill_chunk(file, own, chunk, from, to);
+        int status = fill(file, own, from, to, unit);
         int error = errno;
         if (!locked) bx_unlock(index);
         errno = error;
@@ -198,11 +207,12 @@ void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
     bool told = false;
     for (off_t at = offset, chunk_end, begin, stop; at < end; at = chunk_end) {
         chunk_end = (at & ~(off_t)(BX_FETCH_BYTES - 1)) + (off_t)BX_FETCH_BYTES;
-        if (!next_hole(own, at, chunk_end < end ? chunk_end : end, &begin, &stop)) continue;
+        if (!bx_find_hole(own, at, chunk_end < end ? chunk_end : end, &begin, &stop)) continue;
         // Half of the slots are for those who wait.
         bx_fetch *slot = claim_free_slot(bx.ring->fetch_slots / 2);
         if (!slot) break;
         post(slot, file, chunk_end - (off_t)BX_FETCH_BYTES, BX_FETCH_BYTES, BX_FETCH_HINTED);
+        __atomic_fetch_add(&bx.ring->hints, 1, __ATOMIC_SEQ_CST);
         told = true;
     }
     if (told) bx_ring_doorbell_if_asleep();

@@ -3,17 +3,22 @@
 // Reading and mapping. A file with nothing absent goes to the real call after two loads.
 #include "exports.h"
 
-#include <sched.h>
-
-// Runs `call` (which assigns `n`) with [at, at + size) present, and again if the driver evicted blocks meanwhile.
-#define BX_GUARDED_READ(fd, file, at, size, n, call)                     \
-    do {                                                                 \
-        uint32_t before = bx_evictions(file);                            \
-        if (bx_make_present(fd, file, at, size, false) != 0) return -1;  \
-        n = call;                                                        \
-        if (!(before & 1) && bx_evictions(file) == before) break;        \
-        sched_yield();                                                   \
-    } while (1)
+// Runs `call` (which assigns `n`) with [at, at + size) present. If the driver evicts blocks of the file meanwhile, it runs again
+// under the range locks, which keep the driver away from these.
+#define BX_GUARDED_READ(fd, file, at, size, n, call)                               \
+    do {                                                                           \
+        const uint32_t before = bx_evictions(file);                                \
+        if (!(before & 1)) {                                                       \
+            n = bx_make_present(fd, file, at, size, false) == 0 ? call : -1;       \
+            if (n < 0 || bx_evictions(file) == before) break;                      \
+        }                                                                          \
+        struct bx_lock_set set;                                                    \
+        bx_lock_span(&set, file->inode, (uint64_t)(at), (uint64_t)(at) + (size));  \
+        n = bx_make_present(fd, file, at, size, true) == 0 ? call : -1;            \
+        const int error = errno;                                                   \
+        bx_unlock_span(&set);                                                      \
+        errno = error;                                                             \
+    } while (0)
 
 static uint64_t total_of(const struct iovec *parts, int count) {
     uint64_t total = 0;

@@ -135,9 +135,10 @@ struct bx_fd {
     uint8_t kind;
     uint8_t flags;
     bool synced;        // atomic: the last that was done with it, but for reading, was a sync
-    int32_t private_fd; // of ours, closed together with it, plus one: a separate description for SEEK_HOLE and fills, or a client's
+    int32_t private_fd; // of ours, closed together with it, plus one: a separate description for SEEK_DATA and fills, or a client's
                         // knock; for BX_KIND_PRIVATE: its owner, plus one
     uint32_t slot;      // in the file table
+    uint32_t last_chunk; // atomic: where it was read last, if blocks may be absent
     union {
         struct {
             uint64_t inode;
@@ -243,6 +244,8 @@ static inline bool bx_guarded(struct bx_fd *file) {
 }
 bool bx_may_have_holes(struct bx_fd *file);
 uint32_t bx_evictions(struct bx_fd *file);
+// The first hole in [from, to); all that lies beyond the end of the file is one. False: none. Moves the descriptor's offset.
+bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);
 // Makes [offset, offset + length) present. `locked`: the caller holds the range locks.
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked);
 // Tells the driver that [offset, offset + length) is about to be read. Nobody waits; a hint may be lost. length 0: to the end.

@@ -89,7 +89,8 @@ static bool restore(const struct piece *piece, size_t done) {
     bool well = true;
     size_t before = done < piece->old ? done : piece->old;
     if (piece->forced) {
-        // What was absent becomes absent again.
+        // What was absent becomes absent again, and with it blocks whose last write may still be in the ring.
+        bx_max64(&bx.ring->barrier, bx_load(&bx.ring->tail));
         for (size_t i = 0; i < piece->count && well; i++) {
             off_t from = (piece->offset + piece->buffers->ranges[i].at) & ~(off_t)(BX_HOLE - 1);
             off_t to = (piece->offset + piece->buffers->ranges[i].at + piece->buffers->ranges[i].length + BX_HOLE - 1) &
@@ -135,15 +136,13 @@ static void compare(struct piece *piece) {
     }
     size_t at = 0;
     while (at < piece->length) {
-        off_t hole = at < piece->old ? lseek(own, piece->offset + (off_t)at, SEEK_HOLE) : -1;
-        size_t begin = hole < 0 ? piece->length : (size_t)(hole - piece->offset);
-        if (begin >= piece->old) begin = piece->length; // the hole that every file has at its end
+        off_t hole, data;
+        const bool has_hole = bx_find_hole(own, piece->offset + (off_t)at, piece->offset + (off_t)piece->old, &hole, &data);
+        const size_t begin = has_hole ? (size_t)(hole - piece->offset) : piece->length;
         piece->count = bx_diff(copy, old, at, begin, ranges, piece->count);
+        if (!has_hole) break;
         at = begin;
-        if (at == piece->length) break;
-        off_t data = lseek(own, hole, SEEK_DATA);
-        size_t stop = data < 0 ? piece->old : (size_t)(data - piece->offset);
-        if (stop > piece->old) stop = piece->old;
+        const size_t stop = (size_t)(data - piece->offset);
         if (piece->count > 0 && ranges[piece->count - 1].at + ranges[piece->count - 1].length == at)
             ranges[piece->count - 1].length += (uint32_t)(stop - at);
         else

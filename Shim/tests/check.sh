@@ -139,7 +139,9 @@ test_mapped() { # what the run before left, laid out without a block of it
     done
     on_holes --local-mode -- "$out/calls" --regrown || return 1
     on_holes --no-compare -- "$out/calls" --deserted || return 1
-    on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero
+    on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero || return 1
+    # On a writer the truncation is still in the ring when the fetch comes.
+    on_holes -- "$out/calls" --regrown
 }
 on_holes() { # options ... -- command ...
     fresh nobody mapped

@@ -285,32 +285,26 @@ static bool drain(void) {
     return true;
 }
 
-// A fetch sees everything that was reserved before it: nobody waits for a fetch while holding a reservation, so
-// waiting for the ring to drain up to that point ends.
-static uint64_t fetch_barrier, hints;
+// A fetch is sure to see only what lies before the barrier. Nobody waits for a fetch while holding a reservation, so
+// waiting for the ring to drain up to there ends.
+static uint64_t hints;
 static bool serve(void) {
-    if (__atomic_load_n(&ring->fetch_asked, __ATOMIC_SEQ_CST) == 0) return false;
     bool any = false;
     for (uint64_t i = 0; i < ring->fetch_slots; i++) {
         // Nobody waits for these, and this driver fetches nothing ahead.
         if (__atomic_load_n(&fetches[i].state, __ATOMIC_SEQ_CST) != BX_FETCH_HINTED) continue;
         __atomic_store_n(&fetches[i].state, BX_FETCH_FREE, __ATOMIC_SEQ_CST);
-        __atomic_fetch_sub(&ring->fetch_asked, 1, __ATOMIC_SEQ_CST);
+        __atomic_fetch_sub(&ring->hints, 1, __ATOMIC_SEQ_CST);
         hints++;
     }
-    fetch_barrier = __atomic_load_n(&ring->tail, __ATOMIC_SEQ_CST);
-    bool asked[64] = {false};
-    for (uint64_t i = 0; i < ring->fetch_slots; i++)
-        asked[i] = __atomic_load_n(&fetches[i].state, __ATOMIC_SEQ_CST) == BX_FETCH_ASKED;
-    fetch_barrier = __atomic_load_n(&ring->tail, __ATOMIC_SEQ_CST);
-    while (ring->head < fetch_barrier && !stopping)
-        if (!drain()) usleep(20);
     for (uint64_t i = 0; i < ring->fetch_slots; i++) {
-        if (!asked[i]) continue;
+        if (__atomic_load_n(&fetches[i].state, __ATOMIC_SEQ_CST) != BX_FETCH_ASKED) continue;
+        const uint64_t barrier = __atomic_load_n(&ring->barrier, __ATOMIC_SEQ_CST);
+        while (ring->head < barrier && !stopping)
+            if (!drain()) usleep(20);
         char *data = fetch_data + i * BX_FETCH_BYTES;
         int fd = object(fetches[i].file);
         any = true;
-        __atomic_fetch_sub(&ring->fetch_asked, 1, __ATOMIC_SEQ_CST);
         memset(data, 0, fetches[i].length);
         if (fd < 0 || pread(fd, data, fetches[i].length, (off_t)fetches[i].offset) < 0) {
             problem("fetch of unknown file %llu", (unsigned long long)fetches[i].file);
@@ -371,8 +365,10 @@ static void *consume(void *unused) {
     int idle = 0;
     struct timespec last = {0}, now;
     for (;;) {
-        bool busy = drain();
-        busy |= serve();
+        const uint32_t fetch_seq = __atomic_load_n(&ring->fetch_seq, __ATOMIC_SEQ_CST);
+        // Fetches first, so that a barrier that is too low shows.
+        bool busy = serve();
+        busy |= drain();
         if (evict) {
             clock_gettime(CLOCK_MONOTONIC, &now);
             if (now.tv_sec * 1000 + now.tv_nsec / 1000000 - last.tv_sec * 1000 - last.tv_nsec / 1000000 > 20) {
@@ -391,13 +387,23 @@ static void *consume(void *unused) {
         bx_entry *next = (bx_entry *)(ring_log + (ring->head & (ring->log_bytes - 1)));
         bool ready = __atomic_load_n(&ring->tail, __ATOMIC_SEQ_CST) != ring->head &&
                      __atomic_load_n(&next->state, __ATOMIC_SEQ_CST) >= BX_COMMITTED;
-        ready |= __atomic_load_n(&ring->fetch_asked, __ATOMIC_SEQ_CST) != 0;
+        ready |= __atomic_load_n(&ring->fetch_seq, __ATOMIC_SEQ_CST) != fetch_seq;
         if (!ready) {
             struct timespec limit = {0, 5000000};
             syscall(SYS_futex, &ring->consumer_asleep, FUTEX_WAIT, asleep, &limit, NULL, 0);
         }
         __atomic_store_n(&ring->consumer_asleep, 0, __ATOMIC_SEQ_CST);
     }
+}
+
+// The driver has threads for fetches. Here the consumer answers them, and this one rings its doorbell.
+static void *ring_for_fetches(void *unused) {
+    for (;;) {
+        const uint32_t seen = __atomic_load_n(&ring->fetch_seq, __ATOMIC_SEQ_CST);
+        if (__atomic_exchange_n(&ring->consumer_asleep, 0, __ATOMIC_SEQ_CST)) wake(&ring->consumer_asleep);
+        syscall(SYS_futex, &ring->fetch_seq, FUTEX_WAIT, seen, NULL, NULL, 0);
+    }
+    return unused;
 }
 
 // ---- Attaching.
@@ -634,7 +640,8 @@ int main(int count, char **arguments) {
         execvp(arguments[i + 1], arguments + i + 1);
         fatal("cannot run %s", arguments[i + 1]);
     }
-    pthread_t consumer;
+    pthread_t consumer, bell;
+    pthread_create(&bell, NULL, ring_for_fetches, NULL);
     pthread_create(&consumer, NULL, consume, NULL);
     int status = 0, result = 0;
     struct timespec began, now;

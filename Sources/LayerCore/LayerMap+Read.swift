@@ -62,32 +62,32 @@ private struct BlocksRead<File: AnyObject & Sendable> {
 
     var isComplete: Bool { histories.allSatisfy(\.isComplete) }
 
+    /// Whether what a delta says at an LSN matters to a block.
+    private func isOpen(_ place: Int, at version: LSN) -> Bool {
+        !histories[place].isComplete && deltasAfter[place].map { version > $0 } ?? false
+    }
+
     mutating func lookInDeltas(_ reader: some LayerReader<File>) throws {
+        // Most deltas have nothing, and cost no allocation.
+        var found = [[BlockVersion]](repeating: [], count: histories.count)
         for live in set.deltas.reversed() where live.layer.start < lsn {
-            let open = histories.indices.filter { place in
-                !histories[place].isComplete && deltasAfter[place].map { live.layer.end > $0 } ?? false
-            }
-            if open.isEmpty {
-                if isComplete { return }
-                continue
-            }
+            // Those that follow end earlier still.
+            guard histories.indices.contains(where: { isOpen($0, at: live.layer.end) }) else { return }
             guard live.layer.answers(lsn) else { throw LayerCoreError.notRetained(lsn) }
-            var found = [[BlockVersion]](repeating: [], count: histories.count)
             try reader.scan(live, keys) { entry in
                 let place = Int(entry.key.block - range.lowerBound)
-                if entry.lsn <= lsn, let after = deltasAfter[place], entry.lsn > after {
-                    found[place].append(.entry(entry))
-                }
+                if entry.lsn <= lsn, isOpen(place, at: entry.lsn) { found[place].append(.entry(entry)) }
             }
             for row in try reader.tombstones(of: file, in: live) where row.lsn <= lsn {
-                for place in open {
-                    guard let after = deltasAfter[place], row.lsn > after,
-                        let bytes = row.overlap(block: range.lowerBound + UInt64(place))
-                    else { continue }
+                for place in histories.indices where isOpen(place, at: row.lsn) {
+                    guard let bytes = row.overlap(block: range.lowerBound + UInt64(place)) else { continue }
                     found[place].append(.zeros(row.lsn, bytes))
                 }
             }
-            for place in open { histories[place].add(found[place]) }
+            for place in histories.indices where !found[place].isEmpty {
+                histories[place].add(found[place])
+                found[place].removeAll(keepingCapacity: true)
+            }
         }
     }
 

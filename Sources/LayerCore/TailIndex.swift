@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Locks
 internal import LogWire
 public import NIOCore
-internal import Synchronization
 public import VolumeModel
 
 /// The batches of one protection group that are journaled but not in layers yet, and what they do to blocks.
@@ -49,9 +49,9 @@ public final class TailIndex: Sendable {
         var tombstones = TombstoneSet()
     }
 
-    private let state: Mutex<State>
+    private let state: UnfairMutex<State>
 
-    public init() { state = Mutex(State()) }
+    public init() { state = UnfairMutex(State()) }
 
     // MARK: - Batches
 

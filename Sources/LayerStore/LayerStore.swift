@@ -2,6 +2,7 @@
 
 package import Keyring
 package import LayerCore
+internal import Locks
 internal import NIOCore
 internal import NamespaceCore
 internal import Synchronization
@@ -39,7 +40,7 @@ package final class LayerStore: Sendable {
         /// would leave, so nothing is changed or removed until the store is opened again. Or it was closed.
         var failure: LayerStoreError?
     }
-    private let state: Mutex<State>
+    private let state: UnfairMutex<State>
     /// Held while the manifest is written; never by reads.
     private let manifestLock = Mutex(())
     /// Whether a compaction or an import is under way.
@@ -86,7 +87,7 @@ package final class LayerStore: Sendable {
         }
         let origins = manifest.origins
         let set = try LayerSet(manifest) { try LayerFile.open($0, directory, identity, origins: origins, sealer) }
-        state = Mutex(State(set: set, nextNumber: manifest.numbersBelow, numbersBelow: manifest.numbersBelow))
+        state = UnfairMutex(State(set: set, nextNumber: manifest.numbersBelow, numbersBelow: manifest.numbersBelow))
         if isNew { try commit { _ in } }
     }
 
@@ -222,11 +223,15 @@ package final class LayerStore: Sendable {
 
     /// An opened chunk, from the cache or from disk.
     func chunk(_ file: LayerFile, _ index: Int) throws(LayerStoreError) -> ByteBuffer {
-        let key = ChunkCache.Key(store: cacheNumber, layer: file.number, chunk: UInt32(index))
-        if file.damage == nil, let bytes = cache.get(key) { return bytes }
+        let key = cacheKey(file, index)
+        if file.damage == nil, let bytes = cache.chunks[key] { return bytes }
         let bytes = try file.chunk(index)
-        cache.put(key, bytes)
+        cache.chunks.insert(bytes, for: key, bytes: bytes.readableBytes)
         return bytes
+    }
+
+    func cacheKey(_ file: LayerFile, _ index: Int) -> ChunkCache.Key {
+        ChunkCache.Key(store: cacheNumber, layer: file.number, chunk: UInt32(index))
     }
 }
 

@@ -13,8 +13,21 @@ struct StoreReader: LayerReader {
     func scan(_ live: LiveLayer, _ keys: ClosedRange<BlockKey>, _ body: (BlockEntry) -> Void) throws {
         try live.checkWhole()
         for index in live.file.entryChunks(keys) {
+            let key = store.cacheKey(live.file, index)
+            let filter = store.cache.filters[key]
+            guard filter?.mayContain(keys) ?? true else { continue }
             let chunk = try store.chunk(live.file, index)
-            try checked(live, index) { () throws(LayerCoreError) in try BlockEntry.scan(chunk, keys, body) }
+            try checked(live, index) { () throws(LayerCoreError) in
+                var isFound = false
+                try BlockEntry.scan(chunk, keys) { entry in
+                    isFound = true
+                    body(entry)
+                }
+                // Only a chunk that was opened in vain gets a filter. That of an image or a bulk load hardly ever is.
+                guard filter == nil, !isFound else { return }
+                let made = try KeyFilter(ofChunk: chunk)
+                store.cache.filters.insert(made, for: key, bytes: made.bytes)
+            }
         }
     }
 

@@ -2,8 +2,8 @@
 
 public import VolumeModel
 
-/// The order in which nodes are asked for blocks: one of this machine first, then others, beginning with another one each
-/// time, and those that failed lately at the end.
+/// The order in which nodes are asked for blocks: one of this machine first, then others, and those that failed lately
+/// at the end.
 ///
 /// A node that hangs would delay every read otherwise. A failure is forgotten after a while.
 public struct NodePreference: Sendable {
@@ -11,17 +11,19 @@ public struct NodePreference: Sendable {
     public static let memory: Int64 = 10_000_000_000
 
     private var failures: [NodeID: Int64] = [:]
-    private var turn = 0
 
     public init() {}
 
-    public mutating func order(_ nodes: [NodeID], now: Int64, isRemote: (NodeID) -> Bool = { _ in false }) -> [NodeID] {
+    /// - Parameter stripe: stands for a range of blocks; not negative. Stripes spread the load over the nodes, and each stays with
+    ///   one node, so that what it is read from is cached once and not six times
+    public mutating func order(
+        _ nodes: [NodeID], stripe: Int = 0, now: Int64, isRemote: (NodeID) -> Bool = { _ in false }
+    ) -> [NodeID] {
         if !failures.isEmpty { failures = failures.filter { now - $0.value < Self.memory } }
         let good = nodes.filter { failures[$0] == nil }
         // The one that failed longest ago may have recovered.
         let bad = nodes.filter { failures[$0] != nil }.sorted { (failures[$0] ?? 0, $0) < (failures[$1] ?? 0, $1) }
-        turn += 1
-        func inTurn(_ nodes: [NodeID]) -> [NodeID] { nodes.indices.map { nodes[($0 + turn) % nodes.count] } }
+        func inTurn(_ nodes: [NodeID]) -> [NodeID] { nodes.indices.map { nodes[($0 + stripe) % nodes.count] } }
         let remote = good.filter(isRemote)
         let local = inTurn(good.filter { !remote.contains($0) })
         // Those of one machine hang together.

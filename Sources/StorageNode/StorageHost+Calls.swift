@@ -2,12 +2,12 @@
 
 internal import LayerCore
 internal import LayerStore
+internal import Locks
 internal import LogWire
 package import NIOCore
 internal import NamespaceCore
 internal import SegmentCore
 package import StorageWire
-internal import Synchronization
 internal import VolumeModel
 
 /// Answering calls: reads as of an LSN, and inspection.

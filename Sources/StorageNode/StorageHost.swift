@@ -5,6 +5,7 @@ internal import Glibc
 package import Keyring
 internal import LayerCore
 internal import LayerStore
+internal import Locks
 internal import LogWire
 package import Logging
 package import NIOCore
@@ -125,7 +126,7 @@ package final class StorageHost: Sendable {
     package let configuration: StorageHostConfiguration
     let keys: any VolumeKeySource
     let logger: Logger
-    let state = Mutex(State())
+    let state = UnfairMutex(State())
     /// Monotonic nanoseconds.
     let created = bx_monotonic_ns()
     let device: Mutex<Device>

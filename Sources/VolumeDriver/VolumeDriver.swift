@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import Glibc
 package import Keyring
+internal import Locks
 package import Logging
 internal import NIOCore
 internal import NamespaceCore
@@ -21,13 +22,14 @@ package final class VolumeDriver: Sendable {
     /// A batch is cut at this many record bytes even if more is waiting.
     static let batchBytesMax = 1 << 20
     /// They wait for storage nodes most of their time.
-    private static let fetchThreads = 8
+    static let fetchThreads = 8
 
     struct Core {
         var phase = Phase.detached
         var writer: WriterMachine?
         var builder: BatchBuilder?
         var ring: Ring?
+        var fetchServer: FetchServer?
         /// Batches that are not durable yet, oldest first.
         var inFlight: [Batch] = []
         /// Ring position up to which entries are in batches.
@@ -56,7 +58,7 @@ package final class VolumeDriver: Sendable {
         var isRingPrivate = false
 
         /// Becomes the volume's writer where a recovery has left off.
-        mutating func beginTenure(_ recovered: RecoveredVolume, lal: UInt64) {
+        mutating func beginTenure(_ recovered: RecoveredVolume, lal: Int) {
             vdl = recovered.vdl
             epoch = recovered.epoch
             writer = WriterMachine(recovered, lal: lal)
@@ -92,7 +94,7 @@ package final class VolumeDriver: Sendable {
 
     package let configuration: DriverConfiguration
     let logger: Logger
-    let core = Mutex(Core())
+    let core = UnfairMutex(Core())
     let transport: any StorageTransport
     let sealers: Sealers
     /// Moves whenever something happened that an attaching or waiting thread may care about.

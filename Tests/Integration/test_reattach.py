@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -201,6 +202,56 @@ def test_cold_reads_with_a_zone_down(region):
     assert checksums(region) == before
     region.heal()
     region.wait_nodes()
+
+
+def test_cold_reads_go_on_while_commits_wait(make_region):
+    """Three copies are no write quorum, but any of them can answer a read."""
+    region = make_region()
+    region.up("--set", "autovacuum=off")
+    with region.connect() as connection:
+        connection.execute(f"CREATE TABLE wide AS {TABLES['wide']}")
+        connection.execute("CREATE TABLE counter AS SELECT 0 AS n")
+        connection.execute("VACUUM FREEZE")
+    detach_cache(region)
+    region.wait_caught_up()
+    with region.connect() as writer, region.connect() as reader, ThreadPoolExecutor() as pool:
+        writer.execute("UPDATE counter SET n = 1")
+        try:
+            for node in "a1", "b1", "c1":
+                region.fault("kill-node", node)
+            commit = pool.submit(writer.execute, "UPDATE counter SET n = 2")
+            region.wait_reason("commits wait")
+            fetches = region.cluster()["driver"]["fetches"]
+            read = pool.submit(reader.execute, "SELECT count(*) FROM wide WHERE body = repeat(md5(id::text), 20)")
+            assert read.result(60).fetchone() == (20000,)
+            assert region.cluster()["driver"]["fetches"] > fetches and not commit.done()
+        finally:
+            region.heal()
+        commit.result(60)
+
+
+def test_a_full_cache_fetches_blocks_for_lookups_and_chunks_for_scans(make_region):
+    region = make_region()
+    region.up("--cache-bytes", 16 << 20, "--set", "shared_buffers=4MB", "--set", "autovacuum=off")
+
+    def bytes_a_fetch(query, expected):
+        before = region.cluster()["driver"]
+        assert connection.execute(query).fetchone() == (expected,)
+        after = region.cluster()["driver"]
+        return (after["fetchedBytes"] - before["fetchedBytes"]) / (after["fetches"] - before["fetches"])
+
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE wide AS SELECT i AS id, repeat(md5(i::text), 30) AS body FROM generate_series(1, 50000) i")
+        connection.execute("CREATE UNIQUE INDEX ON wide (id)")
+        connection.execute("VACUUM FREEZE ANALYZE wide")
+        connection.execute("CHECKPOINT")
+        [path] = connection.execute("SELECT pg_relation_filepath('wide')").fetchone()
+        [file] = (region.directory / "instances").glob(f"*/volume/*/{path}")
+        until("most of the table is evicted", lambda: file.stat().st_blocks * 512 <= 16 << 20, 60)
+        sound = "FROM wide WHERE body = repeat(md5(id::text), 30)"
+        lookups = f"SELECT count((SELECT 1 {sound} AND id = n * 7919 % 50000)) FROM generate_series(1, 2000) n"
+        assert bytes_a_fetch(lookups, 2000) < 32 << 10
+        assert bytes_a_fetch(f"SELECT count(*) {sound}", 50000) > 64 << 10
 
 
 def test_cache_cap_with_eviction(region):

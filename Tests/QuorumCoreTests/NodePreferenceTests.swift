@@ -7,14 +7,15 @@ import VolumeModel
 @Suite struct NodePreferenceTests {
     private let nodes = ["a1", "b1", "c1"].compactMap { NodeID($0) }
 
-    /// Who is asked first, and last, in as many reads as there are nodes.
+    /// Who is asked first, and last, for as many stripes as there are nodes.
     private func ends(_ preference: inout NodePreference, now: Int64) -> (first: Set<NodeID>, last: Set<NodeID>) {
-        let orders = nodes.map { _ in preference.order(nodes, now: now) }
+        let orders = nodes.indices.map { preference.order(nodes, stripe: $0, now: now) }
         return (Set(orders.map { $0[0] }), Set(orders.map { $0[2] }))
     }
 
-    @Test func `nodes that answer take turns`() {
+    @Test func `stripes are spread over the nodes, and each stays with one`() {
         var preference = NodePreference()
+        #expect(Set((0..<5).map { preference.order(nodes, stripe: 7, now: $0) }).count == 1)
         #expect(ends(&preference, now: 0).first == Set(nodes))
     }
 
@@ -28,7 +29,9 @@ import VolumeModel
 
     @Test func `nodes of this machine come first, unless they have failed`() {
         var preference = NodePreference()
-        func first() -> Set<NodeID> { Set(nodes.map { _ in preference.order(nodes, now: 1) { $0 != nodes[1] }[0] }) }
+        func first() -> Set<NodeID> {
+            Set(nodes.indices.map { preference.order(nodes, stripe: $0, now: 1) { $0 != nodes[1] }[0] })
+        }
         #expect(first() == [nodes[1]])
         preference.failed(nodes[1], now: 0)
         #expect(first() == [nodes[0], nodes[2]])

@@ -24,16 +24,20 @@
 //
 // The doorbell is the word `consumer_asleep`, on which the consumer sleeps. Only who changes it from non-zero to 0 makes
 // the system call that wakes it, so a busy consumer costs producers nothing.
+//
+// Fetching. A write makes its blocks present, so no write that is still in the ring concerns an absent block. Other
+// operations may (a truncation, a new file), and so may a failed write that is undone by punching holes. These raise
+// `barrier` before they touch the local file, and a fetch is answered once `durable` has passed it.
 #ifndef BOREALIS_RING_H
 #define BOREALIS_RING_H
 
 #include <stdint.h>
 
 #define BX_MAGIC 0x31474e4952585842ull /* "BXXRING1" */
-#define BX_VERSION 5u
+#define BX_VERSION 6u
 #define BX_ALIGN 64u
 #define BX_LOCKS 4096u
-#define BX_FETCH_BYTES (128u * 1024u) /* one fetch: this much at most, and aligned to it */
+#define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
 #define BX_BLOCK 8192u                /* unit in which content is versioned by the storage nodes */
 #define BX_PATH_MAX 1024u
 /* Longest data of one entry. An engine's write is cut at every multiple of it, which none of its pages crosses. */
@@ -139,7 +143,7 @@ typedef struct bx_fetch { /* 64 bytes; data at fetch_data_offset + index * BX_FE
     uint32_t state;       /* atomic futex word */
     uint32_t pid;
     uint64_t file;
-    uint64_t offset; /* multiple of BX_FETCH_BYTES */
+    uint64_t offset; /* multiple of BX_BLOCK */
     uint32_t length; /* bytes asked for */
     uint32_t error;  /* errno when BX_FETCH_ERROR */
     uint64_t reserved[4];
@@ -178,11 +182,14 @@ typedef struct bx_ring {
     uint32_t durable_waiters; /* atomic */
     uint32_t space_seq;       /* futex word, changes when head advances and space_waiters > 0 */
     uint32_t space_waiters;   /* atomic */
-    uint32_t fetch_asked;     /* atomic: number of slots in BX_FETCH_ASKED or BX_FETCH_HINTED */
+    uint32_t hints;           /* atomic: number of slots in BX_FETCH_HINTED */
     uint64_t next_file_id;    /* atomic: id for the next created file */
     bx_watch flushes;         /* engine threads that wait for `durable` */
     bx_watch requests;        /* engine threads that wait for their client */
     uint8_t pad5[8];
+    uint64_t barrier;   /* atomic max: fetches wait for this position */
+    uint32_t fetch_seq; /* futex word, changes when a slot becomes BX_FETCH_ASKED */
+    uint8_t pad6[52];
 
     /* Counters, relaxed; for tests and `borealis volume stat`. */
     uint64_t writes, write_bytes, shipped_bytes, syncs, sync_waits, fetches, wakes, creates;

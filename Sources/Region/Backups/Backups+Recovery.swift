@@ -28,7 +28,8 @@ extension Backups {
         while true {
             let known = try reader.tail(reaching: .zero).lsn
             let copies = reader.segments(of: reader.survey().nodes).map(\.segment)
-            if !setup.mayGetWriter(volume), copies.contains(where: { $0.scl > $0.vdl }), let end = try? recover(volume) {
+            if !setup.mayGetWriter(volume), copies.contains(where: { $0.scl > $0.vdl }), let end = try? recover(volume)
+            {
                 return end
             }
             // Under a writer that is merely not heard the log goes on growing.

@@ -2,6 +2,7 @@
 
 internal import Foundation
 internal import LayerStore
+internal import Locks
 package import NIOCore
 internal import SegmentCore
 internal import Synchronization

@@ -5,6 +5,7 @@ internal import Glibc
 internal import Keyring
 internal import LayerCore
 internal import LayerStore
+internal import Locks
 internal import Logging
 internal import NIOCore
 internal import Synchronization

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import LayerCore
+internal import Locks
 package import NIOCore
 internal import SegmentCore
-internal import Synchronization
 package import VolumeModel
 
 /// The payloads of one protection group that are not in layers yet, shared by the host's nodes of the group.
@@ -24,7 +24,7 @@ package final class GroupTail: Sendable {
         var dropped = LSN.zero
     }
 
-    private let state = Mutex(State())
+    private let state = UnfairMutex(State())
     private let sealer: PartSealer
     let volume: VolumeID
     let group: GroupID

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import LayerStore
+internal import Locks
 internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel

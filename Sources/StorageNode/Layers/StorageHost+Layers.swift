@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import LayerCore
 internal import LayerStore
+internal import Locks
 internal import Logging
 internal import NIOCore
 internal import SegmentCore

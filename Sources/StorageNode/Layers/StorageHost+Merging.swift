@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import LayerStore
+internal import Locks
 internal import Logging
 internal import Synchronization
 internal import VolumeModel

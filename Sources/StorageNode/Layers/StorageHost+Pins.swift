@@ -3,8 +3,8 @@
 internal import CBorealis
 internal import LayerCore
 internal import LayerStore
+internal import Locks
 internal import SegmentCore
-internal import Synchronization
 package import VolumeModel
 
 /// What stays readable: the recent history, and the LSNs at which mounts hold a lease.

@@ -2,9 +2,9 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import NIOCore
 internal import StorageWire
-internal import Synchronization
 
 /// A connection between two processes of a region: frames both ways.
 ///
@@ -24,14 +24,14 @@ final class Link: Sendable {
     /// So much is received before it is looked at, bytes.
     private static let roundBytes = 256 << 10
 
-    private let state: Mutex<State>
+    private let state: UnfairMutex<State>
     private let descriptor: CInt
     /// Wakes the receiving thread for what the socket has not taken.
     private let bell = eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
 
     init(_ socket: sending SecureSocket) {
         descriptor = socket.descriptor
-        state = Mutex(State(socket: socket))
+        state = UnfairMutex(State(socket: socket))
     }
 
     deinit { close(bell) }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Locks
 package import NIOCore
 internal import SegmentCore
 package import StorageWire
@@ -25,7 +26,7 @@ package final class StorageClient: Sendable {
         var calls: [UInt64: Asked] = [:]
         var lastCall: UInt64 = 0
     }
-    private let state = Mutex(State())
+    private let state = UnfairMutex(State())
     private let wasRemote = Atomic(false)
     private let thread = StoppableThread()
     /// Ends the pause between two attempts.

@@ -102,7 +102,8 @@ extension ByteBuffer {
 
 /// The threads that answer calls.
 struct CallPools: Sendable {
-    private let reads = NIOThreadPool(numberOfThreads: 2)
+    /// Layers are read from the disk as a rule, which serves many requests at once.
+    private let reads = NIOThreadPool(numberOfThreads: 8)
     private let others = NIOThreadPool(numberOfThreads: 2)
 
     init() {

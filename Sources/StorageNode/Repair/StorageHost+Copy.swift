@@ -4,6 +4,7 @@ internal import CBorealis
 internal import Foundation
 internal import LayerCore
 internal import LayerStore
+internal import Locks
 internal import Logging
 internal import NIOCore
 internal import SegmentCore

@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import Glibc
 internal import LayerStore
+internal import Locks
 internal import Logging
 internal import SegmentCore
 internal import Synchronization

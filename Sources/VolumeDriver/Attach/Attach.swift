@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import Logging
 internal import NIOCore
 internal import NamespaceCore
@@ -9,7 +10,6 @@ internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
 internal import StorageWire
-internal import Synchronization
 package import VolumeModel
 
 /// Making a volume, and attaching it as its writer or as a mount.
@@ -103,7 +103,7 @@ extension VolumeDriver {
             core.phase = .attached
             core.prefetch = PrefetchPlan(budget: warm == nil ? prefetchBudget : 0)
         }
-        startPump()
+        startServing()
         startKeeper()
         return attachment
     }
@@ -144,7 +144,7 @@ extension VolumeDriver {
         core.withLock { $0.namespace = namespace }
         let attachment = try mount(namespace, mode: UInt32(BX_MODE_LOCAL))
         core.withLock { $0.phase = .attached }
-        startPump()
+        startServing()
         return attachment
     }
 

@@ -1,22 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Locks
 internal import Logging
 internal import NamespaceCore
 internal import StorageNode
-internal import Synchronization
 internal import VolumeModel
 
 /// What follows an engine's end: what it has left goes into the log, and the volume gets a fresh ring or is let go.
 extension VolumeDriver {
-    private func stopPump() { pump.stop { core.withLock { $0.ring }?.rouse() } }
-
     /// After the engine has died: takes what it left in the ring into the log, and makes a fresh ring. The local cache is
     /// kept if what it holds is known to be what the log says, else it is made anew.
     /// - Parameter keepingCache: false makes it anew in any case
     package func reattachAfterEngineExit(keepingCache: Bool = true) throws -> Attachment {
         stopKeeper()
-        stopPump()
+        stopServing()
         endHints()
         guard configuration.mode == .writer else {
             // What was fetched ahead for the old ring is dropped from here on.
@@ -27,7 +25,7 @@ extension VolumeDriver {
         if core.withLock({ $0.phase }) == .attached, let inDoubt, awaitDurable(milliseconds: 10_000), keepingCache {
             let namespace = core.withLock { $0.builder?.namespace } ?? Namespace()
             if let attachment = kept(namespace, inDoubt: inDoubt) {
-                startPump()
+                startServing()
                 startKeeper()
                 return attachment
             }
@@ -94,7 +92,7 @@ extension VolumeDriver {
     /// Drains, waits for durability, stops. The engine must have ended. Also after an attach that failed, or never began.
     package func detach() {
         stopKeeper()
-        stopPump()
+        stopServing()
         endHints()
         if configuration.mode == .writer, core.withLock({ $0.ring != nil }) {
             let inDoubt = core.withLock { core in settleRing(&core) }

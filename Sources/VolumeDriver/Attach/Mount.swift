@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import LogWire
 internal import NamespaceCore
 internal import QuorumCore

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Locks
 internal import Logging
 internal import StorageNode
 internal import StorageWire
-internal import Synchronization
 internal import VolumeModel
 
 /// A mount's lease on the LSN that it reads at: the storage nodes keep the versions it needs as long as it lives.

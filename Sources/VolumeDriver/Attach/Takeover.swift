@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Locks
 internal import NIOCore
 internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
-internal import Synchronization
 internal import VolumeModel
 
 /// Drives a `RecoveryMachine` over the transport.

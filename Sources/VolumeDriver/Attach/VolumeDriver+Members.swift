@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Locks
 internal import QuorumCore
-internal import Synchronization
 package import VolumeModel
 
 /// Replacing a storage node in every protection group of the volume, while writing goes on.
@@ -26,7 +26,7 @@ extension VolumeDriver {
             detach()
             throw error
         }
-        startPump()
+        startServing()
     }
 
     /// Forgets a node that has left.

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Locks
 internal import Logging
 internal import QuorumCore
 internal import StorageNode
 internal import StorageWire
-internal import Synchronization
 package import VolumeModel
 
 /// What an instance needs of its driver because there are others of its cluster.

@@ -2,10 +2,10 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import Logging
 internal import NamespaceCore
 internal import StorageNode
-internal import Synchronization
 internal import VolumeModel
 
 /// Looks after a writer's local cache on a thread of its own, at low priority: keeps it under its cap, and fills it with what
@@ -65,16 +65,19 @@ extension VolumeDriver {
     /// Before the pump stops: the keeper waits for durability now and then.
     func stopKeeper() { keeper.stop { keeperBell.signal() } }
 
-    /// Runs `body` with those of a file's chunks locked whose locks are free, once all that was ever written to them is
-    /// durable. Not at all if that takes longer than a moment.
+    /// Runs `body` with those of a file's chunks locked whose locks are free, once the ring is durable up to a position.
+    /// Not at all if that takes longer than a moment.
     ///
     /// Never waits for a lock: its holder may be waiting for the driver.
-    func withQuietChunks(_ offsets: [UInt64], inode: UInt64, _ ring: Ring, _ body: ([UInt64]) -> Void) -> Bool {
+    /// - Parameter position: read under the locks; the tail for blocks that are to go, the barrier for those that are to come
+    func withQuietChunks(
+        _ offsets: [UInt64], inode: UInt64, after position: (Ring) -> UInt64, _ ring: Ring, _ body: ([UInt64]) -> Void
+    ) -> Bool {
         let locked = offsets.filter { ring.tryLock(inode: inode, offset: $0) }
         defer { for offset in locked { ring.unlock(inode: inode, offset: offset) } }
         guard !locked.isEmpty else { return true }
         let deadline = bx_monotonic_ns() + Self.patienceMilliseconds * 1_000_000
-        guard awaitDurable(ring.tail, in: ring, unless: { keeper.isStopping || bx_monotonic_ns() >= deadline }),
+        guard awaitDurable(position(ring), in: ring, unless: { keeper.isStopping || bx_monotonic_ns() >= deadline }),
             core.withLock({ $0.phase == .attached && $0.ring === ring })
         else { return false }
         body(locked)

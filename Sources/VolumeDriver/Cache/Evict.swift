@@ -2,10 +2,10 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import Logging
 internal import NamespaceCore
 internal import StorageNode
-internal import Synchronization
 internal import VolumeModel
 
 /// Keeping the local cache under its cap.
@@ -123,10 +123,13 @@ extension VolumeDriver {
         let next = at < size ? at : nil
         guard !chunks.isEmpty else { return (0, next) }
         let before = Self.blocksBytes(fd)
-        let isQuiet = withQuietChunks(chunks, inode: inode, ring) { locked in
+        let isQuiet = withQuietChunks(chunks, inode: inode, after: \.tail, ring) { locked in
             guard ring.beginEviction(inode: inode) else { return }
             defer { ring.endEviction(inode: inode) }
-            for offset in locked { _ = bx_punch_hole(fd, Int64(offset), Int64(BX_FETCH_BYTES)) }
+            // Neighbours go in one call: each call keeps all readers of the file waiting.
+            for run in RangeSet(locked.map { $0..<$0 + UInt64(BX_FETCH_BYTES) }).ranges {
+                _ = bx_punch_hole(fd, Int64(run.lowerBound), Int64(run.count))
+            }
         }
         guard isQuiet else { return nil }
         let after = Self.blocksBytes(fd)
@@ -142,7 +145,7 @@ extension VolumeDriver {
 }
 
 extension Ring {
-    /// From here until `endEviction` readers of the file try again. False if the file is gone, or read through a mapping.
+    /// From here until `endEviction` readers of the file take range locks. False if the file is gone, or read through a mapping.
     func beginEviction(inode: UInt64) -> Bool {
         guard let slot = slot(inode: inode) else { return false }
         // Marked first, looked at then: the shim sets its flag first and looks for the mark then.

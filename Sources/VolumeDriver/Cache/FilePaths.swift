@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Locks
 internal import NamespaceCore
 internal import Synchronization
 internal import VolumeModel

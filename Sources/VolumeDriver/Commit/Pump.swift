@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import Foundation
 internal import LayerCore
+internal import Locks
 internal import LogWire
 internal import Logging
 internal import NIOCore
@@ -10,7 +11,6 @@ internal import NamespaceCore
 internal import QuorumCore
 internal import SegmentCore
 internal import StorageNode
-internal import Synchronization
 internal import VolumeModel
 
 /// The commit path: ring entries in, batches out.
@@ -32,7 +32,18 @@ extension VolumeDriver {
     /// Without an entry for this long, the next one rings the doorbell.
     private static let idleNanoseconds: Int64 = 500_000_000
 
-    func startPump() { pump.start(name: "pump") { [self] in runPump() } }
+    /// Starts the threads that serve the current ring: the pump, and those that answer its fetches.
+    func startServing() {
+        pump.start(name: "pump") { [self] in runPump() }
+        guard let ring = core.withLock({ $0.ring }) else { return }
+        let server = FetchServer(ring, threads: Self.fetchThreads, serve: serve)
+        core.withLock { $0.fetchServer = server }
+    }
+
+    func stopServing() {
+        pump.stop { core.withLock { $0.ring }?.rouse() }
+        core.withLock { $0.fetchServer.take() }?.stop()
+    }
 
     private func runPump() {
         bx_thread_is_commit_path()
@@ -45,7 +56,7 @@ extension VolumeDriver {
             let worked = (isDue || isPressed) && pumpOnce()
             if worked { isDue = false }
             // After each batch: under a load of commits there is always a next one.
-            serveFetches()
+            takeHints()
             let now = bx_monotonic_ns()
             if worked { lastWork = now }
             if now - lastTick > Int64(Self.tickMilliseconds) * 1_000_000 {
@@ -94,7 +105,7 @@ extension VolumeDriver {
         let rest = transport.isAnyLate ? Self.lateMilliseconds : Self.lingerMilliseconds
         let limit = isBlocked ? 1 : isIdle ? Self.tickMilliseconds : rest
         ring.sleep(wakeForAny: isIdle || isBlocked, milliseconds: limit) {
-            if ring.fetchesAsked || pump.isStopping { return true }
+            if ring.hasHints || pump.isStopping { return true }
             return !isHeldBack && (ring.wanted > ring.head || isIdle) && ring.isHeadFinished
         }
     }

@@ -2,44 +2,41 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import Logging
 internal import NIOCore
 internal import NamespaceCore
 internal import QuorumCore
 internal import StorageNode
 internal import StorageWire
-internal import Synchronization
 internal import VolumeModel
 
 /// Serving blocks that the local cache lacks.
 ///
-/// A block that is absent has not been written since it was laid out or evicted, but its file may have been cut and grown
-/// again: so everything that was in the ring when the request was seen has to be durable before the block is read, as of
-/// the VDL.
+/// An absent block has not been written since it was laid out or evicted, so the nodes have it as of the VDL, whatever writes are
+/// still under way. But its file may have been cut and grown again: a fetch waits for the ring's `barrier`, and for nothing else.
+/// It does not pass through the pump, so reads go on while commits wait for a slow disk or a write quorum.
 extension VolumeDriver {
-    func serveFetches() {
-        guard let ring = core.withLock({ $0.ring }), ring.fetchesAsked else { return }
-        let (asked, hints) = ring.takeFetches()
-        take(hints)
-        guard !asked.isEmpty else { return }
-        let tail = ring.tail
-        while ring.head < tail, pumpOnce() {}
-        for fetch in asked { fetchers.submit(.asked) { [self] in serve(fetch, ring, after: tail) } }
-    }
+    /// So much of a file is asked of the same node.
+    private static let stripeBytes: UInt64 = 128 << 20
 
-    private func serve(_ fetch: Ring.Fetch, _ ring: Ring, after tail: UInt64) {
+    /// Answers a request that has been taken. Blocks.
+    func serve(_ fetch: Ring.Fetch, _ ring: Ring) {
         do {
-            guard awaitDurable(tail, in: ring, unless: { core.withLock { $0.failure != nil || $0.ring !== ring } })
+            guard
+                awaitDurable(
+                    ring.barrier, in: ring, unless: { core.withLock { $0.failure != nil || $0.ring !== ring } })
             else { throw DriverError("the engine's mount has ended") }
             let buffer = UnsafeMutableRawBufferPointer(rebasing: ring.fetchBuffer(fetch.slot)[..<fetch.length])
             try read(fetch.file, offset: fetch.offset, into: buffer)
-            core.withLock { core in
+            let isPrefetching = core.withLock { core in
                 core.counters.fetches += 1
                 core.counters.fetchedBytes += UInt64(fetch.length)
                 core.prefetch.touched(fetch.file, at: fetch.offset)
+                return core.prefetch.next != nil
             }
             ring.finishFetch(fetch.slot)
-            keeperBell.signal()
+            if isPrefetching { keeperBell.signal() }
         } catch {
             logger.error(
                 "fetch blocks", metadata: ["file": "\(fetch.file)", "offset": "\(fetch.offset)", "error": "\(error)"])
@@ -78,7 +75,8 @@ extension VolumeDriver {
             let (group, lsn, complete, nodes) = core.withLock { core in place(of: file, chunk: chunk, &core) }
             let count = UInt32((until - at + block - 1) / block)
             let part = UnsafeMutableRawBufferPointer(rebasing: buffer[Int(at - offset)..<Int(until - offset)])
-            try fill(part, from: nodes, patience: patience) { node in
+            let stripe = Int(UInt32(truncatingIfNeeded: file.value &+ at / Self.stripeBytes))
+            try fill(part, from: nodes, stripe: stripe, patience: patience) { node in
                 .blocks(
                     volume: self.configuration.volume, group: group, node: node, file: file, first: at / block,
                     count: count, at: lsn, complete: complete)
@@ -106,14 +104,14 @@ extension VolumeDriver {
 
     /// With the blocks of the first node whose answer arrives whole.
     private func fill(
-        _ buffer: UnsafeMutableRawBufferPointer, from nodes: [NodeID], patience: Int64,
+        _ buffer: UnsafeMutableRawBufferPointer, from nodes: [NodeID], stripe: Int, patience: Int64,
         asking call: (NodeID) -> ServiceCall
     ) throws {
         let deadline = bx_monotonic_ns() + patience
         var failures: [String] = []
         repeat {
             let order = core.withLock {
-                $0.preference.order(nodes, now: bx_monotonic_ns(), isRemote: transport.isRemote)
+                $0.preference.order(nodes, stripe: stripe, now: bx_monotonic_ns(), isRemote: transport.isRemote)
             }
             let found = transport.answers(from: order, to: call) { node, answer in
                 try BlockAnswer.read(answer, into: buffer)

@@ -3,7 +3,7 @@
 internal import StorageNode
 internal import Synchronization
 
-/// A few threads that fetch blocks, so that a slow read holds up neither commits nor other reads.
+/// A few threads that fetch hinted blocks and renew leases, so that a slow node does not hold up the pump.
 final class FetchPool: Sendable {
     enum Urgency {
         /// Somebody waits for it.
@@ -27,7 +27,7 @@ final class FetchPool: Sendable {
     private let stopping = Atomic<Bool>(false)
 
     init(threads: Int) {
-        for number in 0..<threads { startThread("fetch-\(number)") { [self] in run() } }
+        for number in 0..<threads { startThread("ahead-\(number)") { [self] in run() } }
     }
 
     /// Whether somebody waits for a thread.

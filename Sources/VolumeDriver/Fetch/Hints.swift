@@ -2,7 +2,7 @@
 
 internal import CBorealis
 internal import Glibc
-internal import Synchronization
+internal import Locks
 internal import VolumeModel
 
 /// Chunks of which the engine has said that it will read some blocks, oldest first, each once.
@@ -45,8 +45,9 @@ struct Hints {
 extension VolumeDriver {
     /// An engine that recovers, or reads by a bitmap, says some blocks ahead what it will read. These are fetched beside each
     /// other, where it would wait for one after the other.
-    func take(_ hints: [Hints.Chunk]) {
-        guard !hints.isEmpty else { return }
+    func takeHints() {
+        guard let ring = core.withLock({ $0.ring }), ring.hasHints else { return }
+        let hints = ring.takeHints()
         let count = core.withLock { core in hints.reduce(0) { $0 + (core.hints.add($1) ? 1 : 0) } }
         for _ in 0..<count { fetchers.submit(.ahead) { [self] in fetchHinted() } }
     }
@@ -73,7 +74,7 @@ extension VolumeDriver {
         else { return }
         defer { close(fd) }
         var bytes: UInt64 = 0
-        _ = withQuietChunks([chunk.offset], inode: inode, ring) { locked in
+        _ = withQuietChunks([chunk.offset], inode: inode, after: \.barrier, ring) { locked in
             for offset in locked { bytes = fill(fd, chunk.file, offset, ring) ?? 0 }
         }
         guard bytes > 0 else { return }

@@ -2,9 +2,9 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import Logging
 internal import NamespaceCore
-internal import Synchronization
 internal import VolumeModel
 
 /// Which files are fetched ahead of need, and how much more may be.
@@ -74,7 +74,7 @@ extension VolumeDriver {
             guard core.phase == .attached, let ring = core.ring, let next = core.prefetch.next else { return nil }
             return (ring, next.id, next.offset)
         }
-        guard let work, !work.ring.fetchesAsked, !fetchers.isBusy else { return false }
+        guard let work, !work.ring.isFetchAwaited, !fetchers.isBusy else { return false }
         guard let path = path(of: work.file),
             let (fd, inode, size) = asOwner({ openCached(path, work.file, work.ring) })
         else {
@@ -91,7 +91,7 @@ extension VolumeDriver {
         }
         var bytes: UInt64 = 0
         var isWell = true
-        let isQuiet = withQuietChunks(wanted, inode: inode, work.ring) { locked in
+        let isQuiet = withQuietChunks(wanted, inode: inode, after: \.barrier, work.ring) { locked in
             for offset in locked where isWell {
                 if let filled = fill(fd, work.file, offset, work.ring) { bytes += filled } else { isWell = false }
             }

@@ -126,7 +126,7 @@ extension Ring {
         _ = bx_add32(spaceSequence, 1)
         bx_futex_wake(durableSequence, Int32.max)
         bx_futex_wake(spaceSequence, Int32.max)
-        for slot in 0..<Self.fetchSlots where take(slot) { finishFetch(slot, error: EIO) }
+        for slot in 0..<Self.fetchSlots where takeFetch(slot) != nil { finishFetch(slot, error: EIO) }
     }
 
     // MARK: Sleeping
@@ -145,57 +145,4 @@ extension Ring {
 
     /// Wakes the consumer if it sleeps, as the shim does.
     func rouse() { if bx_exchange32(asleepField, 0) != 0 { bx_futex_wake(asleepField, 1) } }
-
-    // MARK: Fetches
-
-    var fetchesAsked: Bool { bx_load32(fetchAsked) > 0 }
-
-    struct Fetch: Sendable {
-        var slot: Int
-        var file: FileID
-        var offset: UInt64
-        var length: Int
-    }
-
-    /// Takes every request that nobody works on yet, and every hint, whose slot is free again then.
-    func takeFetches() -> (asked: [Fetch], hints: [Hints.Chunk]) {
-        var (asked, hints): ([Fetch], [Hints.Chunk]) = ([], [])
-        for slot in 0..<Self.fetchSlots {
-            let state = Int(bx_load32(&fetches[slot].state))
-            let isHint = state == BX_FETCH_HINTED
-            guard isHint || state == BX_FETCH_ASKED && take(slot) else { continue }
-            // Beyond the longest file there is nothing.
-            let (file, offset) = (FileID(fetches[slot].file), min(fetches[slot].offset, UInt64(BX_FILE_MAX)))
-            if isHint {
-                hints.append(Hints.Chunk(file: file, holding: offset))
-                bx_store32(&fetches[slot].state, UInt32(BX_FETCH_FREE))
-                _ = bx_add32(fetchAsked, UInt32.max)
-            } else {
-                let length = min(Int(fetches[slot].length), Int(BX_FETCH_BYTES))
-                asked.append(Fetch(slot: slot, file: file, offset: offset, length: length))
-            }
-        }
-        return (asked, hints)
-    }
-
-    /// Takes a request that nobody has taken yet; whoever does finishes it. In one step: a request that is answered twice fills
-    /// the buffer of the slot's next one.
-    private func take(_ slot: Int) -> Bool {
-        guard bx_compare_exchange32(&fetches[slot].state, UInt32(BX_FETCH_ASKED), UInt32(BX_FETCH_TAKEN)) else {
-            return false
-        }
-        _ = bx_add32(fetchAsked, UInt32.max)
-        return true
-    }
-
-    /// The buffer to fill for a taken request, `BX_FETCH_BYTES` long.
-    func fetchBuffer(_ slot: Int) -> UnsafeMutableRawBufferPointer {
-        UnsafeMutableRawBufferPointer(start: fetchData + slot * Int(BX_FETCH_BYTES), count: Int(BX_FETCH_BYTES))
-    }
-
-    func finishFetch(_ slot: Int, error: Int32 = 0) {
-        fetches[slot].error = UInt32(error)
-        bx_store32(&fetches[slot].state, UInt32(error == 0 ? BX_FETCH_DONE : BX_FETCH_ERROR))
-        bx_futex_wake(&fetches[slot].state, Int32.max)
-    }
 }

@@ -40,7 +40,9 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     let durableWaiters: UnsafeMutablePointer<UInt32>
     let spaceSequence: UnsafeMutablePointer<UInt32>
     let spaceWaiters: UnsafeMutablePointer<UInt32>
-    let fetchAsked: UnsafeMutablePointer<UInt32>
+    let hintCount: UnsafeMutablePointer<UInt32>
+    let fetchSequence: UnsafeMutablePointer<UInt32>
+    let barrierField: UnsafeMutablePointer<UInt64>
     let stateField: UnsafeMutablePointer<UInt32>
     let nextFileField: UnsafeMutablePointer<UInt64>
     let locks: UnsafeMutablePointer<UInt32>
@@ -119,7 +121,9 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         durableWaiters = field(\.durable_waiters)
         spaceSequence = field(\.space_seq)
         spaceWaiters = field(\.space_waiters)
-        fetchAsked = field(\.fetch_asked)
+        hintCount = field(\.hints)
+        fetchSequence = field(\.fetch_seq)
+        barrierField = field(\.barrier)
         stateField = field(\.state)
         nextFileField = field(\.next_file_id)
         // The locks are the control area's last field, and `bx_ring` has no padding after them.

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import CBorealis
+internal import VolumeModel
+
+/// The fetch slots, in which the engine asks for absent blocks. Any thread takes requests; only the consumer takes hints.
+extension Ring {
+    struct Fetch: Sendable {
+        var slot: Int
+        var file: FileID
+        var offset: UInt64
+        var length: Int
+    }
+
+    /// What has to be durable before an absent block is read from storage; see `borealis_ring.h`.
+    var barrier: UInt64 { min(bx_load64(barrierField), tail) }
+
+    var hasHints: Bool { bx_load32(hintCount) > 0 }
+
+    /// Whether the engine waits for a block now.
+    var isFetchAwaited: Bool {
+        (0..<Self.fetchSlots).contains { state(of: $0) == BX_FETCH_ASKED || state(of: $0) == BX_FETCH_TAKEN }
+    }
+
+    /// Takes every hint, whose slot is free again then.
+    func takeHints() -> [Hints.Chunk] {
+        (0..<Self.fetchSlots).filter { state(of: $0) == BX_FETCH_HINTED }.map { slot in
+            let hint = request(in: slot)
+            bx_store32(&fetches[slot].state, UInt32(BX_FETCH_FREE))
+            _ = bx_add32(hintCount, UInt32.max)
+            return Hints.Chunk(file: hint.file, holding: hint.offset)
+        }
+    }
+
+    /// Takes a slot's request unless somebody has; whoever takes it finishes it. In one step: a request that is answered twice fills
+    /// the buffer of the slot's next one.
+    func takeFetch(_ slot: Int) -> Fetch? {
+        guard state(of: slot) == BX_FETCH_ASKED,
+            bx_compare_exchange32(&fetches[slot].state, UInt32(BX_FETCH_ASKED), UInt32(BX_FETCH_TAKEN))
+        else { return nil }
+        return request(in: slot)
+    }
+
+    private func state(of slot: Int) -> Int { Int(bx_load32(&fetches[slot].state)) }
+
+    /// The engine's account can write any numbers there.
+    private func request(in slot: Int) -> Fetch {
+        Fetch(
+            slot: slot, file: FileID(fetches[slot].file), offset: min(fetches[slot].offset, UInt64(BX_FILE_MAX)),
+            length: min(Int(fetches[slot].length), Int(BX_FETCH_BYTES)))
+    }
+
+    /// The buffer to fill for a taken request, `BX_FETCH_BYTES` long.
+    func fetchBuffer(_ slot: Int) -> UnsafeMutableRawBufferPointer {
+        UnsafeMutableRawBufferPointer(start: fetchData + slot * Int(BX_FETCH_BYTES), count: Int(BX_FETCH_BYTES))
+    }
+
+    func finishFetch(_ slot: Int, error: Int32 = 0) {
+        fetches[slot].error = UInt32(error)
+        bx_store32(&fetches[slot].state, UInt32(error == 0 ? BX_FETCH_DONE : BX_FETCH_ERROR))
+        bx_futex_wake(&fetches[slot].state, Int32.max)
+    }
+}
