@@ -45,9 +45,10 @@ class BorealisServer(Server):
         self.directory.parent.mkdir(parents=True, exist_ok=True)
         self.start(settings)
 
-    def start(self, settings):
+    def start(self, settings, cache_bytes=0):
+        """`cache_bytes` caps the local cache; 0: no cap."""
         words = ["up", "--detach", "--json", "--engine", self.engine, "--layout", self.layout, "--port", str(self.port),
-                 "--backup-days", "0"]
+                 "--backup-days", "0", "--cache-bytes", str(cache_bytes)]
         for name, value in {**settings, **self.fixed}.items():
             words += ["--set", f"{name}={value}"]
         report = json.loads(self.command(*words))

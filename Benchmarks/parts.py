@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts of a run, in their order: `main`, `larger`, `crash`, `attach`. Each returns what it measured as plain values."""
+"""The parts of a run, in their order: `main`, `larger`, `crash`, `capped`, `attach`. Each returns what it measured as plain values."""
 
 import random
 import threading
@@ -72,6 +72,12 @@ def larger(systems, workload, options):
 
     plan = [("tpcb", options.larger_clients, names)]
     return {"slices": interleaved(systems, workload, plan, options.rounds, options.larger_slice, after_slice=quiet)}
+
+
+def capped(systems, workload, options):
+    """Borealis fetches what its local cache lacks from the storage nodes; stock has all of its data in the page cache."""
+    plan = [(kind, options.larger_clients, [system.name for system in systems]) for kind in options.kinds]
+    return {"slices": interleaved(systems, workload, plan, options.rounds, options.slice)}
 
 
 # -- crash ------------------------------------------------------------------------------------------------------------

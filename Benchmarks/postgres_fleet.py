@@ -18,13 +18,15 @@ DURABLE = {"fsync": "on", "full_page_writes": "on", "huge_pages": "off"}
 LOST = {"fsync": "off", "full_page_writes": "off", "huge_pages": "off"}
 HUGE = DURABLE | {"huge_pages": "try"}
 SCALE_BYTES = 17.2e6  # of pgbench's tables and indexes, for each unit of scale
+CACHE_BYTES_MIN = 16 << 20
 
 
 class PostgresFleet(Fleet):
-    """Four parts: `main` (TPC-B and select-only at each client count), `larger` (data four times shared_buffers, checkpoints
-    every 30 s), `crash` (SIGKILL of the engine under load) and `attach` (a cold cache to the first query)."""
+    """Five parts: `main` (TPC-B and select-only at each client count), `larger` (data four times shared_buffers, checkpoints
+    every 30 s), `crash` (SIGKILL of the engine under load), `capped` (as `larger`, with a local cache of half the data, so
+    that reads go to the storage nodes) and `attach` (a cold cache to the first query)."""
 
-    parts = ("main", "larger", "crash", "attach")
+    parts = ("main", "larger", "crash", "capped", "attach")
     kinds = Pgbench.kinds
     labels = {
         "stock": "stock, fsync and full_page_writes on",
@@ -93,18 +95,23 @@ class PostgresFleet(Fleet):
 
     def measure(self, results):
         workload, options = self.workload, self.options
-        if {"main", "larger", "crash"} & set(options.only) or "compact" in options.systems:
+        if {"main", "larger", "crash", "capped"} & set(options.only) or "compact" in options.systems:
             results["loadSeconds"] = self.create()
         if "main" in options.only:
             results["main"] = parts.main(self.systems, workload, options)
             results["digests"] |= self.digests(self.servers.values())
-        if {"larger", "crash"} & set(options.only):
+        if {"larger", "crash", "capped"} & set(options.only):
             say("restarting with a quarter of the data in shared_buffers and a checkpoint every 30 s")
             self.restart(larger=True)
             if "larger" in options.only:
                 results["larger"] = parts.larger(self.only(self.larger), workload, options)
             if "crash" in options.only:
                 results["crash"] = parts.crash(self.only(self.crash), workload, options)
+            if "capped" in options.only:
+                say("restarting with half of the data in the local cache")
+                self.cap_caches(int(options.scale * SCALE_BYTES / 2))
+                results["capped"] = parts.capped(self.only(self.crash), workload, options)
+                self.cap_caches(0)
             results["digests"] |= self.digests(system.server for system in self.only({*self.larger, *self.crash}))
         if "attach" in options.only:
             sized, scales = self.attach_servers()
@@ -121,6 +128,11 @@ class PostgresFleet(Fleet):
         for server in self.servers.values():
             if needed is None or server.name in needed:
                 server.start(self.settings(larger))
+
+    def cap_caches(self, size):
+        for system in self.only(("compact", "zones")):
+            system.server.stop()
+            system.server.start(self.settings(larger=True), cache_bytes=size and max(size, CACHE_BYTES_MIN))
 
     def everything(self):
         return super().everything() + ([self.small] if self.small else [])

@@ -105,7 +105,7 @@ def _attach(results):
 
 
 def _memory(results):
-    slices = [s for part in ("main", "larger") for s in results.get(part, {}).get("slices", [])]
+    slices = [s for part in ("main", "larger", "capped") for s in results.get(part, {}).get("slices", [])]
     roles = {}
     for s in slices:
         for role, resident in s["residentBytes"].items():
@@ -135,6 +135,7 @@ def tables(results):
         _rates("Rates and latencies", main, order), _costs("Cost a transaction", main, order),
         _rates("Data 4x shared_buffers, checkpoints every 30 s", larger, order),
         _costs("Cost a transaction, data 4x shared_buffers", larger, order),
+        _rates("Local cache capped at half the data", Slices(results.get("capped", {}).get("slices", [])), order),
         _crash(results), _attach(results), _memory(results), _required(results),
     ]
     return [table for table in found if table.body]

@@ -96,7 +96,7 @@ def _attach_rows(results):
 
 
 def _memory_rows(results):
-    slices = [s for part in ("main", "larger") for s in results.get(part, {}).get("slices", []) if s["system"] == "zones"]
+    slices = [s for part in ("main", "larger", "capped") for s in results.get(part, {}).get("slices", []) if s["system"] == "zones"]
     peaks = [max(s["residentBytes"].get(role, 0) for role in AZ_ROLES) for s in slices]
     value = max(peaks) if peaks else None
     return [limit_row("resident memory of one AZ process under load, greatest", value, 400e6, 200e6, "MB", 1e6)]
