@@ -49,6 +49,16 @@ def recorded_groups(region):
         return {number: json.loads(sets) for number, sets in rows}
 
 
+def with_twin(make_region, layout):
+    """A region in which demo has several protection groups, and a clone named twin."""
+    region = make_region(layout=layout, arguments=["--no-api", "--group-bytes", "8M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
+    region.command("clone", "twin")
+    return region
+
+
 def lose(region, node):
     region.fault("kill-node", node)
     region.wait_nodes("down", [node])
@@ -184,11 +194,7 @@ def test_lost_metadata(region):
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_the_new_node_is_lost_before_the_end(make_region, layout):
     """One cluster has b3 by then, and one whose writer is cut off still has b2."""
-    region = make_region(layout=layout, arguments=["--no-api", "--group-bytes", "8M"])
-    region.up()
-    with region.connect() as connection:
-        connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
-    region.command("clone", "twin")
+    region = with_twin(make_region, layout)
     region.fault("partition-writer", "--cluster", "twin")
     [place] = region.directory.glob("storage/*/b2")
     lose(region, "b2")
@@ -210,11 +216,7 @@ def test_the_new_node_is_lost_before_the_end(make_region, layout):
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
     """One cluster is paused and one has no instance. Neither keeps the replacement waiting, and neither is started for it."""
-    region = make_region(layout=layout, arguments=["--no-api", "--group-bytes", "8M"])
-    region.up()
-    with region.connect() as connection:
-        connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
-    region.command("clone", "twin")
+    region = with_twin(make_region, layout)
 
     def has_no_instance():
         region.order("removeInstance", instance="twin-1")
