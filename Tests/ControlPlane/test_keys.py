@@ -155,6 +155,8 @@ def test_a_cluster_under_a_key(own):
     refused(rds.start_db_cluster, "KMSKeyNotAccessibleFault", DBClusterIdentifier=name)
     with pytest.raises(Failed, match="is disabled"):
         region.command("volume", "open", "--cluster", name)
+    # Storage is repaired all the same.
+    region.command("volume", "replace", "c2")
     kms.enable_key(KeyId=key["KeyId"])
     until("it is back", lambda: state(region, name)["status"] == "available")
     assert ask(own, name, "SELECT count(*) FROM t") == 1000

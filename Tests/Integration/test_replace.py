@@ -6,12 +6,13 @@ import json
 import shutil
 import sqlite3
 import subprocess
+import time
 
 import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
-from harness.region import BOREALIS, until
+from harness.region import BOREALIS, timestamp, until
 
 BALLAST = "SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, 12000) i"
 
@@ -241,6 +242,27 @@ def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
     for cluster in region.status()["clusters"]:
         with psycopg.connect(cluster["writer"]["url"], autocommit=True) as connection:
             assert connection.execute("DELETE FROM ballast WHERE body = repeat(md5(i::text), 30)").rowcount == 12000
+
+
+def test_a_backtrack_can_be_undone_after_a_replacement(make_region):
+    """Without backups, only the storage nodes have the volume that the cluster had before."""
+    region = make_region(arguments=["--no-api", "--backup-days", "0", "--group-bytes", "8M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE early ()")
+        moment = time.time()
+        until("the log has a later timestamp", lambda: connection.execute("TRUNCATE early") and time.time() > moment + 2)
+        connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
+    region.command("backtrack", "--to", timestamp(moment))
+    with region.connect() as connection:
+        assert connection.execute("SELECT to_regclass('ballast')").fetchone() == (None,)
+    for node in "b2", "c1":
+        lose(region, node)
+        region.command("volume", "replace", node)
+    region.wait_nodes("up")
+    region.command("backtrack", "--undo")
+    with region.connect() as connection:
+        assert connection.execute("DELETE FROM ballast WHERE body = repeat(md5(i::text), 30)").rowcount == 12000
 
 
 @pytest.mark.long("crash", "at once")

@@ -12,9 +12,6 @@ internal import VolumeModel
 /// Storage nodes learn that a batch is durable from the next one, or from a heartbeat that they do not write down. So after a crash
 /// only a recovery tells that the last commits count: the next writer's, or one that is made here if there is not to be any.
 extension Backups {
-    /// How long a writer's recovery is waited for.
-    private static let recoveryPatience: Duration = .seconds(20)
-
     /// An LSN that all acknowledged commits are at or below, once the nodes know that it is durable.
     ///
     /// - Parameter told: what the volume's writer has said of that; zero: nothing
@@ -23,7 +20,7 @@ extension Backups {
         guard told == .zero else { return told }
         let reader = try setup.reader(of: volume)
         defer { reader.close() }
-        let deadline = ContinuousClock.now + Self.recoveryPatience
+        let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
         var firstEnd: UInt64?
         while true {
             let known = try reader.tail(reaching: .zero).lsn
@@ -52,7 +49,7 @@ extension Backups {
 
     private func recover(_ volume: VolumeID) throws -> LSN {
         let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
-        let deadline = ContinuousClock.now + Self.recoveryPatience
+        let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
         return try driver.recoverAndDetach { ContinuousClock.now < deadline && !setup.mayGetWriter(volume) }
     }
 }

@@ -51,6 +51,15 @@ extension MetadataStore {
         return former + [VolumeSpan(volume: cluster.volume, since: cluster.since, until: nil)]
     }
 
+    /// What clusters had before they went back, as far as the storage nodes still keep it.
+    func backtrackedVolumes() throws -> [VolumeID] {
+        try database.read { db in
+            try String.fetchAll(
+                db, sql: "SELECT id FROM volume WHERE NOT isRemoved AND id IN (SELECT volume FROM backtrack)"
+            ).map { try Self.volume($0) }
+        }
+    }
+
     /// Since when a cluster could go back when it did so the last time, if what it had then is still kept.
     func earliestKept(of cluster: ClusterRecord) throws -> UInt64? {
         try database.read { db in

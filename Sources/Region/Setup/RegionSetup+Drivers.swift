@@ -7,6 +7,9 @@ internal import VolumeModel
 
 /// Taking over volumes that have no writer, to find the end of their log or to change their members.
 extension RegionSetup {
+    /// How long a takeover may wait for a write quorum.
+    static let takeoverPatience: Duration = .seconds(20)
+
     /// Whether an instance runs on the volume, or is meant to. True if the metadata cannot be read.
     func mayGetWriter(_ volume: VolumeID) -> Bool {
         guard let clusters = try? clusters(), let instances = try? metadata.instances() else { return true }

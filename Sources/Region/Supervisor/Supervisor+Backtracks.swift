@@ -155,7 +155,7 @@ extension Supervisor {
         return Content(volume: volume, origin: origin.order, nodes: nodes)
     }
 
-    /// Nobody gives a volume other nodes that no cluster has any more.
+    /// Whether the storage nodes still have a volume, on the six that a clone of it would get.
     private func hasAllNodes(_ span: VolumeSpan) throws -> Bool {
         guard span.until != nil else { return true }
         let nodes = try setup.metadata.nodes().placement

@@ -97,7 +97,7 @@ extension Supervisor {
     /// Where only three copies of a protection group are left, has the node be the fourth: no replacement gets on without.
     private func regainWriteQuorum(by node: NodeID, emit: (AdminReply) -> Bool) throws {
         // Nodes lack the segments of a volume that is being made as well.
-        let volumes = try setup.metadata.clusters().filter { $0.state != .creating }.map(\.volume)
+        let volumes = try replicatedVolumes().filter { $0.cluster?.state != .creating }.map(\.id)
         guard let any = volumes.first else { return }
         let reader = try setup.reader(of: any)
         defer { reader.close() }
@@ -147,8 +147,7 @@ extension Supervisor {
             var isBusy = false
             do {
                 try noteGroups(instances(), &noted)
-                isBusy = try advanceReplacement()
-                // Only now: the metadata have got their last memberships.
+                isBusy = try advanceReplacement(&noted)
                 if !isBusy { endStandIns() }
                 try removeLeaving()
             } catch {
@@ -163,18 +162,18 @@ extension Supervisor {
     private func noteGroups(_ instances: [InstanceStatus], _ noted: inout [VolumeID: Set<GroupMembers>]) throws {
         var isNews = false
         defer { if isNews { try? setup.saveCopies() } }
-        for cluster in try setup.metadata.clusters() {
-            for group in members(of: cluster, instances) where noted[cluster.volume]?.contains(group) != true {
+        for volume in try replicatedVolumes() {
+            for group in members(of: volume, instances) where noted[volume.id]?.contains(group) != true {
                 let membership = Membership(epoch: MembershipEpoch(group.epoch), sets: group.sets)
-                let record = GroupRecord(volume: cluster.volume, group: GroupID(group.group), membership: membership)
+                let record = GroupRecord(volume: volume.id, group: GroupID(group.group), membership: membership)
                 if try setup.metadata.save(record) { isNews = true }
-                noted[cluster.volume, default: []].insert(group)
+                noted[volume.id, default: []].insert(group)
             }
         }
     }
 
     /// Tells every process of a replacement that is under way; ends it when no protection group has the old node any more.
-    private func advanceReplacement() throws -> Bool {
+    private func advanceReplacement(_ noted: inout [VolumeID: Set<GroupMembers>]) throws -> Bool {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else { return false }
         var order = NodeOrder(node: "\(old)")
@@ -210,21 +209,24 @@ extension Supervisor {
             }
         }
         guard isOver else { return true }
+        // Before the old node is retired: no writer will ever report the members of a former volume.
+        try noteGroups(instances, &noted)
         try setup.saveRoles()
         logger.notice("node replaced", metadata: ["old": "\(old)", "new": "\(new.id)"])
         return true
     }
 
-    /// What still keeps the old node: clusters whose groups are not known, and groups that are changing or lack the new one.
+    /// What still keeps the old node: volumes whose groups are not known, and groups that are changing or lack the new one.
     private func pending(_ new: NodeID, _ instances: [InstanceStatus]) throws -> [String] {
         let known = try setup.metadata.instances()
-        return try setup.metadata.clusters().flatMap { cluster -> [String] in
+        return try replicatedVolumes().flatMap { volume -> [String] in
+            let name = volume.cluster?.id ?? "\(volume.id)"
             // Its volume is empty, and its first instance gets one on the nodes that there are then.
-            if cluster.state == .creating, !known.contains(where: { $0.cluster == cluster.id }) { return [] }
-            let groups = members(of: cluster, instances)
-            guard !groups.isEmpty else { return ["the writer of \(cluster.id)"] }
+            if volume.cluster?.state == .creating, !known.contains(where: { $0.cluster == name }) { return [] }
+            let groups = members(of: volume, instances)
+            guard !groups.isEmpty else { return ["the writer of \(name)"] }
             return groups.filter { $0.sets.count != 1 || !$0.sets[0].contains(new) }
-                .map { "\(cluster.id) g\($0.group)\($0.sets.count > 1 ? " (being filled)" : "")" }
+                .map { "\(name) g\($0.group)\($0.sets.count > 1 ? " (being filled)" : "")" }
         }
     }
 

@@ -8,8 +8,9 @@ internal import VolumeModel
 /// Replacing a storage node in volumes that have no writer.
 ///
 /// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or without
-/// instances, the supervisor runs a *stand-in*: a driver with no engine and no cache, which appends nothing. A writer that starts
-/// meanwhile fences it and continues the change, as after any takeover.
+/// instances, and for the volume that a cluster had before a backtrack, the supervisor runs a *stand-in*: a driver with no engine
+/// and no cache, which appends nothing. A writer that starts meanwhile fences it and continues the change,
+/// as after any takeover.
 extension Supervisor {
     /// The drivers that work towards one new node. They know the nodes that there were when they started.
     struct StandIns {
@@ -17,20 +18,22 @@ extension Supervisor {
         var drivers: [VolumeID: VolumeDriver] = [:]
     }
 
-    /// A takeover that has no write quorum by then is tried again later.
-    private static let takeoverPatience: Duration = .seconds(20)
-
     /// Gives every volume without a writer a stand-in, and ends those that are fenced or no longer needed. Blocks for takeovers.
     ///
     /// - Throws: if a volume cannot be taken over now
     func runStandIns(replacing old: [NodeID], by new: NodeID) throws {
-        let unattended = try setup.metadata.clusters().map(\.volume).filter(isUnattended)
+        let unattended = try setup.metadata.clusters().filter(isUnattended).map(\.volume) + formerVolumes()
         let isSameNode = standIns.withLock { exchange(&$0.node, with: new) == new }
         endStandIns { !isSameNode || !unattended.contains($0.configuration.volume) || $0.isFenced }
         for volume in unattended where standIns.withLock({ $0.drivers[volume] == nil }) {
             let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
-            let deadline = ContinuousClock.now + Self.takeoverPatience
-            try driver.standIn { ContinuousClock.now < deadline && !isEnding && isUnattended(volume) }
+            let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
+            try driver.standIn {
+                guard ContinuousClock.now < deadline, !isEnding, let clusters = try? setup.metadata.clusters() else {
+                    return false
+                }
+                return clusters.filter { $0.volume == volume }.allSatisfy(isUnattended)
+            }
             driver.replace(old, by: new)
             standIns.withLock { $0.drivers[volume] = driver }
         }
@@ -43,17 +46,28 @@ extension Supervisor {
         }
     }
 
-    /// The members of a cluster's protection groups, according to its writer or its stand-in; empty if it has neither.
-    func members(of cluster: ClusterRecord, _ instances: [InstanceStatus]) -> [GroupMembers] {
-        let writer = instances.first { $0.cluster == cluster.id && $0.part == .writer }
-        return (writer?.driver ?? standIns.withLock { $0.drivers[cluster.volume] }?.status())?.members ?? []
+    /// The members of a volume's protection groups, according to its writer or its stand-in; empty if it has neither.
+    func members(of volume: (id: VolumeID, cluster: ClusterRecord?), _ instances: [InstanceStatus]) -> [GroupMembers] {
+        let writer = instances.first { $0.cluster == volume.cluster?.id && $0.part == .writer }
+        return (writer?.driver ?? standIns.withLock { $0.drivers[volume.id] }?.status())?.members ?? []
+    }
+
+    /// All volumes that a new node has to join, each with its cluster if it still has one.
+    func replicatedVolumes() throws -> [(id: VolumeID, cluster: ClusterRecord?)] {
+        try setup.metadata.clusters().map { ($0.volume, $0) } + formerVolumes().map { ($0, nil) }
+    }
+
+    /// The volumes that clusters had before a backtrack. One that has missed an earlier replacement is left to its backups.
+    private func formerVolumes() throws -> [VolumeID] {
+        let nodes = Set(try setup.metadata.nodes().map(\.id))
+        return try setup.metadata.backtrackedVolumes().filter { volume in
+            try setup.metadata.groups(of: volume).allSatisfy { nodes.isSuperset(of: $0.membership.nodes) }
+        }
     }
 
     /// Whether a cluster's volume has data, and no writer runs on it or is about to.
-    private func isUnattended(_ volume: VolumeID) -> Bool {
-        guard let cluster = try? setup.metadata.clusters().first(where: { $0.volume == volume }),
-            cluster.state != .creating, cluster.writer.flatMap({ heard(of: $0) }) == nil
-        else { return false }
-        return !setup.mayGetWriter(volume) || setup.keyObstacle(to: cluster) != nil
+    private func isUnattended(_ cluster: ClusterRecord) -> Bool {
+        guard cluster.state != .creating, cluster.writer.flatMap({ heard(of: $0) }) == nil else { return false }
+        return !setup.mayGetWriter(cluster.volume) || setup.keyObstacle(to: cluster) != nil
     }
 }
