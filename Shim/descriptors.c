@@ -26,11 +26,10 @@ static int track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t 
     file->private_fd = 0;
     file->slot = slot;
     file->last_chunk = 0;
+    file->streak = 0;
     file->inode = inode;
     file->id = id;
-    // Once it has lost its name, nothing tells whether blocks were evicted before that.
-    if (kind == BX_KIND_FILE && ((bx_load(&bx.files[slot].flags) & BX_FILE_HOLES) || (bx_load(&bx.ring->mode) & BX_MODE_EVICTING)))
-        file->flags |= BX_FD_HOLES;
+    if (kind == BX_KIND_FILE && (bx_load(&bx.files[slot].flags) & BX_FILE_HOLES)) file->flags |= BX_FD_HOLES;
     __atomic_store_n(&file->kind, (uint8_t)kind, __ATOMIC_RELEASE);
     if (BX_UNLIKELY(fd <= STDERR_FILENO) && kind == BX_KIND_FILE) bx_replace_standard_stream(fd);
     return 0;

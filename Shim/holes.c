@@ -10,25 +10,26 @@
 #include <time.h>
 #include <unistd.h>
 
-bool bx_guarded_slow(struct bx_fd *file) {
-    // The slot has gone to another inode: the file was unlinked. Look once more, then rely on what was known at open.
-    uint32_t slot;
-    if (bx_table_find(file->inode, &slot) == file->id) {
+// The file's slot in the shared table; NULL once it has been unlinked.
+static const bx_file *slot_of(struct bx_fd *file) {
+    if (BX_UNLIKELY(bx_load(&bx.files[file->slot].inode) != file->inode)) {
+        uint32_t slot;
+        if (bx_table_find(file->inode, &slot) != file->id) return NULL;
         file->slot = slot;
-        return (bx_load(&bx.files[slot].flags) & BX_FILE_HOLES) || (bx_load(&bx.ring->mode) & BX_MODE_EVICTING);
     }
-    return file->flags & BX_FD_HOLES;
+    return &bx.files[file->slot];
 }
 
 bool bx_may_have_holes(struct bx_fd *file) {
-    const bx_file *slot = &bx.files[file->slot];
-    if (bx_load(&slot->inode) == file->inode) return bx_load(&slot->flags) & BX_FILE_HOLES;
-    return file->flags & BX_FD_HOLES;
+    const bx_file *slot = slot_of(file);
+    if (BX_LIKELY(slot)) return bx_load(&slot->flags) & BX_FILE_HOLES;
+    // Any eviction since it was opened may have been from this file.
+    return (file->flags & BX_FD_HOLES) || (bx_load(&bx.ring->mode) & BX_MODE_EVICTED);
 }
 
 uint32_t bx_evictions(struct bx_fd *file) {
-    const bx_file *slot = &bx.files[file->slot];
-    return bx_load(&slot->inode) == file->inode ? bx_load(&slot->evictions) : 0;
+    const bx_file *slot = slot_of(file);
+    return slot ? bx_load(&slot->evictions) : 0;
 }
 
 ssize_t bx_pwrite_all(int fd, const char *from, size_t length, off_t offset) {
@@ -96,7 +97,7 @@ static bx_fetch *claim_slot(void) {
     }
 }
 
-// Fills in a claimed slot and hands it to the driver, which may still have to be woken.
+// Fills in a claimed slot and hands it to the driver.
 static void post(bx_fetch *slot, struct bx_fd *file, off_t offset, uint32_t length, uint32_t state) {
     slot->pid = bx.pid;
     slot->file = file->id;
@@ -104,6 +105,8 @@ static void post(bx_fetch *slot, struct bx_fd *file, off_t offset, uint32_t leng
     slot->length = length;
     slot->error = 0;
     __atomic_store_n(&slot->state, state, __ATOMIC_SEQ_CST);
+    __atomic_fetch_add(&bx.ring->fetch_seq, 1, __ATOMIC_SEQ_CST);
+    bx_futex_rouse(&bx.ring->fetch_seq, 1);
 }
 
 // Asks for [offset, offset + length) and waits. On success the slot is the caller's to release.
@@ -112,8 +115,6 @@ static bx_fetch *ask(struct bx_fd *file, off_t offset, uint32_t length) {
     if (!slot) return NULL;
     post(slot, file, offset, length, BX_FETCH_ASKED);
     bx_count(fetches, 1);
-    __atomic_fetch_add(&bx.ring->fetch_seq, 1, __ATOMIC_SEQ_CST);
-    bx_futex_rouse(&bx.ring->fetch_seq, 1);
     for (;;) {
         uint32_t state = bx_load(&slot->state);
         if (state == BX_FETCH_DONE) return slot;
@@ -159,13 +160,18 @@ static int fill(struct bx_fd *file, int fd, off_t from, off_t to, off_t unit) {
     return status;
 }
 
-// How much a read fetches at a time. A cache that is filling up gets whole chunks, and so does a scan. In a full one, the rest of a
-// random read's chunk would only push out as much that is just as likely to be needed.
-static off_t fetch_unit(struct bx_fd *file, off_t offset) {
+// A scan is read ahead by so many chunks, once it has passed as many.
+#define READ_AHEAD_CHUNKS 8
+
+// Notes where the file is read, and whether that continues a scan.
+static bool follow_scan(int fd, struct bx_fd *file, off_t offset) {
     const uint32_t chunk = (uint32_t)(offset / BX_FETCH_BYTES);
     const uint32_t last = __atomic_exchange_n(&file->last_chunk, chunk, __ATOMIC_RELAXED);
-    const bool is_scan = chunk + 1 >= last && chunk <= last + 1;
-    return is_scan || bx_evictions(file) == 0 ? BX_FETCH_BYTES : BX_BLOCK;
+    if (chunk == last) return true;
+    const uint8_t streak = chunk == last + 1 ? bx_load(&file->streak) + 1 : 0;
+    if (streak < READ_AHEAD_CHUNKS) bx_store(&file->streak, streak);
+    else bx_hint(fd, file, ((off_t)chunk + READ_AHEAD_CHUNKS) * BX_FETCH_BYTES, 1);
+    return chunk == last + 1 || chunk + 1 == last;
 }
 
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked) {
@@ -175,7 +181,9 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     int saved = errno;
     off_t end = offset + (off_t)length;
     if (end < offset) end = INT64_MAX;
-    const off_t unit = fetch_unit(file, offset);
+    // A cache that is filling up gets whole chunks, and so does a scan. In a full one, the rest of a random read's chunk would only
+    // push out as much that is just as likely to be needed.
+    const off_t unit = follow_scan(fd, file, offset) || bx_evictions(file) == 0 ? BX_FETCH_BYTES : BX_BLOCK;
     for (off_t at = offset, from, stop, to; bx_find_hole(own, at, end, &from, &stop); at = to) {
         const off_t size = bx_size(own), chunk = from & ~(off_t)(BX_FETCH_BYTES - 1);
         if (size < 0) return -1;
@@ -204,7 +212,6 @@ void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
     if (offset >= size) goto out;
     off_t end = length == 0 || length > HINT_BYTES ? offset + HINT_BYTES : offset + length;
     if (end > size) end = size;
-    bool told = false;
     for (off_t at = offset, chunk_end, begin, stop; at < end; at = chunk_end) {
         chunk_end = (at & ~(off_t)(BX_FETCH_BYTES - 1)) + (off_t)BX_FETCH_BYTES;
         if (!bx_find_hole(own, at, chunk_end < end ? chunk_end : end, &begin, &stop)) continue;
@@ -212,10 +219,7 @@ void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
         bx_fetch *slot = claim_free_slot(bx.ring->fetch_slots / 2);
         if (!slot) break;
         post(slot, file, chunk_end - (off_t)BX_FETCH_BYTES, BX_FETCH_BYTES, BX_FETCH_HINTED);
-        __atomic_fetch_add(&bx.ring->hints, 1, __ATOMIC_SEQ_CST);
-        told = true;
     }
-    if (told) bx_ring_doorbell_if_asleep();
 out:
     errno = saved;
 }

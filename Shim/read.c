@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reading and mapping. A file with nothing absent goes to the real call after two loads.
+// Reading and mapping. For a file with nothing absent, a `pread` costs a few loads more than the real call.
 #include "exports.h"
 
 // Runs `call` (which assigns `n`) with [at, at + size) present. If the driver evicts blocks of the file meanwhile, it runs again
@@ -28,21 +28,20 @@ static uint64_t total_of(const struct iovec *parts, int count) {
 
 static ssize_t pread_file(int fd, struct bx_fd *file, void *to, size_t length, off_t offset) {
     ssize_t n;
-    if (BX_LIKELY(!bx_guarded(file)) || offset < 0) return bx_real.pread(fd, to, length, offset);
+    if (offset < 0) return bx_real.pread(fd, to, length, offset);
     BX_GUARDED_READ(fd, file, offset, length, n, bx_real.pread(fd, to, length, offset));
     return n;
 }
 
 static ssize_t preadv_file(int fd, struct bx_fd *file, const struct iovec *parts, int count, off_t offset, int flags) {
     ssize_t n;
-    if (BX_LIKELY(!bx_guarded(file)) || offset < 0 || count <= 0 || count > 1024)
-        return bx_real.preadv2(fd, parts, count, offset, flags);
+    if (offset < 0 || count <= 0 || count > 1024) return bx_real.preadv2(fd, parts, count, offset, flags);
     BX_GUARDED_READ(fd, file, offset, total_of(parts, count), n, bx_real.preadv2(fd, parts, count, offset, flags));
     return n;
 }
 
 static ssize_t readv_file(int fd, struct bx_fd *file, const struct iovec *parts, int count) {
-    if (BX_LIKELY(!bx_guarded(file)) || count <= 0 || count > 1024) return bx_real.readv(fd, parts, count);
+    if (count <= 0 || count > 1024) return bx_real.readv(fd, parts, count);
     off_t offset = lseek(fd, 0, SEEK_CUR);
     if (offset < 0) return -1;
     ssize_t n = preadv_file(fd, file, parts, count, offset, 0);
@@ -52,7 +51,7 @@ static ssize_t readv_file(int fd, struct bx_fd *file, const struct iovec *parts,
 
 ssize_t bx_read_plain(int fd, void *to, size_t length) {
     struct bx_fd *file = bx_file_at(fd);
-    if (BX_LIKELY(!file || !bx_guarded(file))) return bx_real.read(fd, to, length);
+    if (BX_LIKELY(!file)) return bx_real.read(fd, to, length);
     struct iovec part = {to, length};
     return readv_file(fd, file, &part, 1);
 }
@@ -104,7 +103,7 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset,
 // To programs that the engine runs, such as `cp` for an archive_command, an absent block is data: they would leave a hole out.
 static off_t seek(int fd, off_t offset, int whence) {
     struct bx_fd *file = whence == SEEK_DATA || whence == SEEK_HOLE ? bx_file_at(fd) : NULL;
-    if (BX_LIKELY(!file) || !bx_guarded(file)) return bx_real.lseek(fd, offset, whence);
+    if (BX_LIKELY(!file)) return bx_real.lseek(fd, offset, whence);
     const off_t size = bx_size(fd);
     if (size < 0) return -1;
     if (offset < 0 || offset >= size) {
@@ -119,7 +118,7 @@ off64_t lseek64(int fd, off64_t offset, int whence) { return seek(fd, offset, wh
 // That blocks will be needed concerns the driver first; all other advice is about the local cache.
 static int advise(int fd, off_t offset, off_t length, int advice) {
     struct bx_fd *file = bx_file_at(fd);
-    if (file && advice == POSIX_FADV_WILLNEED && bx_guarded(file)) bx_hint(fd, file, offset, length);
+    if (file && advice == POSIX_FADV_WILLNEED) bx_hint(fd, file, offset, length);
     return bx_real.posix_fadvise(fd, offset, length, advice);
 }
 int posix_fadvise(int fd, off_t offset, off_t length, int advice) { return advise(fd, offset, length, advice); }
@@ -159,7 +158,7 @@ void *mmap64(void *at, size_t length, int protection, int flags, int fd, off64_t
         errno = EACCES;
         return MAP_FAILED;
     }
-    if (bx_guarded(file) && hold_present(fd, file, offset, length) != 0) return MAP_FAILED;
+    if (hold_present(fd, file, offset, length) != 0) return MAP_FAILED;
     if (shared) return map_shared(at, length, protection, flags, fd, offset);
     return bx_real.mmap64(at, length, protection, flags, fd, offset);
 }

@@ -20,7 +20,7 @@ void bx_futex_sleep(uint32_t *word, uint32_t value, long milliseconds) {
 
 void bx_futex_rouse(uint32_t *word, int count) { syscall(SYS_futex, word, FUTEX_WAKE, count, NULL, NULL, 0); }
 
-void bx_ring_doorbell_if_asleep(void) {
+static void ring_doorbell_if_asleep(void) {
     if (bx_load(&bx.ring->consumer_asleep) == 0) return;
     if (__atomic_exchange_n(&bx.ring->consumer_asleep, 0, __ATOMIC_SEQ_CST) == 0) return;
     bx_count(wakes, 1);
@@ -72,7 +72,7 @@ static int wait_for_space(uint64_t total) {
             status = -1;
             break;
         }
-        bx_ring_doorbell_if_asleep();
+        ring_doorbell_if_asleep();
         if (round > 0 && bx_driver_is_dead()) {
             status = died();
             break;
@@ -147,7 +147,7 @@ void bx_finish(bx_entry *entry, uint32_t state) {
     __atomic_exchange_n(&entry->state, state, __ATOMIC_SEQ_CST);
     uint32_t asleep = bx_load(&ring->consumer_asleep);
     if (BX_UNLIKELY(asleep != 0) && (asleep == 2 || bx_load(&ring->tail) - bx_load(&ring->head) > ring->log_bytes / 4))
-        bx_ring_doorbell_if_asleep();
+        ring_doorbell_if_asleep();
     release_signals();
 }
 
@@ -182,7 +182,7 @@ static bool is_durable(void *target) {
 // Only for what the consumer has not taken yet: it may sleep again while that is being flushed, and would be made to flush what
 // others have only just begun to gather.
 static void ring_for(uint64_t target) {
-    if (bx_load(&bx.ring->head) < target) bx_ring_doorbell_if_asleep();
+    if (bx_load(&bx.ring->head) < target) ring_doorbell_if_asleep();
 }
 
 static void want(uint64_t target) {

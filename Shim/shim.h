@@ -135,6 +135,7 @@ struct bx_fd {
     uint8_t kind;
     uint8_t flags;
     bool synced;        // atomic: the last that was done with it, but for reading, was a sync
+    uint8_t streak;     // atomic: chunks in a row that were read in ascending order, up to the read-ahead
     int32_t private_fd; // of ours, closed together with it, plus one: a separate description for SEEK_DATA and fills, or a client's
                         // knock; for BX_KIND_PRIVATE: its owner, plus one
     uint32_t slot;      // in the file table
@@ -195,7 +196,6 @@ int bx_wait_durable(void);
 // Says that the caller is about to wait for all that has been published. If nobody else has waited since he did, the driver wakes up while
 // the last of it is still written.
 void bx_expect_wait(void);
-void bx_ring_doorbell_if_asleep(void);
 bool bx_driver_is_dead(void);
 void bx_fail_volume(void);
 void bx_futex_sleep(uint32_t *word, uint32_t value, long milliseconds);
@@ -233,15 +233,8 @@ void bx_unlock_span(const struct bx_lock_set *set);
 
 #define BX_HOLE 4096u
 
-bool bx_guarded_slow(struct bx_fd *file);
-// Whether blocks of the file can be absent, or become so.
-static inline bool bx_guarded(struct bx_fd *file) {
-    const bx_file *slot = &bx.files[file->slot];
-    if (BX_LIKELY(__atomic_load_n(&slot->inode, __ATOMIC_RELAXED) == file->inode))
-        return (__atomic_load_n(&slot->flags, __ATOMIC_RELAXED) & BX_FILE_HOLES) ||
-               (__atomic_load_n(&bx.ring->mode, __ATOMIC_RELAXED) & BX_MODE_EVICTING);
-    return bx_guarded_slow(file);
-}
+// Whether blocks of the file can be absent. The driver may evict at any time, so the answer holds only under a range lock, or
+// for as long as `bx_evictions` stays even and unchanged.
 bool bx_may_have_holes(struct bx_fd *file);
 uint32_t bx_evictions(struct bx_fd *file);
 // The first hole in [from, to); all that lies beyond the end of the file is one. False: none. Moves the descriptor's offset.

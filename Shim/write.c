@@ -288,17 +288,13 @@ valid:;
         piece.awaited = is_log && done + piece.length == total;
         while (parts->iov_len == skip) parts++, skip = 0;
         gather(buffers->copy, piece.length, &parts, &skip);
-        if (BX_UNLIKELY(bx_guarded(file))) {
-            struct bx_lock_set set;
-            bx_lock_span(&set, file->inode, (uint64_t)piece.offset, (uint64_t)piece.offset + piece.length);
-            piece.holes = bx_may_have_holes(file);
-            well = write_piece(&piece);
-            int error = errno;
-            bx_unlock_span(&set);
-            errno = error;
-        } else {
-            well = write_piece(&piece);
-        }
+        struct bx_lock_set set;
+        bx_lock_span(&set, file->inode, (uint64_t)piece.offset, (uint64_t)piece.offset + piece.length);
+        piece.holes = bx_may_have_holes(file);
+        well = write_piece(&piece);
+        int error = errno;
+        bx_unlock_span(&set);
+        errno = error;
         if (well) done += piece.length;
     }
     int error = errno;
@@ -428,11 +424,8 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
     }
     const off_t old = bx_size(fd);
     if (old < 0) return -1;
-    bool guarded = bx_guarded(file);
-    if (guarded) {
-        // A fill in a chunk that is cut off would let the file grow again.
-        bx_lock_span(&set, file->inode, (uint64_t)(size < old ? size : old), (uint64_t)old);
-    }
+    // A fill in a chunk that is cut off would let the file grow again.
+    bx_lock_span(&set, file->inode, (uint64_t)(size < old ? size : old), (uint64_t)old);
     if (bx_failed()) {
         errno = EIO;
     } else if (size == old) {
@@ -444,14 +437,14 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
             bx_publish(entry);
         }
         // A mount's volume does not hear that the file was cut off, and would fill a new hole with what was there before.
-        bool fills = size > old && guarded && !bx_shipping() && bx_may_have_holes(file);
+        bool fills = size > old && !bx_shipping() && bx_may_have_holes(file);
         status = fills ? grow_by_zeros(fd, file, old, size) : bx_real.ftruncate(fd, size);
         int error = errno;
         bx_finish(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
         errno = error;
     }
     int error = errno;
-    if (guarded) bx_unlock_span(&set);
+    bx_unlock_span(&set);
     errno = error;
     return status;
 }
@@ -493,12 +486,11 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
         errno = EIO;
         return -1;
     }
-    bool guarded = bx_guarded(file);
-    if (guarded) bx_lock_span(&set, file->inode, (uint64_t)offset, (uint64_t)end);
+    bx_lock_span(&set, file->inode, (uint64_t)offset, (uint64_t)end);
     const off_t size = bx_size(fd);
     if (size < 0) goto out;
     off_t inside = end < size ? end : size;
-    bool grows = !keep_size && end > size, holes = guarded && bx_may_have_holes(file);
+    bool grows = !keep_size && end > size, holes = bx_may_have_holes(file);
     if (holes && (offset & (BX_HOLE - 1)) && bx_make_present(fd, file, offset & ~(off_t)(BX_HOLE - 1), BX_HOLE, true) != 0) goto out;
     if (holes && (inside & (BX_HOLE - 1)) && bx_make_present(fd, file, inside & ~(off_t)(BX_HOLE - 1), BX_HOLE, true) != 0) goto out;
     if (bx_shipping()) {
@@ -526,7 +518,7 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
     status = well ? 0 : -1;
 out:;
     int last = errno;
-    if (guarded) bx_unlock_span(&set);
+    bx_unlock_span(&set);
     errno = last;
     return status;
 }
@@ -631,18 +623,15 @@ ssize_t copy_file_range(int from, off64_t *from_offset, int to, off64_t *to_offs
     return copy(from, from_offset, to, to_offset, length);
 }
 ssize_t sendfile(int to, int from, off_t *offset, size_t length) {
-    struct bx_fd *source = bx_file_at(from);
-    if (bx_file_at(to) || (source && bx_guarded(source))) return copy(from, offset, to, NULL, length);
+    if (bx_file_at(to) || bx_file_at(from)) return copy(from, offset, to, NULL, length);
     return bx_real.sendfile(to, from, offset, length);
 }
 ssize_t sendfile64(int to, int from, off64_t *offset, size_t length) {
-    struct bx_fd *source = bx_file_at(from);
-    if (bx_file_at(to) || (source && bx_guarded(source))) return copy(from, offset, to, NULL, length);
+    if (bx_file_at(to) || bx_file_at(from)) return copy(from, offset, to, NULL, length);
     return bx_real.sendfile64(to, from, offset, length);
 }
 ssize_t splice(int from, off64_t *from_offset, int to, off64_t *to_offset, size_t length, unsigned int flags) {
-    struct bx_fd *source = bx_file_at(from);
-    if (bx_file_at(to) || (source && bx_guarded(source))) {
+    if (bx_file_at(to) || bx_file_at(from)) {
         errno = EINVAL; // what a file system without splice says; programs fall back to read and write
         return -1;
     }

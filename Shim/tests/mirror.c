@@ -110,7 +110,7 @@ static void make_ring(void) {
     if (ring == MAP_FAILED) fatal("cannot map the ring");
     close(fd);
     ring->version = BX_VERSION;
-    ring->mode = (local_mode ? BX_MODE_LOCAL : 0) | (evict ? BX_MODE_EVICTING : 0);
+    ring->mode = (local_mode ? BX_MODE_LOCAL : 0) | (evict ? BX_MODE_EVICTED : 0);
     ring->total_bytes = at;
     ring->file_table_offset = table;
     ring->file_table_slots = slots;
@@ -294,7 +294,6 @@ static bool serve(void) {
         // Nobody waits for these, and this driver fetches nothing ahead.
         if (__atomic_load_n(&fetches[i].state, __ATOMIC_SEQ_CST) != BX_FETCH_HINTED) continue;
         __atomic_store_n(&fetches[i].state, BX_FETCH_FREE, __ATOMIC_SEQ_CST);
-        __atomic_fetch_sub(&ring->hints, 1, __ATOMIC_SEQ_CST);
         hints++;
     }
     for (uint64_t i = 0; i < ring->fetch_slots; i++) {

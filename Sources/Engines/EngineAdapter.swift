@@ -123,6 +123,9 @@ package protocol EngineAdapter: Sendable {
     /// fnmatch(3) patterns of paths within the volume whose blocks a size cap of the cache leaves alone: logs that are read
     /// once more at most, and go as a whole soon.
     var logPaths: [String] { get }
+    /// Extended fnmatch(3) patterns of the files of which a reader has the same pages as its writer: 8 KiB each, beginning with their LSN.
+    /// Nil if readers replay rows.
+    var replayedPaths: [String]? { get }
     /// Directories in `settings.directory` that rows get into, and that may be emptied while no engine runs.
     var scratchDirectories: [String] { get }
     /// The engine's data directory within the volume's root.

@@ -21,7 +21,7 @@ package struct DriverConfiguration: Sendable {
     package var groupBytes: UInt64 = 10 << 30
     /// Unit in which content is assigned to groups; the same for the life of a volume.
     package var chunkBytes: UInt64 = 16 << 20
-    /// Size cap of the local cache, bytes; nil: no cap.
+    /// Size cap of the local cache, bytes; nil: only its disk limits it (`CacheBudget`).
     package var cacheBytesMax: UInt64?
     /// How much of the files in use is fetched in the background after an attach with a cold cache, bytes.
     package var prefetchBytes: UInt64 = 0
@@ -29,6 +29,9 @@ package struct DriverConfiguration: Sendable {
     package var owner: (uid: Int32, gid: Int32) = (-1, -1)
     /// fnmatch patterns of paths whose blocks are not evicted.
     package var unevicted: [String] = []
+    /// For a mount whose read point moves: fnmatch patterns of the files that its engine changes only by replaying the writer's log.
+    /// Each of their blocks begins with the 8-byte LSN of its last change. No other file is evicted from (`Counterparts`).
+    package var replayed: [String]?
     /// Nodes of a new volume's first protection group: six, two in each zone.
     package var nodes: [NodeID] = []
     /// Log area of the ring, bytes, a power of two.

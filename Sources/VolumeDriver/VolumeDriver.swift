@@ -22,7 +22,7 @@ package final class VolumeDriver: Sendable {
     /// A batch is cut at this many record bytes even if more is waiting.
     static let batchBytesMax = 1 << 20
     /// They wait for storage nodes most of their time.
-    static let fetchThreads = 8
+    static let fetchThreads = 12
 
     struct Core {
         var phase = Phase.detached
@@ -45,8 +45,9 @@ package final class VolumeDriver: Sendable {
         var namespace: Namespace?
         var counters = Counters()
         var isGroupPending = false
-        var hand = EvictionHand()
-        var cacheLook: CacheLook?
+        /// While a sweep evicts: the `Counters.intake` above which fetches yield to it.
+        var intakeMax: Int64?
+        var counterparts = Counterparts()
         var prefetch = PrefetchPlan()
         var hints = Hints()
         /// Hinted chunks that are being fetched.
@@ -56,6 +57,8 @@ package final class VolumeDriver: Sendable {
         var pin: MountPin?
         var preference = NodePreference()
         var isRingPrivate = false
+
+        var isCacheOverrun: Bool { intakeMax.map { counters.intake > $0 } ?? false }
 
         /// Becomes the volume's writer where a recovery has left off.
         mutating func beginTenure(_ recovered: RecoveredVolume, lal: Int) {
@@ -75,6 +78,10 @@ package final class VolumeDriver: Sendable {
         var prefetchedBytes: UInt64 = 0
         var hintedBytes: UInt64 = 0
         var lastTimestamp: UInt64 = 0
+
+        var readBytes: UInt64 { fetchedBytes + prefetchedBytes + hintedBytes }
+        /// Bytes that have come into the cache from storage, less those evicted.
+        var intake: Int64 { Int64(readBytes) - Int64(evictedBytes) }
     }
 
     enum Phase {
@@ -105,9 +112,7 @@ package final class VolumeDriver: Sendable {
     let keeper = StoppableThread()
     /// Ends the keeper's rest.
     let keeperBell = EventCount()
-    /// Taken before `core`.
     let filePaths = Mutex(FilePaths())
-    let fetchers: FetchPool
 
     package init(
         _ configuration: DriverConfiguration, storage: StorageAccess, keys: any VolumeKeySource, logger: Logger
@@ -125,7 +130,6 @@ package final class VolumeDriver: Sendable {
             } else {
                 try storage.open(events)
             }
-        fetchers = FetchPool(threads: Self.fetchThreads)
         relay.set(self)
         transport.start()
     }

@@ -78,7 +78,7 @@ struct Up: ParsableCommand {
     var groupBytes: ByteCount?
     @Option(
         help: ArgumentHelp(
-            "How much of the volume the local cache may hold, such as 2G; 0 removes the limit. Remembered. Default: no limit.",
+            "How much of the volume each instance's local cache may hold, such as 2G. Remembered. Default: 0, as much as its disk can spare.",
             valueName: "bytes"))
     var cacheBytes: ByteCount?
     @Option(
@@ -92,7 +92,7 @@ struct Up: ParsableCommand {
     var journalBytes: ByteCount?
     @Option(
         help: ArgumentHelp(
-            "Where backups go: the absolute path of a directory, or s3://bucket/prefix?region=name, for other servers than Amazon's with &endpoint=url. Remembered. Default: within the data directory. Of a disk, a tenth or 2 GB stay free.",
+            "Where backups go: the absolute path of a directory, or s3://bucket/prefix?region=name, for other servers than Amazon's with &endpoint=url. Remembered. Default: within the data directory. Of a disk, a tenth or 2 GiB stay free.",
             valueName: "place"))
     var backups: String?
     @Option(

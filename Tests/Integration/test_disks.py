@@ -193,3 +193,26 @@ def test_a_full_cache(make_region):
     finally:
         region.destroy(keep=True)
         disk.close()
+
+
+def test_a_volume_outgrows_the_disk_of_its_cache(make_region):
+    """No cap is set: the cache gives up blocks when its disk gets full."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount a small file system")
+    region = make_region(arguments=["--no-api", "--backup-days", "0"])
+    region.up("--no-demo")
+    region.down()
+    disk = FullDisk(region.directory / "instances/demo-1", 400)
+    disk.directory.mkdir(mode=0o711)
+    disk.mount()
+    try:
+        region.up("--set", "shared_buffers=8MB")
+        with region.connect() as connection:
+            # A row to a page, and so little WAL.
+            connection.execute("CREATE TABLE large (i int, body text) WITH (fillfactor = 10)")
+            connection.execute("INSERT INTO large SELECT i, repeat(md5(i::text), 13) FROM generate_series(1, 80000) i")
+            assert connection.execute("SELECT pg_relation_size('large')").fetchone()[0] > 1.5 * (disk.megabytes << 20)
+            assert connection.execute("SELECT count(*) FROM large WHERE body = repeat(md5(i::text), 13)").fetchone() == (80000,)
+    finally:
+        region.destroy(keep=True)
+        disk.close()

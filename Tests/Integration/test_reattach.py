@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The local directory is a cache: thrown away, capped and evicted, while the data stays what it was."""
 
-import contextlib
 import re
 import shutil
 import subprocess
@@ -60,18 +59,6 @@ def detach_cache(region):
     assert region.cluster()["epoch"] > epoch
 
 
-def allocated(region):
-    """Bytes that the local files take on the disk: holes count nothing."""
-    total = 0
-    for path in (region.directory / "instances").glob("*/volume/**/*"):
-        try:
-            if path.is_file() and not path.is_symlink():
-                total += path.stat().st_blocks * 512
-        except OSError:
-            pass
-    return total
-
-
 @pytest.fixture(scope="module", params=[
     pytest.param(("compact", []), id="compact"),
     pytest.param(("zones", ["--group-bytes", "4M"]), id="zones-4M", marks=pytest.mark.long)])
@@ -96,9 +83,9 @@ def test_detach_cache(region):
 def test_a_cold_cache_is_sparse(region):
     """Attaching fetches what is touched, not the volume."""
     checksums(region)
-    warm = allocated(region)
+    warm = region.cached_bytes()
     detach_cache(region)
-    cold = allocated(region)
+    cold = region.cached_bytes()
     assert cold < warm / 2, f"{cold} bytes right after attach, {warm} when warm"
     driver = region.cluster()["driver"]
     assert driver["fetches"] > 0 and driver["fetchedBytes"] > 0
@@ -112,16 +99,16 @@ def test_a_clean_stop_keeps_the_cache(region):
     """What was in the cache is there after `down` and `up`, and is what it was; a crash leaves nothing to rely on."""
     before = checksums(region)
     region.down()
-    warm = allocated(region)
+    warm = region.cached_bytes()
     assert len(notes(region)) == 1
     region.up()
     assert not notes(region), "whatever crashes from here on must find none"
-    assert allocated(region) > warm * 9 / 10
+    assert region.cached_bytes() > warm * 9 / 10
     assert checksums(region) == before
     amcheck(region.url)
     region.crash()
     region.up()
-    assert allocated(region) < warm / 2
+    assert region.cached_bytes() < warm / 2
     assert checksums(region) == before
 
 
@@ -145,11 +132,11 @@ def test_the_note_of_another_boot_is_not_trusted(region):
     """The cache is never flushed: after a power failure it may be anything."""
     before = checksums(region)
     region.down()
-    warm = allocated(region)
+    warm = region.cached_bytes()
     [note] = notes(region)
     note.write_text(re.sub('"boot":"[^"]*"', '"boot":"another"', note.read_text()))
     region.up()
-    assert allocated(region) < warm / 2
+    assert region.cached_bytes() < warm / 2
     assert checksums(region) == before
 
 
@@ -269,8 +256,8 @@ def test_cache_cap_with_eviction(region):
             count = connection.execute("SELECT count(*), count(DISTINCT body) FROM more").fetchone()
             assert count == (30000, 30000)
         assert checksums(region) == before
-        until("the local files shrink to near the cap", lambda: allocated(region) < 2 * cap, 60,
-              context=lambda: f"{allocated(region)} bytes, cap {cap}, {region.cluster()['driver']}")
+        until("the local files shrink to near the cap", lambda: region.cached_bytes() < 2 * cap, 60,
+              context=lambda: f"{region.cached_bytes()} bytes, cap {cap}, {region.cluster()['driver']}")
         assert region.cluster()["driver"]["evictedBytes"] > 0
         assert checksums(region) == before
         amcheck(region.url)
@@ -314,6 +301,18 @@ def test_files_in_use_are_fetched_ahead(region):
         region.up("--prefetch-bytes", "0")
 
 
+def test_a_scan_is_read_ahead(region):
+    detach_cache(region)
+    with region.connect() as connection:
+        connection.execute("SET max_parallel_workers_per_gather = 0")
+        before = region.cluster()["driver"]["hintedBytes"]
+        # The pauses let the driver get ahead on any machine.
+        assert connection.execute(
+            "SELECT count(*), count(CASE WHEN id % 200 = 0 THEN pg_sleep(0.005)::text END) FROM wide"
+            " WHERE body = repeat(md5(id::text), 20)").fetchone() == (20000, 100)
+    assert region.cluster()["driver"]["hintedBytes"] - before > 4 << 20
+
+
 def test_what_the_engine_says_it_will_read_is_fetched_ahead(region):
     """A bitmap scan and a recovery name blocks before they wait for them."""
     def hinted():
@@ -353,11 +352,7 @@ def test_the_cap_holds_under_load(make_region, layout):
 
     def used():
         """Without the WAL, which is not evicted."""
-        wal = 0
-        for path in (region.directory / "instances").glob("*/volume/*/pg_wal/*"):
-            with contextlib.suppress(OSError):
-                wal += path.stat().st_blocks * 512
-        return allocated(region) - wal
+        return region.cached_bytes() - region.cached_bytes("*/pg_wal/*")
 
     until("what the load left over is evicted", lambda: used() < 1.5 * cap, 60, context=used)
     load = subprocess.Popen([f"{PG_BIN}/pgbench", "-n", "-M", "prepared", "-c", "8", "-j", "2", "-T", "12", url], **quiet)

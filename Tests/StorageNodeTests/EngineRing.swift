@@ -85,7 +85,8 @@ struct EngineRing {
         let slot = (map + Int(ring.pointee.fetch_offset)).assumingMemoryBound(to: bx_fetch.self) + Int(file)
         slot.pointee.file = file
         bx_store32(&slot.pointee.state, UInt32(BX_FETCH_HINTED))
-        _ = bx_add32(&ring.pointee.hints, 1)
+        _ = bx_add32(&ring.pointee.fetch_seq, 1)
+        bx_futex_wake(&ring.pointee.fetch_seq, 1)
     }
 
     /// Writes a text into a file, whose size is as it was.

@@ -34,7 +34,7 @@
 #include <stdint.h>
 
 #define BX_MAGIC 0x31474e4952585842ull /* "BXXRING1" */
-#define BX_VERSION 6u
+#define BX_VERSION 7u
 #define BX_ALIGN 64u
 #define BX_LOCKS 4096u
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
@@ -49,8 +49,8 @@ enum { BX_OPEN = 0, BX_FAILED = 1 };
 
 /* bx_ring.mode */
 enum {
-    BX_MODE_LOCAL = 1,    /* copy-on-write mount: nothing is shipped, a sync returns at once */
-    BX_MODE_EVICTING = 2, /* the driver may evict: every access takes the range lock */
+    BX_MODE_LOCAL = 1,   /* copy-on-write mount: nothing is shipped, a sync returns at once */
+    BX_MODE_EVICTED = 2, /* set before the driver's first eviction */
 };
 
 /* bx_entry.state */
@@ -128,7 +128,7 @@ static inline uint32_t bx_lock_index(uint64_t inode, uint64_t offset) {
 
 /* bx_fetch.state */
 // A hint asks for nothing back: the driver frees the slot when it has read it, and fills the chunk into the local file by
-// itself, or does not. Who changes BX_FETCH_ASKED to BX_FETCH_TAKEN answers the request, and nobody else does.
+// itself, or does not. The thread that changes a slot to BX_FETCH_TAKEN owns its request or hint.
 enum {
     BX_FETCH_FREE = 0,
     BX_FETCH_CLAIMED = 1,
@@ -182,13 +182,13 @@ typedef struct bx_ring {
     uint32_t durable_waiters; /* atomic */
     uint32_t space_seq;       /* futex word, changes when head advances and space_waiters > 0 */
     uint32_t space_waiters;   /* atomic */
-    uint32_t hints;           /* atomic: number of slots in BX_FETCH_HINTED */
+    uint32_t unused;
     uint64_t next_file_id;    /* atomic: id for the next created file */
     bx_watch flushes;         /* engine threads that wait for `durable` */
     bx_watch requests;        /* engine threads that wait for their client */
     uint8_t pad5[8];
     uint64_t barrier;   /* atomic max: fetches wait for this position */
-    uint32_t fetch_seq; /* futex word, changes when a slot becomes BX_FETCH_ASKED */
+    uint32_t fetch_seq; /* futex word, changes when a slot becomes BX_FETCH_ASKED or BX_FETCH_HINTED */
     uint8_t pad6[52];
 
     /* Counters, relaxed; for tests and `borealis volume stat`. */

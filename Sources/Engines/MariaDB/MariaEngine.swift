@@ -20,6 +20,7 @@ package struct MariaEngine: EngineAdapter {
     package let localNames = ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1", "#innodb_temp"]
     /// None: InnoDB's log stays for good, and binlogs for long.
     package let logPaths: [String] = []
+    package let replayedPaths: [String]? = nil
     package var scratchDirectories: [String] { [temporaryDirectory, relayDirectory] }
 
     package var logFile: String { EngineLog.error.path(in: settings.directory) }

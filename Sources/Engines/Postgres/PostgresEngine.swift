@@ -20,6 +20,8 @@ package struct PostgresEngine: EngineAdapter {
         "postmaster.pid", "postmaster.opts", "pgsql_tmp*", "pg_internal.init*", ".s.PGSQL*", Self.standbySignal,
     ]
     package let logPaths = ["*/pg_wal/*"]
+    /// The main forks of relations. Free space and visibility maps also change without getting a new LSN.
+    package let replayedPaths: [String]? = ["*/@(base/*|global|pg_tblspc/*)/+([0-9.])"]
     /// None: its temporary files are in its data directory.
     package let scratchDirectories: [String] = []
     private static let standbySignal = "standby.signal"

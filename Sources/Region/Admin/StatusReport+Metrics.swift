@@ -63,7 +63,8 @@ extension StatusReport.Cluster {
         guard let driver else { return [] }
         return [
             ("WriteIOPS", "Count/Second", driver.records), ("WriteThroughput", "Bytes/Second", driver.logBytes),
-            ("ReadIOPS", "Count/Second", driver.fetches), ("ReadThroughput", "Bytes/Second", driver.fetchedBytes),
+            ("ReadIOPS", "Count/Second", driver.fetches),
+            ("ReadThroughput", "Bytes/Second", driver.fetchedBytes + driver.hintedBytes + driver.prefetchedBytes),
         ]
     }
 }

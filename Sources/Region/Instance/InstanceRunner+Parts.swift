@@ -51,6 +51,7 @@ extension InstanceRunner {
         if let bytes = role.prefetchBytes { configuration.prefetchBytes = bytes }
         if let account { configuration.owner = (account.uid, account.gid) }
         configuration.unevicted = engine.logPaths
+        if role.part == .reader { configuration.replayed = engine.replayedPaths }
         if role.part != .mount { configuration.networkFault = networkFault }
         configuration.nodes = try role.nodes.map(RoleConfiguration.node)
         return configuration

@@ -39,6 +39,7 @@ struct Tending {
     var mark: StreamMark?
     /// Reader: whether its read point is on its way.
     var isMoving = false
+    var files = ReplayedFiles()
     /// How many storage nodes have answered, and since when that has been a write quorum, or has been none.
     var answering: (nodes: Int, since: ContinuousClock.Instant)?
     /// Writer: whether the volume's log goes on, whatever becomes of the commit that is waited for.
@@ -73,7 +74,7 @@ struct Tending {
         lost = nil
         failures = nil
         (lag, lagAt, replayed, deafSince, mark, beats, progress) = (nil, nil, nil, nil, nil, 0, nil)
-        (position, moved) = (nil, .now)
+        (position, moved, files) = (nil, .now, ReplayedFiles())
         mayGoOn = false
     }
 }
@@ -247,6 +248,7 @@ extension InstanceRunner {
         // The writer's next commit is due about now: the moment at which it is seen here tells the lag, to a poll.
         let vdl =
             isSecondary && engine.settings.replication?.hasReaders == true ? driver?.status(isBrief: true).vdl : nil
+        let nextFile = driver?.nextFileID ?? FileID.none
         let first = try link.replicaState()
         notePosition(first)
         var found = first
@@ -276,7 +278,9 @@ extension InstanceRunner {
             return state.tending.beats
         }
         if beats % Self.beatsPerCount == 1 { countAnsweringNodes() }
-        if let position = found.position { moveReadPoint(reached: position) }
+        guard let position = found.position else { return }
+        state.withLock { if $0.process === process { $0.tending.files.saw(below: nextFile, at: position) } }
+        moveReadPoint(reached: position)
     }
 
     /// A cluster that is about to hand over to another region's says only how far its log goes to the end: its successor must have no less.
@@ -394,17 +398,17 @@ extension InstanceRunner {
     /// Returns at once: a storage process that hangs is waited for, and a reader that nobody looks after meanwhile would seem to be
     /// behind, and could not be promoted.
     private func moveReadPoint(reached position: UInt64) {
-        let found = state.withLock { state -> (StreamMark, VolumeDriver)? in
+        let found = state.withLock { state -> (StreamMark, FileID, VolumeDriver)? in
             guard !state.tending.isMoving, let driver = state.driver, let mark = state.tending.mark,
                 mark.position <= position
             else { return nil }
             state.tending.mark = nil
             state.tending.isMoving = true
-            return (mark, driver)
+            return (mark, state.tending.files.created(byMarkAt: mark.position), driver)
         }
-        guard let (mark, driver) = found else { return }
+        guard let (mark, created, driver) = found else { return }
         Thread.detachNewThread { [self] in
-            do { try driver.moveReadPoint(to: LSN(mark.vdl)) } catch {
+            do { try driver.moveReadPoint(to: LSN(mark.vdl), createdBelow: created) } catch {
                 logger.info("move the read point", metadata: ["instance": "\(role.id)", "error": "\(error)"])
             }
             state.withLock { $0.tending.isMoving = false }

@@ -145,6 +145,7 @@ extension VolumeDriver {
         let attachment = try mount(namespace, mode: UInt32(BX_MODE_LOCAL))
         core.withLock { $0.phase = .attached }
         startServing()
+        startKeeper()
         return attachment
     }
 

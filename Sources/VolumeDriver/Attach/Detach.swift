@@ -113,7 +113,6 @@ extension VolumeDriver {
         releasePin()
         changes.signal()
         ended.signal()
-        fetchers.stop()
         transport.close()
     }
 }

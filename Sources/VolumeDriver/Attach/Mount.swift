@@ -156,8 +156,7 @@ extension VolumeDriver {
         Self.removeRings(of: configuration.directory)
         return try Ring(
             path: "/dev/shm/\(Self.ringPrefix(of: configuration.directory))\(bx_monotonic_ns())",
-            logBytes: configuration.ringBytes,
-            mode: mode | (configuration.cacheBytesMax == nil ? 0 : UInt32(BX_MODE_EVICTING)), nextFile: nextFile,
+            logBytes: configuration.ringBytes, mode: mode, nextFile: nextFile,
             owner: core.withLock { $0.isRingPrivate } ? (-1, -1) : configuration.owner)
     }
 
@@ -181,6 +180,7 @@ extension VolumeDriver {
         return core.withLock { core in
             core.ring = ring
             core.consumed = 0
+            core.counterparts = Counterparts()
             return Attachment(
                 root: root, ringPath: ring.path, vdl: core.vdl, epoch: core.epoch, isEmpty: isEmpty)
         }

@@ -39,7 +39,7 @@ extension VolumeDriver {
             return pin
         }
         guard let due else { return }
-        fetchers.submit(.asked) { [self] in
+        startThread("lease") { [self] in
             let (_, failures) = send(due, seconds: StorageHost.pinLeaseSeconds, to: transport.nodes)
             if !failures.isEmpty { logger.info("renew the pin", metadata: ["failures": "\(failures)"]) }
         }

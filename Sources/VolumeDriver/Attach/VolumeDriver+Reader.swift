@@ -39,22 +39,30 @@ extension VolumeDriver {
     /// the old one needed.
     ///
     /// Right only if the engine has replayed all that the volume has at that point. A block that is absent here was touched
-    /// by no replay since the mount was made, so no change up to there concerned it; and what the volume has of it at that
+    /// by no replay since it was mounted or evicted, so no change up to there concerned it; and what the volume has of it at that
     /// point has no change beyond there, because an engine writes a block after the log of its changes.
     ///
     /// The namespace stays as it was when the mount was made: a chunk goes to another group only after its file was cut off
     /// before it, and what has grown there since is empty until a replay writes it.
-    package func moveReadPoint(to lsn: LSN) throws {
+    ///
+    /// - Parameter createdBelow: a `nextFileID` that the writer had caught up with by that point
+    package func moveReadPoint(to lsn: LSN, createdBelow: FileID) throws {
         guard case .local = configuration.mode, lsn > core.withLock({ $0.vdl }), let required = try? ends(at: lsn)
         else { return }
         // The old lease runs out by itself: until then what is being read at the old point can be read to its end.
         try takePin(at: lsn)
         core.withLock { core in
+            // It may have been mounted anew meanwhile, at a later point.
+            guard lsn > core.vdl else { return }
+            core.counterparts.createdBelow = createdBelow
             core.required = required
             core.vdl = lsn
         }
         logger.debug("read point moved", metadata: ["lsn": "\(lsn)"])
     }
+
+    /// Above the id of every file that the engine has created so far.
+    package var nextFileID: FileID { FileID(core.withLock { $0.ring }?.nextFileID ?? 0) }
 
     /// What a node has to be complete to, by group, before it is asked for anything as of `lsn`.
     func ends(at lsn: LSN) throws -> [GroupID: LSN] {

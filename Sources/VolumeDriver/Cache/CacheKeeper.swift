@@ -4,11 +4,9 @@ internal import CBorealis
 internal import Glibc
 internal import Locks
 internal import Logging
-internal import NamespaceCore
 internal import StorageNode
-internal import VolumeModel
 
-/// Looks after a writer's local cache on a thread of its own, at low priority: keeps it under its cap, and fills it with what
+/// Looks after the local cache on a thread of its own, at low priority: keeps it within its budget, and fills it with what
 /// the engine is about to touch.
 ///
 /// It changes a file as the shim does: in chunks of one fetch, under the chunk's range lock. Whoever writes there needs that
@@ -24,12 +22,14 @@ extension VolumeDriver {
 
     private func runKeeper() {
         bx_thread_is_background()
-        var (due, diskDue): (Int64, Int64) = (0, 0)
+        guard let ring = core.withLock({ $0.ring }) else { return }
+        var eviction = Eviction(budget: CacheBudget(cap: configuration.cacheBytesMax))
+        var (due, diskDue) = (Int64(0), bx_monotonic_ns() + Self.diskLookNanoseconds)
         while !keeper.isStopping {
             let seen = keeperBell.value
             let now = bx_monotonic_ns()
             if now >= diskDue {
-                if let path = asOwner(fileWithLostWrites) {
+                if let path = fileWithLostWrites(ring) {
                     fail("the disk of the local cache has lost what was written to \(path)")
                 }
                 // With very many files it takes a second: a twentieth of the time at most goes into it.
@@ -38,9 +38,11 @@ extension VolumeDriver {
             }
             if now >= due {
                 due = now + Int64(Self.roundMilliseconds) * 1_000_000
-                asOwner(evictIfNeeded)
+                evictIfNeeded(&eviction, ring)
             }
-            if !prefetchSome() { keeperBell.wait(seen: seen, milliseconds: Self.roundMilliseconds) }
+            if !prefetchSome(), bx_monotonic_ns() < due {
+                keeperBell.wait(seen: seen, milliseconds: Self.roundMilliseconds)
+            }
         }
     }
 
@@ -48,18 +50,12 @@ extension VolumeDriver {
     ///
     /// Nothing here is flushed, so no call of the engine's is told. Once the kernel has given up the pages, the engine reads what was
     /// there before; and what it writes there next is shipped as a difference to that, which spoils the volume.
-    private func fileWithLostWrites() -> String? {
-        let (ring, namespace) = core.withLock { ($0.ring, $0.builder?.namespace) }
-        guard let ring, let namespace else { return nil }
-        var found: String?
-        namespace.forEachItem { item in
-            guard !keeper.isStopping, case .file(let id) = item.entry,
-                let (fd, _, _) = openCached(item.path, id, ring)
-            else { return }
-            if bx_has_lost_writes(fd) { found = item.path }
-            close(fd)
-        }
-        return found
+    private func fileWithLostWrites(_ ring: Ring) -> String? {
+        cachedFiles(ring).first { file in
+            guard !keeper.isStopping, let (fd, _, _) = openCached(file.path, file.id, ring) else { return false }
+            defer { close(fd) }
+            return bx_has_lost_writes(fd)
+        }?.path
     }
 
     /// Before the pump stops: the keeper waits for durability now and then.
@@ -82,35 +78,5 @@ extension VolumeDriver {
         else { return false }
         body(locked)
         return true
-    }
-
-    /// A file of the cache, open; nil if the path is another file's by now.
-    func openCached(_ path: String, _ file: FileID, _ ring: Ring) -> (descriptor: Int32, inode: UInt64, size: UInt64)? {
-        let fd = open("\(root)/\(path)", O_RDWR | O_CLOEXEC | O_NOFOLLOW)
-        guard fd >= 0 else { return nil }
-        var info = stat()
-        guard fstat(fd, &info) == 0, let slot = ring.slot(inode: UInt64(info.st_ino)),
-            bx_load64(&ring.files[slot].id) == file.value
-        else {
-            close(fd)
-            return nil
-        }
-        return (fd, UInt64(info.st_ino), UInt64(info.st_size))
-    }
-}
-
-extension Ring {
-    /// Takes a chunk's range lock if it is free. Never waits: its holder may be waiting for the consumer.
-    func tryLock(inode: UInt64, offset: UInt64) -> Bool {
-        bx_compare_exchange32(lockWord(inode, offset), 0, UInt32(getpid()))
-    }
-
-    func unlock(inode: UInt64, offset: UInt64) {
-        let word = lockWord(inode, offset)
-        if bx_exchange32(word, 0) & 0x8000_0000 != 0 { bx_futex_wake(word, 1) }
-    }
-
-    private func lockWord(_ inode: UInt64, _ offset: UInt64) -> UnsafeMutablePointer<UInt32> {
-        locks + Int(bx_lock_index(inode, offset))
     }
 }

@@ -4,162 +4,146 @@ internal import CBorealis
 internal import Glibc
 internal import Locks
 internal import Logging
-internal import NamespaceCore
 internal import StorageNode
 internal import VolumeModel
 
-/// Keeping the local cache under its cap.
+/// Keeping the local cache within its budget.
 ///
-/// A hand goes round the files, chunk by chunk, and punches out what it passes, as a clock without reference bits: the
-/// engine's own buffers keep what is hot, so what is evicted too early costs one fetch.
+/// A hand sweeps the files, chunk by chunk, and punches out what it passes, as a clock without reference bits: the
+/// engine's own buffers keep what is hot, so what is evicted too early costs one fetch. A writer can give up any block once its log
+/// is durable, a mount only those that the volume has too (`Counterparts`).
 extension VolumeDriver {
-    /// Evict down to this share of the cap, so that the hand does not move at every round.
+    /// Evict down to this share of the limit, so that the hand does not move at every round.
     private static let targetPercent: UInt64 = 90
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
+    /// How long a fetch yields to a sweep that has fallen behind.
+    private static let yieldMilliseconds = 10
+    /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
+    private static let extendedMatch: Int32 = 1 << 5
 
-    /// Where the hand is.
-    struct EvictionHand {
-        var file = FileID.none
-        var offset: UInt64 = 0
+    /// What the keeper remembers from round to round.
+    struct Eviction {
+        var budget: CacheBudget
+        var hand = (file: FileID.none, offset: UInt64(0))
+        var hasReportedDisk = false
     }
 
-    /// What the cache held when it was looked at last, and how much had come into it by then.
-    struct CacheLook {
-        var used: UInt64
-        var come: UInt64
-        /// Monotonic time, nanoseconds.
-        var at: Int64
+    func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) {
+        var system = statvfs()
+        guard statvfs(root, &system) == 0 else { return }
+        let disk = CacheBudget.Disk(
+            size: UInt64(system.f_blocks * system.f_frsize), free: UInt64(system.f_bavail * system.f_frsize))
+        let counters = core.withLock { $0.counters }
+        let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
+        guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return }
+        let files = cachedFiles(ring)
+        let used = files.reduce(0) { $0 + $1.bytes }
+        eviction.budget.measure(used: used, admitted: admitted, now: now)
+        guard eviction.budget.needsSweep(used: used, on: disk, now: now) else { return }
 
-        /// Whether it cannot have passed the cap since. Now and then it is looked at in any case.
-        func covers(_ cap: UInt64, come now: UInt64) -> Bool {
-            // A new ring counts from zero.
-            now >= come && used + (now - come) <= cap && bx_monotonic_ns() - at < 10_000_000_000
+        let limit = eviction.budget.limit(used: used, on: disk)
+        if limit != configuration.cacheBytesMax, !exchange(&eviction.hasReportedDisk, with: true) {
+            logger.notice("the disk is nearly full: the local cache gives up blocks", metadata: ["path": "\(root)"])
+        }
+        let intakeMax = counters.intake + Int64(eviction.budget.ceiling(over: limit)) - Int64(used)
+        core.withLock { $0.intakeMax = intakeMax }
+        defer { core.withLock { $0.intakeMax = nil } }
+        let excess = used - limit / 100 * Self.targetPercent
+        guard let freed = sweep(files.filter(isEvictable), from: &eviction.hand, for: excess, ring) else { return }
+        eviction.budget.swept(leaving: used - min(used, freed), limit: limit, now: bx_monotonic_ns())
+    }
+
+    /// Back-pressure: many clients can fetch faster than one thread evicts.
+    func yieldToEviction() {
+        for _ in 0..<Self.yieldMilliseconds {
+            guard core.withLock({ $0.isCacheOverrun }) else { return }
+            usleep(1000)
         }
     }
 
-    func evictIfNeeded() {
-        guard let cap = configuration.cacheBytesMax, configuration.mode == .writer else { return }
-        let (ring, namespace, start) = core.withLock { ($0.ring, $0.builder?.namespace, $0.hand) }
-        guard let ring, let namespace else { return }
-        let (come, look) = core.withLock { core in
-            let counters = core.counters
-            return (
-                counters.fetchedBytes + counters.prefetchedBytes + counters.hintedBytes + ring.counters.writeBytes,
-                core.cacheLook
-            )
+    private func isEvictable(_ file: CachedFile) -> Bool {
+        func matches(_ patterns: [String]) -> Bool {
+            patterns.contains { fnmatch($0, file.path, Self.extendedMatch) == 0 }
         }
-        // Looking costs a system call a file.
-        if let look, look.covers(cap, come: come) { return }
-        var used = localBytes(namespace)
-        core.withLock { $0.cacheLook = CacheLook(used: used, come: come, at: bx_monotonic_ns()) }
-        guard used > cap else { return }
-        let target = cap * Self.targetPercent / 100
-        let files = evictable(namespace)
-        guard !files.isEmpty else { return }
-        var turn = files.firstIndex { $0.id >= start.file } ?? 0
-        var offset = files[turn].id == start.file ? start.offset : 0
-        var turns = 0
-        while used > target, turns <= files.count, !keeper.isStopping {
-            guard let (freed, next) = evict(files[turn].path, files[turn].id, from: offset, most: used - target, ring)
-            else { break }
-            used -= min(used, freed)
-            if let next {
-                offset = next
-            } else {
-                turn = (turn + 1) % files.count
-                offset = 0
-                turns += 1
-            }
-        }
-        let hand = EvictionHand(file: files[turn].id, offset: offset)
-        core.withLock { $0.hand = hand }
-        logger.debug("evicted", metadata: ["bytes": "\(used)"])
+        return file.bytes > 0 && !matches(configuration.unevicted) && configuration.replayed.map(matches) ?? true
     }
 
-    /// By id.
-    private func evictable(_ namespace: Namespace) -> [(path: String, id: FileID)] {
-        var files: [(path: String, id: FileID)] = []
-        namespace.forEachItem { item in
-            guard case .file(let id) = item.entry,
-                !configuration.unevicted.contains(where: { fnmatch($0, item.path, 0) == 0 })
-            else { return }
-            files.append((item.path, id))
+    /// Moves the hand on until so many bytes are free, or it has gone round.
+    /// - Returns: bytes freed; nil if storage does not let it go on now
+    private func sweep(
+        _ files: [CachedFile], from hand: inout (file: FileID, offset: UInt64), for wanted: UInt64, _ ring: Ring
+    ) -> UInt64? {
+        guard let first = files.firstIndex(where: { $0.id >= hand.file }) ?? files.indices.first else { return 0 }
+        var freed: UInt64 = 0
+        // If the hand is within a file, the start of that comes last.
+        for file in files[first...] + files[..<(hand.offset > 0 ? first + 1 : first)] {
+            if hand.file != file.id { hand = (file.id, 0) }
+            repeat {
+                guard freed < wanted else { return freed }
+                guard !keeper.isStopping, let bytes = try? evict(file, at: &hand.offset, most: wanted - freed, ring)
+                else {
+                    return nil
+                }
+                freed += bytes
+            } while hand.offset > 0
         }
-        return files.sorted { $0.id < $1.id }
-    }
-
-    /// Bytes that the volume's files take on the local disk.
-    func localBytes(_ namespace: Namespace) -> UInt64 {
-        var bytes: UInt64 = 0
-        namespace.forEachItem { item in
-            var info = stat()
-            if case .file = item.entry, lstat("\(root)/\(item.path)", &info) == 0 {
-                bytes += UInt64(info.st_blocks) * 512
-            }
-        }
-        return bytes
+        return freed
     }
 
     /// Punches some chunks out of one file.
-    /// - Returns: bytes freed, and where to go on in the file, nil at its end; nil if nothing can be evicted now
-    private func evict(
-        _ path: String, _ file: FileID, from start: UInt64, most: UInt64, _ ring: Ring
-    ) -> (freed: UInt64, next: UInt64?)? {
-        guard let (fd, inode, size) = openCached(path, file, ring) else { return (0, nil) }
-        defer { close(fd) }
-        var chunks: [UInt64] = []
-        var at = start
-        while chunks.count < Self.chunksAtOnce, UInt64(chunks.count) * UInt64(BX_FETCH_BYTES) < most {
-            let data = bx_next_data(fd, Int64(at))
-            guard data >= 0, data < size else {
-                at = size
-                break
-            }
-            at = UInt64(data) / UInt64(BX_FETCH_BYTES) * UInt64(BX_FETCH_BYTES)
-            chunks.append(at)
-            at += UInt64(BX_FETCH_BYTES)
+    /// - Parameter offset: moves past them, and to zero at the end of the file
+    /// - Returns: bytes freed
+    /// - Throws: if the storage nodes do not answer in time
+    private func evict(_ file: CachedFile, at offset: inout UInt64, most: UInt64, _ ring: Ring) throws -> UInt64 {
+        let start = exchange(&offset, with: 0)
+        let isMount = configuration.mode != .writer
+        guard try !isMount || findCounterpart(of: file), let (fd, inode, size) = openCached(file.path, file.id, ring)
+        else {
+            return 0
         }
-        let next = at < size ? at : nil
-        guard !chunks.isEmpty else { return (0, next) }
-        let before = Self.blocksBytes(fd)
+        defer { close(fd) }
+        // Such holes are zeros that the volume has not heard of. They must not come to mean absent blocks.
+        if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return 0 }
+        let chunkBytes = UInt64(BX_FETCH_BYTES)
+        let chunks = Self.presentChunks(fd, from: start, count: min(Self.chunksAtOnce, Int(most / chunkBytes) + 1))
+        guard let last = chunks.last else { return 0 }
+        offset = last + chunkBytes
+        let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
+        var freed: UInt64 = 0
         let isQuiet = withQuietChunks(chunks, inode: inode, after: \.tail, ring) { locked in
-            guard ring.beginEviction(inode: inode) else { return }
+            let spare = locked.flatMap { at in
+                isMount ? blocks(of: fd, at: at, matching: copies[at] ?? []) : [at..<at + chunkBytes]
+            }
+            guard !spare.isEmpty, ring.beginEviction(inode: inode) else { return }
             defer { ring.endEviction(inode: inode) }
             // Neighbours go in one call: each call keeps all readers of the file waiting.
-            for run in RangeSet(locked.map { $0..<$0 + UInt64(BX_FETCH_BYTES) }).ranges {
-                _ = bx_punch_hole(fd, Int64(run.lowerBound), Int64(run.count))
-            }
+            for run in RangeSet(spare).ranges { freed += Self.punch(run, outOf: fd) }
         }
-        guard isQuiet else { return nil }
-        let after = Self.blocksBytes(fd)
-        let freed = before - min(before, after)
+        guard isQuiet else { throw DriverError("the log is not durable yet") }
         core.withLock { $0.counters.evictedBytes += freed }
-        return (freed, next)
+        return freed
     }
 
-    private static func blocksBytes(_ fd: Int32) -> UInt64 {
-        var info = stat()
-        return fstat(fd, &info) == 0 ? UInt64(info.st_blocks) * 512 : 0
-    }
-}
-
-extension Ring {
-    /// From here until `endEviction` readers of the file take range locks. False if the file is gone, or read through a mapping.
-    func beginEviction(inode: UInt64) -> Bool {
-        guard let slot = slot(inode: inode) else { return false }
-        // Marked first, looked at then: the shim sets its flag first and looks for the mark then.
-        _ = bx_add32(&files[slot].evictions, 1)
-        guard bx_load32(&files[slot].flags) & UInt32(BX_FILE_MAPPED) == 0 else {
-            endEviction(inode: inode)
-            return false
+    /// Where the next chunks begin that are not wholly absent.
+    private static func presentChunks(_ fd: Int32, from start: UInt64, count: Int) -> [UInt64] {
+        let chunkBytes = UInt64(BX_FETCH_BYTES)
+        var chunks: [UInt64] = []
+        while chunks.count < count {
+            let data = bx_next_data(fd, Int64(chunks.last.map { $0 + chunkBytes } ?? start))
+            guard data >= 0 else { break }
+            chunks.append(UInt64(data) / chunkBytes * chunkBytes)
         }
-        bx_or32(&files[slot].flags, UInt32(BX_FILE_HOLES))
-        return true
+        return chunks
     }
 
-    func endEviction(inode: UInt64) {
-        guard let slot = slot(inode: inode) else { return }
-        _ = bx_add32(&files[slot].evictions, 1)
+    /// - Returns: bytes freed
+    private static func punch(_ range: Range<UInt64>, outOf fd: Int32) -> UInt64 {
+        var (before, after) = (stat(), stat())
+        guard range.contains(UInt64(bitPattern: bx_next_data(fd, Int64(range.lowerBound)))), fstat(fd, &before) == 0,
+            bx_punch_hole(fd, Int64(range.lowerBound), Int64(range.count)) == 0,
+            fstat(fd, &after) == 0
+        else { return 0 }
+        return UInt64(max(0, before.st_blocks - after.st_blocks)) * 512
     }
 }

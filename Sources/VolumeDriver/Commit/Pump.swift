@@ -36,7 +36,7 @@ extension VolumeDriver {
     func startServing() {
         pump.start(name: "pump") { [self] in runPump() }
         guard let ring = core.withLock({ $0.ring }) else { return }
-        let server = FetchServer(ring, threads: Self.fetchThreads, serve: serve)
+        let server = FetchServer(ring, threads: Self.fetchThreads, serve: serve, fetchAhead: fetchHinted)
         core.withLock { $0.fetchServer = server }
     }
 
@@ -55,8 +55,6 @@ extension VolumeDriver {
             // that nobody needs would be in the way of the next one that somebody does.
             let worked = (isDue || isPressed) && pumpOnce()
             if worked { isDue = false }
-            // After each batch: under a load of commits there is always a next one.
-            takeHints()
             let now = bx_monotonic_ns()
             if worked { lastWork = now }
             if now - lastTick > Int64(Self.tickMilliseconds) * 1_000_000 {
@@ -105,7 +103,7 @@ extension VolumeDriver {
         let rest = transport.isAnyLate ? Self.lateMilliseconds : Self.lingerMilliseconds
         let limit = isBlocked ? 1 : isIdle ? Self.tickMilliseconds : rest
         ring.sleep(wakeForAny: isIdle || isBlocked, milliseconds: limit) {
-            if ring.hasHints || pump.isStopping { return true }
+            if pump.isStopping { return true }
             return !isHeldBack && (ring.wanted > ring.head || isIdle) && ring.isHeadFinished
         }
     }

@@ -27,6 +27,7 @@ extension VolumeDriver {
                 awaitDurable(
                     ring.barrier, in: ring, unless: { core.withLock { $0.failure != nil || $0.ring !== ring } })
             else { throw DriverError("the engine's mount has ended") }
+            yieldToEviction()
             let buffer = UnsafeMutableRawBufferPointer(rebasing: ring.fetchBuffer(fetch.slot)[..<fetch.length])
             try read(fetch.file, offset: fetch.offset, into: buffer)
             let isPrefetching = core.withLock { core in
@@ -72,13 +73,13 @@ extension VolumeDriver {
         while at < end {
             let chunk = at / configuration.chunkBytes
             let until = min(end, (chunk + 1) * configuration.chunkBytes)
-            let (group, lsn, complete, nodes) = core.withLock { core in place(of: file, chunk: chunk, &core) }
+            let (id, group, lsn, complete, nodes) = core.withLock { core in place(of: file, chunk: chunk, &core) }
             let count = UInt32((until - at + block - 1) / block)
             let part = UnsafeMutableRawBufferPointer(rebasing: buffer[Int(at - offset)..<Int(until - offset)])
-            let stripe = Int(UInt32(truncatingIfNeeded: file.value &+ at / Self.stripeBytes))
+            let stripe = Int(UInt32(truncatingIfNeeded: id.value &+ at / Self.stripeBytes))
             try fill(part, from: nodes, stripe: stripe, patience: patience) { node in
                 .blocks(
-                    volume: self.configuration.volume, group: group, node: node, file: file, first: at / block,
+                    volume: self.configuration.volume, group: group, node: node, file: id, first: at / block,
                     count: count, at: lsn, complete: complete)
             }
             at = until
@@ -91,13 +92,18 @@ extension VolumeDriver {
 
     private func place(
         of file: FileID, chunk: UInt64, _ core: inout Core
-    ) -> (group: GroupID, lsn: LSN, complete: LSN, nodes: [NodeID]) {
+    ) -> (file: FileID, group: GroupID, lsn: LSN, complete: LSN, nodes: [NodeID]) {
+        let counterpart = core.counterparts.ids[file]
         let mapped =
-            core.builder?.namespace.group(of: file, chunk: chunk) ?? core.namespace?.group(of: file, chunk: chunk)
+            if let counterpart {
+                core.counterparts.view?.namespace.group(of: counterpart, chunk: chunk)
+            } else {
+                core.builder?.namespace.group(of: file, chunk: chunk) ?? core.namespace?.group(of: file, chunk: chunk)
+            }
         let group = mapped ?? .namespace
         let complete = core.writer?.pgcl(of: group) ?? .zero
         return (
-            group, core.vdl, max(complete, core.required[group] ?? .zero),
+            counterpart ?? file, group, core.vdl, max(complete, core.required[group] ?? .zero),
             core.writer?.membership(of: group)?.nodes ?? transport.nodes
         )
     }

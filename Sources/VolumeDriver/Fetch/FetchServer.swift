@@ -2,23 +2,27 @@
 
 internal import CBorealis
 internal import Dispatch
+internal import Locks
 internal import StorageNode
-internal import Synchronization
 
 /// Threads that answer the fetches of one ring. They sleep on a futex in the ring, so the shim wakes one of them directly.
 final class FetchServer: Sendable {
     /// Nil once it is stopped: the ring's file goes with its last reference, which must not be that of a thread about to end.
-    private let ring: Mutex<Ring?>
-    private let isStopping = Atomic<Bool>(false)
+    private let ring: UnfairMutex<Ring?>
     private let running = DispatchGroup()
 
-    /// - Parameter serve: finishes a request
-    init(_ ring: Ring, threads: Int, serve: @escaping @Sendable (Ring.Fetch, Ring) -> Void) {
-        self.ring = Mutex(ring)
+    /// - Parameters:
+    ///   - serve: finishes a request
+    ///   - fetchAhead: called when no request waits; false if it had nothing to do
+    init(
+        _ ring: Ring, threads: Int, serve: @escaping @Sendable (Ring.Fetch, Ring) -> Void,
+        fetchAhead: @escaping @Sendable (Ring) -> Bool
+    ) {
+        self.ring = UnfairMutex(ring)
         for _ in 0..<threads {
             running.enter()
             startThread("fetch") { [self] in
-                run(serve)
+                run(serve, fetchAhead)
                 running.leave()
             }
         }
@@ -27,20 +31,19 @@ final class FetchServer: Sendable {
     /// Returns when the threads have ended, or after a moment: one may be waiting for a node that hangs.
     func stop() {
         guard let ring = ring.withLock({ $0.take() }) else { return }
-        isStopping.store(true, ordering: .sequentiallyConsistent)
         _ = bx_add32(ring.fetchSequence, 1)
         bx_futex_wake(ring.fetchSequence, .max)
         _ = running.wait(timeout: .now() + .milliseconds(100))
     }
 
-    private func run(_ serve: (Ring.Fetch, Ring) -> Void) {
+    private func run(_ serve: (Ring.Fetch, Ring) -> Void, _ fetchAhead: (Ring) -> Bool) {
         guard let ring = ring.withLock({ $0 }) else { return }
         while true {
             // A request that comes during the round changes the word, and the wait returns at once.
             let seen = bx_load32(ring.fetchSequence)
-            guard !isStopping.load(ordering: .sequentiallyConsistent) else { return }
+            guard self.ring.withLock({ $0 != nil }) else { return }
             for slot in 0..<Ring.fetchSlots { if let fetch = ring.takeFetch(slot) { serve(fetch, ring) } }
-            bx_futex_wait(ring.fetchSequence, seen, 5000)
+            if !fetchAhead(ring) { bx_futex_wait(ring.fetchSequence, seen, 5000) }
         }
     }
 }

@@ -27,11 +27,8 @@ struct Hints {
     private var waiting: [Chunk] = []
     private var known: Set<Chunk> = []
 
-    /// - Returns: whether somebody has to come for it
-    mutating func add(_ chunk: Chunk) -> Bool {
-        guard waiting.count < Self.most, known.insert(chunk).inserted else { return false }
-        waiting.append(chunk)
-        return true
+    mutating func add(_ chunk: Chunk) {
+        if waiting.count < Self.most, known.insert(chunk).inserted { waiting.append(chunk) }
     }
 
     mutating func next() -> Chunk? {
@@ -43,13 +40,26 @@ struct Hints {
 }
 
 extension VolumeDriver {
-    /// An engine that recovers, or reads by a bitmap, says some blocks ahead what it will read. These are fetched beside each
-    /// other, where it would wait for one after the other.
-    func takeHints() {
-        guard let ring = core.withLock({ $0.ring }), ring.hasHints else { return }
+    /// Fetches the oldest hinted chunk, unless half of the fetch threads do so already.
+    ///
+    /// An engine that recovers, or reads by a bitmap, announces its reads, and the shim does so for a scan. These chunks are fetched
+    /// in parallel, where the engine would wait for one after the other.
+    /// - Returns: false if there was nothing to do
+    func fetchHinted(_ ring: Ring) -> Bool {
         let hints = ring.takeHints()
-        let count = core.withLock { core in hints.reduce(0) { $0 + (core.hints.add($1) ? 1 : 0) } }
-        for _ in 0..<count { fetchers.submit(.ahead) { [self] in fetchHinted() } }
+        let chunk = core.withLock { core -> Hints.Chunk? in
+            guard core.phase == .attached, core.ring === ring, core.fetchServer != nil, !core.isCacheOverrun else {
+                return nil
+            }
+            for hint in hints { core.hints.add(hint) }
+            guard core.hintsUnderWay < Self.fetchThreads / 2, let chunk = core.hints.next() else { return nil }
+            core.hintsUnderWay += 1
+            return chunk
+        }
+        guard let chunk else { return false }
+        fetch(chunk, ring)
+        core.withLock { $0.hintsUnderWay -= 1 }
+        return true
     }
 
     /// Nothing more is fetched ahead, and nothing is written into the cache for a hint, once this returns. There are no new hints.
@@ -62,15 +72,8 @@ extension VolumeDriver {
         while core.withLock({ $0.hintsUnderWay > 0 }), bx_monotonic_ns() < deadline { usleep(1000) }
     }
 
-    private func fetchHinted() {
-        let work = core.withLock { core -> (ring: Ring, chunk: Hints.Chunk)? in
-            guard let chunk = core.hints.next(), core.phase == .attached, let ring = core.ring else { return nil }
-            core.hintsUnderWay += 1
-            return (ring, chunk)
-        }
-        guard let (ring, chunk) = work else { return }
-        defer { core.withLock { $0.hintsUnderWay -= 1 } }
-        guard let path = path(of: chunk.file), let (fd, inode, _) = asOwner({ openCached(path, chunk.file, ring) })
+    private func fetch(_ chunk: Hints.Chunk, _ ring: Ring) {
+        guard let path = path(of: chunk.file, ring), let (fd, inode, _) = openCached(path, chunk.file, ring)
         else { return }
         defer { close(fd) }
         var bytes: UInt64 = 0

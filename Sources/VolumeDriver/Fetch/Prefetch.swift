@@ -74,9 +74,9 @@ extension VolumeDriver {
             guard core.phase == .attached, let ring = core.ring, let next = core.prefetch.next else { return nil }
             return (ring, next.id, next.offset)
         }
-        guard let work, !work.ring.isFetchAwaited, !fetchers.isBusy else { return false }
-        guard let path = path(of: work.file),
-            let (fd, inode, size) = asOwner({ openCached(path, work.file, work.ring) })
+        guard let work, !work.ring.isFetchAwaited, core.withLock({ $0.hintsUnderWay == 0 }) else { return false }
+        guard let path = path(of: work.file, work.ring),
+            let (fd, inode, size) = openCached(path, work.file, work.ring)
         else {
             core.withLock { $0.prefetch.forget(work.file) }
             return true
@@ -105,7 +105,7 @@ extension VolumeDriver {
         return isWell
     }
 
-    private func hasHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Bool { nextHole(fd, from, to) != nil }
+    func hasHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Bool { nextHole(fd, from, to) != nil }
 
     /// The next hole in [from, to).
     private func nextHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Range<UInt64>? {

@@ -3,7 +3,7 @@
 internal import CBorealis
 internal import VolumeModel
 
-/// The fetch slots, in which the engine asks for absent blocks. Any thread takes requests; only the consumer takes hints.
+/// The fetch slots, in which the engine asks for absent blocks. Any thread may take a request or a hint.
 extension Ring {
     struct Fetch: Sendable {
         var slot: Int
@@ -15,8 +15,6 @@ extension Ring {
     /// What has to be durable before an absent block is read from storage; see `borealis_ring.h`.
     var barrier: UInt64 { min(bx_load64(barrierField), tail) }
 
-    var hasHints: Bool { bx_load32(hintCount) > 0 }
-
     /// Whether the engine waits for a block now.
     var isFetchAwaited: Bool {
         (0..<Self.fetchSlots).contains { state(of: $0) == BX_FETCH_ASKED || state(of: $0) == BX_FETCH_TAKEN }
@@ -24,19 +22,20 @@ extension Ring {
 
     /// Takes every hint, whose slot is free again then.
     func takeHints() -> [Hints.Chunk] {
-        (0..<Self.fetchSlots).filter { state(of: $0) == BX_FETCH_HINTED }.map { slot in
-            let hint = request(in: slot)
+        (0..<Self.fetchSlots).compactMap { slot in
+            guard let hint = take(slot, if: BX_FETCH_HINTED) else { return nil }
             bx_store32(&fetches[slot].state, UInt32(BX_FETCH_FREE))
-            _ = bx_add32(hintCount, UInt32.max)
             return Hints.Chunk(file: hint.file, holding: hint.offset)
         }
     }
 
-    /// Takes a slot's request unless somebody has; whoever takes it finishes it. In one step: a request that is answered twice fills
-    /// the buffer of the slot's next one.
-    func takeFetch(_ slot: Int) -> Fetch? {
-        guard state(of: slot) == BX_FETCH_ASKED,
-            bx_compare_exchange32(&fetches[slot].state, UInt32(BX_FETCH_ASKED), UInt32(BX_FETCH_TAKEN))
+    /// Takes a slot's request unless somebody has; whoever takes it finishes it.
+    func takeFetch(_ slot: Int) -> Fetch? { take(slot, if: BX_FETCH_ASKED) }
+
+    /// In one step: a request that is answered twice fills the buffer of the slot's next one.
+    private func take(_ slot: Int, if expected: Int) -> Fetch? {
+        guard state(of: slot) == expected,
+            bx_compare_exchange32(&fetches[slot].state, UInt32(expected), UInt32(BX_FETCH_TAKEN))
         else { return nil }
         return request(in: slot)
     }

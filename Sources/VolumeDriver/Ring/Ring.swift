@@ -40,7 +40,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     let durableWaiters: UnsafeMutablePointer<UInt32>
     let spaceSequence: UnsafeMutablePointer<UInt32>
     let spaceWaiters: UnsafeMutablePointer<UInt32>
-    let hintCount: UnsafeMutablePointer<UInt32>
+    let modeField: UnsafeMutablePointer<UInt32>
     let fetchSequence: UnsafeMutablePointer<UInt32>
     let barrierField: UnsafeMutablePointer<UInt64>
     let stateField: UnsafeMutablePointer<UInt32>
@@ -121,7 +121,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         durableWaiters = field(\.durable_waiters)
         spaceSequence = field(\.space_seq)
         spaceWaiters = field(\.space_waiters)
-        hintCount = field(\.hints)
+        modeField = field(\.mode)
         fetchSequence = field(\.fetch_seq)
         barrierField = field(\.barrier)
         stateField = field(\.state)
@@ -177,6 +177,8 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         }
         return nil
     }
+
+    func file(inode: UInt64) -> FileID? { slot(inode: inode).map { FileID(bx_load64(&files[$0].id)) } }
 
     /// Whether the file with that inode may lack blocks; an unknown one may.
     func hasHoles(inode: UInt64) -> Bool {

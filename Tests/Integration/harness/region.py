@@ -293,6 +293,14 @@ class Region:
                 return pid
         return None
 
+    def cached_bytes(self, pattern="**/*", instance="*"):
+        """What files of the local cache take on the disk: holes count nothing."""
+        total = 0
+        for path in (self.directory / "instances").glob(f"{instance}/volume/{pattern}"):
+            with contextlib.suppress(OSError):
+                total += path.lstat().st_blocks * 512
+        return total
+
     def shared_memory(self):
         """Files in shared memory that the region's engines have now."""
         found = set()
@@ -380,15 +388,16 @@ def _read_json(process, deadline):
     return ""
 
 
-def amcheck(url, all_databases=True):
+def amcheck(url, all_databases=True, installs=True):
     """`pg_amcheck --heapallindexed` over every database; it must have nothing to say."""
     parts = urllib.parse.urlsplit(url)
     environment = {
         **os.environ, "PGHOST": parts.hostname, "PGPORT": str(parts.port), "PGUSER": parts.username,
         "PGPASSWORD": parts.password}
     line = [
-        f"{PG_BIN}/pg_amcheck", "--heapallindexed", "--install-missing", "--no-strict-names", "--on-error-stop",
+        f"{PG_BIN}/pg_amcheck", "--heapallindexed", "--no-strict-names", "--on-error-stop",
         "--jobs=2", "--maintenance-db=postgres"]
+    line += ["--install-missing"] if installs else []
     line += ["--all"] if all_databases else ["postgres"]
     result = subprocess.run(line, env=environment, capture_output=True, text=True, timeout=600, stdin=subprocess.DEVNULL)
     assert result.returncode == 0, f"pg_amcheck: {result.stdout}{result.stderr}"

@@ -229,3 +229,21 @@ def test_a_binlog_that_was_turned_off_after_a_crash_is_read_once_more(make_maria
         bank.check()
     finally:
         bank.stop()
+
+
+def test_a_reader_evicts_what_it_has_not_changed(make_maria):
+    region = make_maria(arguments=["--no-api", "--backup-days", "0"])
+    region.up("--cache-bytes", "16M", "--set", "innodb_buffer_pool_size=8M")
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE t")
+        connection.execute(
+            "CREATE TABLE t.wide (id INT PRIMARY KEY) SELECT seq AS id, REPEAT(MD5(seq), 30) AS body FROM t.seq_1_to_30000")
+    region.command("instance", "add")
+    cluster = available(region, 1)
+    [reader] = cluster["readers"]
+    with Connection(cluster["writer"]["url"]) as writing, Connection(reader["url"]) as reading:
+        writing.execute("UPDATE t.wide SET body = REVERSE(body) WHERE id % 300 = 0")
+        expected = writing.execute("CHECKSUM TABLE t.wide")
+        until("the reader has the change", lambda: reading.execute("CHECKSUM TABLE t.wide") == expected)
+        until("most of the table is evicted", lambda: region.cached_bytes("*/t/wide.ibd", reader["id"]) < 20 << 20)
+        assert reading.execute("CHECKSUM TABLE t.wide") == expected

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// How much the local cache may hold, and when it is worth measuring or sweeping. A pure value.
+///
+/// The limit is the configured cap, or less if the disk is filling up. Some of a cache cannot be evicted: the engine's log, and what
+/// only a mount has. If that alone is over the limit, sweeps are spaced out, since each would find the same.
+///
+/// Sizes are bytes, and times monotonic nanoseconds. `admitted` counts all that was ever fetched or written.
+package struct CacheBudget {
+    package struct Disk {
+        let size: UInt64
+        let free: UInt64
+
+        package init(size: UInt64, free: UInt64) {
+            self.size = size
+            self.free = free
+        }
+
+        /// What is missing of the free space that the cache leaves to others, such as storage nodes and backups.
+        var shortfall: UInt64 { max(min(size / 5, 4 << 30), free) - free }
+        /// What the cache may have in any case, so that a disk which others have filled does not turn every read into a fetch.
+        var cacheMin: UInt64 { min(size / 4, 1 << 30) }
+    }
+
+    private static let second: Int64 = 1_000_000_000
+
+    private let cap: UInt64
+    private var measured: (used: UInt64, admitted: UInt64, at: Int64)?
+    /// What the last sweep has left if that was over the limit, and when to try again.
+    private var remainder: (used: UInt64, retry: Int64)?
+
+    package init(cap: UInt64?) { self.cap = cap ?? .max }
+
+    package func limit(used: UInt64, on disk: Disk) -> UInt64 {
+        guard disk.shortfall > 0 else { return cap }
+        return min(cap, max(disk.cacheMin, used - min(used, disk.shortfall)))
+    }
+
+    /// Whether the cache may have to be swept. A measurement is trusted for ten seconds.
+    package func needsMeasuring(admitted: UInt64, on disk: Disk, now: Int64) -> Bool {
+        guard cap < .max || disk.shortfall > 0 else { return false }
+        guard let measured, now - measured.at < 10 * Self.second else { return true }
+        // The engine's account can write any number into the ring's counter.
+        return needsSweep(used: measured.used &+ (admitted &- measured.admitted), on: disk, now: now)
+    }
+
+    package func needsSweep(used: UInt64, on disk: Disk, now: Int64) -> Bool {
+        guard used > limit(used: used, on: disk) else { return false }
+        return remainder.map { now >= $0.retry || used > $0.used + $0.used / 4 } ?? true
+    }
+
+    /// The size above which fetches yield to a sweep.
+    package func ceiling(over limit: UInt64) -> UInt64 { max(limit + limit / 4, (remainder?.used ?? 0) / 2 * 3) }
+
+    package mutating func measure(used: UInt64, admitted: UInt64, now: Int64) {
+        measured = (used, admitted, now)
+        if let remainder, used < remainder.used { self.remainder?.used = used }
+    }
+
+    /// A sweep after the last measurement has ended. Futile ones take a twentieth of the time, unless the cache grows.
+    package mutating func swept(leaving used: UInt64, limit: UInt64, now: Int64) {
+        let duration = now - (measured?.at ?? now)
+        measured?.used = used
+        remainder = used > limit ? (used, now + max(Self.second, 20 * duration)) : nil
+    }
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import CBorealis
+internal import Glibc
+internal import StorageNode
+internal import Synchronization
+internal import VolumeModel
+
+/// A file of the local cache, as it was a moment ago.
+struct CachedFile {
+    /// Relative to the volume's root. It may be another file's by now.
+    var path: String
+    var id: FileID
+    /// What it takes on the local disk.
+    var bytes: UInt64
+}
+
+/// A name of each file: fetches name files by their ids, and the cache has them by their paths.
+struct FilePaths {
+    private var paths: [FileID: String] = [:]
+    /// When they may be listed again, monotonic nanoseconds.
+    private var due: Int64 = 0
+
+    /// - Parameter list: called if the file is not known, for a twentieth of the time at most
+    mutating func path(of file: FileID, list: () -> [CachedFile]) -> String? {
+        let now = bx_monotonic_ns()
+        if paths[file] == nil, now >= due {
+            paths = Dictionary(list().map { ($0.id, $0.path) }) { first, _ in first }
+            due = now + 20 * (bx_monotonic_ns() - now)
+        }
+        return paths[file]
+    }
+}
+
+extension VolumeDriver {
+    /// The files that the shim tracks, by id. Costs a system call a file.
+    ///
+    /// They are taken from the directory, because no namespace has those that a mount's engine has created.
+    func cachedFiles(_ ring: Ring) -> [CachedFile] {
+        var files: [CachedFile] = []
+        var directories = [""]
+        asOwner {
+            while let directory = directories.popLast(), !keeper.isStopping {
+                for name in (try? listDirectory("\(root)/\(directory)")) ?? [] {
+                    let path = directory + name
+                    var info = stat()
+                    guard lstat("\(root)/\(path)", &info) == 0 else { continue }
+                    if info.st_mode & S_IFMT == S_IFDIR {
+                        directories.append(path + "/")
+                    } else if info.st_mode & S_IFMT == S_IFREG, let id = ring.file(inode: UInt64(info.st_ino)) {
+                        files.append(CachedFile(path: path, id: id, bytes: UInt64(info.st_blocks) * 512))
+                    }
+                }
+            }
+        }
+        return files.sorted { $0.id < $1.id }
+    }
+
+    func path(of file: FileID, _ ring: Ring) -> String? {
+        filePaths.withLock { $0.path(of: file) { cachedFiles(ring) } }
+    }
+
+    /// Opens a file of the cache with the engine's rights; nil if the path is another file's by now.
+    func openCached(_ path: String, _ file: FileID, _ ring: Ring) -> (descriptor: Int32, inode: UInt64, size: UInt64)? {
+        let fd = asOwner { open("\(root)/\(path)", O_RDWR | O_CLOEXEC | O_NOFOLLOW) }
+        guard fd >= 0 else { return nil }
+        var info = stat()
+        guard fstat(fd, &info) == 0, ring.file(inode: UInt64(info.st_ino)) == file else {
+            close(fd)
+            return nil
+        }
+        return (fd, UInt64(info.st_ino), UInt64(info.st_size))
+    }
+}
