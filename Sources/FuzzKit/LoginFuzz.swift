@@ -83,7 +83,7 @@ package enum PostgresLoginFuzz: FuzzTarget {
     }
 
     private static func feedClient(_ bytes: ByteBuffer, _ random: inout SimulationRandom) -> String? {
-        var login = ClientLogin(
+        var login = PostgresClientLogin(
             policy: .init(offersTLS: random.chance(1, in: 2), requiresTLS: random.chance(1, in: 4)))
         let methods: [AuthenticationMethod] = [
             .trust, .refuse, .needsTLS, .md5(stored: "abc"), .cleartext { _ in true },
@@ -107,7 +107,7 @@ package enum PostgresLoginFuzz: FuzzTarget {
     }
 
     private static func feedBackend(_ bytes: ByteBuffer, _ random: inout SimulationRandom) -> String? {
-        var login = BackendLogin(
+        var login = PostgresBackendLogin(
             credentials: BackendCredentials(user: "u", password: random.chance(3, in: 4) ? Secret("p") : nil),
             database: "d", tls: random.pick([.disable, .prefer, .require]), clientNonce: "abc")
         _ = login.start()

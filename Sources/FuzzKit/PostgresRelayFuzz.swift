@@ -5,7 +5,7 @@ import PostgresWire
 import ProxyCore
 package import SimulationKit
 
-/// `ClientSession` and `BackendSession` between a generated client and a model of the server.
+/// `PostgresClientSession` and `PostgresBackendSession` between a generated client and a model of the server.
 ///
 /// One input in three is left as it is: then the client must get every answer it is owed and the server nothing that a
 /// sound client would not send. In the others the client's bytes, or the server's, are mutated, and only what holds for
@@ -26,10 +26,10 @@ package enum PostgresRelayFuzz: FuzzTarget {
 
         private let conversation: PostgresConversation
         private let damage: Damage
-        private let session: ClientSession
+        private let session: PostgresClientSession
         private var input: ByteBuffer
-        private var backend: BackendSession?
-        private var servers: [(session: BackendSession, model: PostgresModelServer)] = []
+        private var backend: PostgresBackendSession?
+        private var servers: [(session: PostgresBackendSession, model: PostgresModelServer)] = []
         private var current = 0
         private var toServer = ByteBuffer()
         private var fromServer = ByteBuffer()
@@ -44,7 +44,8 @@ package enum PostgresRelayFuzz: FuzzTarget {
             conversation = PostgresConversation(&random)
             damage = random.pick([.none, .client, .server])
             input = damage == .client ? Mutation.of(conversation.bytes, &random) : conversation.bytes
-            session = ClientSession(settings: .none, reported: [:], defaults: [:], registry: StatementRegistry())
+            session = PostgresClientSession(
+                settings: .none, reported: [:], defaults: [:], registry: StatementRegistry())
             session.splitsReads = random.chance(1, in: 3)
             // The last one is a reader.
             for number in 0..<3 {
@@ -53,7 +54,9 @@ package enum PostgresRelayFuzz: FuzzTarget {
             }
         }
 
-        private static func backend() -> BackendSession { BackendSession(reported: [:], processID: 1, secret: [1]) }
+        private static func backend() -> PostgresBackendSession {
+            PostgresBackendSession(reported: [:], processID: 1, secret: [1])
+        }
 
         mutating func run(_ random: inout SimulationRandom) {
             let total = input.readableBytes
@@ -160,7 +163,7 @@ package enum PostgresRelayFuzz: FuzzTarget {
             perform(step)
         }
 
-        private mutating func perform(_ step: ClientSession.Step) {
+        private mutating func perform(_ step: PostgresClientSession.Step) {
             switch step {
             case .none: break
             case .pump: pump()

@@ -33,7 +33,7 @@ package enum TextFuzz: FuzzTarget {
         _ text: UnsafeRawBufferPointer, _ mode: MySQLScanner.Mode, _ truncated: Bool
     ) -> Results {
         Results(
-            postgres: StatementClassifier().classify(text),
+            postgres: PostgresClassifier().classify(text),
             mysql: MySQLClassifier().effects(of: text, mode: mode, truncated: truncated),
             fingerprints: [Fingerprint.of(text), Fingerprint.ofMySQL(text)])
     }

@@ -126,7 +126,7 @@ actor RunningProxy {
             let monitor: any TopologyWatch =
                 switch group.configuration.engine {
                 case .postgresql:
-                    TopologyMonitor<BackendConnection>(group: group, loop: first.eventLoop, publish: publish)
+                    TopologyMonitor<PostgresBackendConnection>(group: group, loop: first.eventLoop, publish: publish)
                 case .mysql:
                     TopologyMonitor<MySQLBackendConnection>(group: group, loop: first.eventLoop, publish: publish)
                 }

@@ -20,7 +20,7 @@ package struct NamedStatement: Sendable, Equatable {
         source.withUnsafeBytes { bytes in
             switch engine {
             case .postgres:
-                var scanner = SQLScanner(bytes)
+                var scanner = PostgresScanner(bytes)
                 rewrite(source, isNumbered: true) {
                     let token = scanner.next()
                     return (token == .word || token == .number, scanner.tokenStart..<scanner.index)

@@ -44,9 +44,9 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
 
     private static func logIn(
         _ login: SQLLogin, _ stream: ServerStream, _ buffer: inout ByteBuffer
-    ) throws -> BackendSession {
+    ) throws -> PostgresBackendSession {
         // A server without TLS has to show that it knows the password, too.
-        var machine = BackendLogin(
+        var machine = PostgresBackendLogin(
             credentials: BackendCredentials(user: login.user, password: login.password),
             database: login.database ?? login.user, tls: .prefer,
             clientNonce: Base64.encode((0..<18).map { _ in UInt8.random(in: .min ... .max) }), verifiesServer: true)

@@ -21,14 +21,16 @@ import Testing
 
     private let registry = StatementRegistry()
 
-    private func session() -> ClientSession {
-        ClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
+    private func session() -> PostgresClientSession {
+        PostgresClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
     }
 
-    private func backend() -> BackendSession { BackendSession(reported: [:], processID: 1, secret: [1]) }
+    private func backend() -> PostgresBackendSession {
+        PostgresBackendSession(reported: [:], processID: 1, secret: [1])
+    }
 
     /// What the backend gets of the client's bytes: message types.
-    private func pump(_ session: ClientSession) throws -> String {
+    private func pump(_ session: PostgresClientSession) throws -> String {
         var toBackend = RelayOutput()
         var toClient = RelayOutput()
         try session.pump(toBackend: &toBackend, toClient: &toClient)

@@ -9,8 +9,8 @@ import Testing
 @Suite struct ReadSplitTests {
     private let registry = StatementRegistry()
 
-    private func session(_ text: String) -> ClientSession {
-        let session = ClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
+    private func session(_ text: String) -> PostgresClientSession {
+        let session = PostgresClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
         session.splitsReads = true
         var bytes = ByteBuffer()
         bytes.writePostgresQuery(text)
@@ -18,14 +18,16 @@ import Testing
         return session
     }
 
-    private func backend() -> BackendSession { BackendSession(reported: [:], processID: 1, secret: [1]) }
+    private func backend() -> PostgresBackendSession {
+        PostgresBackendSession(reported: [:], processID: 1, secret: [1])
+    }
 
-    private func need(_ session: ClientSession) throws -> ClientSession.Need {
+    private func need(_ session: PostgresClientSession) throws -> PostgresClientSession.Need {
         var out = RelayOutput()
         return try session.need(&out)
     }
 
-    private func pump(_ session: ClientSession) throws -> ByteBuffer {
+    private func pump(_ session: PostgresClientSession) throws -> ByteBuffer {
         var toBackend = RelayOutput()
         var toClient = RelayOutput()
         try session.pump(toBackend: &toBackend, toClient: &toClient)
@@ -80,7 +82,7 @@ import Testing
     }
 
     @Test func `a batch that waits for a reader still does after a cancel request`() throws {
-        let session = ClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
+        let session = PostgresClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
         session.splitsReads = true
         var bytes = ByteBuffer()
         bytes.writePostgresMessage(FrontendMessage.parse) {
@@ -139,7 +141,7 @@ import Testing
 
     @Test func `a write that is lost behind a RESET leaves all reads to the writer`() throws {
         let startup = SessionSettings(["jit": .value("off")])
-        let session = ClientSession(settings: startup, reported: [:], defaults: [:], registry: registry)
+        let session = PostgresClientSession(settings: startup, reported: [:], defaults: [:], registry: registry)
         session.splitsReads = true
         let writer = backend()
         writer.detach(settings: startup)

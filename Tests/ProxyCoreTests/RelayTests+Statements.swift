@@ -229,7 +229,7 @@ extension RelayTests {
     func `a statement that a failed batch was to close is still there`(isAskedForAtOnce: Bool) throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
-        let limit = BackendSession.preparedLimit
+        let limit = PostgresBackendSession.preparedLimit
         var (all, accepted) = (ByteBuffer(), ByteBuffer())
         for number in 0..<limit {
             all.writeImmutableBuffer(prepare("s\(number)", "SELECT \(number)"))
@@ -266,12 +266,12 @@ extension RelayTests {
     }
 
     /// A client whose backend has accepted a Parse that is too long to be held. It comes in two parts.
-    private func parsedLarge(_ name: String) throws -> (Harness, ClientSession, BackendSession) {
+    private func parsedLarge(_ name: String) throws -> (Harness, PostgresClientSession, PostgresBackendSession) {
         let harness = Harness()
         let client = harness.client()
         let backend = harness.backend()
         _ = client.link(backend)
-        var large = prepare(name, "SELECT '\(String(repeating: "x", count: ClientSession.heldTextLimit))'")
+        var large = prepare(name, "SELECT '\(String(repeating: "x", count: PostgresClientSession.heldTextLimit))'")
         if let head = large.readSlice(length: 100) { client.append(head) }
         try harness.pump(client)
         client.append(large)
@@ -280,8 +280,8 @@ extension RelayTests {
         return (harness, client, backend)
     }
 
-    private func audited(_ backend: BackendSession, _ client: ClientSession, _ harness: Harness) throws
-        -> ClientSession.Step
+    private func audited(_ backend: PostgresBackendSession, _ client: PostgresClientSession, _ harness: Harness) throws
+        -> PostgresClientSession.Step
     {
         var out = RelayOutput()
         guard case .sendInternal = client.advance(.ready, toClient: &out) else { return .none }

@@ -12,13 +12,13 @@ import Testing
         var backendSaw = ByteBuffer()
         var clientSaw = ByteBuffer()
 
-        func client(_ settings: SessionSettings = .none) -> ClientSession {
-            ClientSession(settings: settings, reported: [:], defaults: [:], registry: registry)
+        func client(_ settings: SessionSettings = .none) -> PostgresClientSession {
+            PostgresClientSession(settings: settings, reported: [:], defaults: [:], registry: registry)
         }
 
-        func backend() -> BackendSession { BackendSession(reported: [:], processID: 1, secret: [1]) }
+        func backend() -> PostgresBackendSession { PostgresBackendSession(reported: [:], processID: 1, secret: [1]) }
 
-        func pump(_ session: ClientSession) throws {
+        func pump(_ session: PostgresClientSession) throws {
             var toBackend = RelayOutput()
             var toClient = RelayOutput()
             try session.pump(toBackend: &toBackend, toClient: &toClient)
@@ -26,10 +26,11 @@ import Testing
             if let bytes = toClient.take() { clientSaw.writeImmutableBuffer(bytes) }
         }
 
-        func answer(_ backend: BackendSession, _ bytes: ByteBuffer, chunk: Int = .max) throws -> BackendSession.Outcome
+        func answer(_ backend: PostgresBackendSession, _ bytes: ByteBuffer, chunk: Int = .max) throws
+            -> PostgresBackendSession.Outcome
         {
             var rest = bytes
-            var outcome = BackendSession.Outcome.moved
+            var outcome = PostgresBackendSession.Outcome.moved
             while rest.readableBytes > 0, let slice = rest.readSlice(length: min(chunk, rest.readableBytes)) {
                 var out = RelayOutput()
                 outcome = try backend.receive(slice, toClient: &out)
@@ -112,7 +113,8 @@ import Testing
 
     /// Lends `backend` for one request and gives it back; returns what the backend saw of the request.
     func run(
-        _ request: ByteBuffer, of client: ClientSession, on backend: BackendSession, _ answer: ByteBuffer,
+        _ request: ByteBuffer, of client: PostgresClientSession, on backend: PostgresBackendSession,
+        _ answer: ByteBuffer,
         _ harness: Harness
     ) throws -> String {
         var out = RelayOutput()
@@ -342,7 +344,7 @@ import Testing
 
     @Test func `a parameter that is set beside a reset is known to the next client`() throws {
         let harness = Harness()
-        let client = ClientSession(
+        let client = PostgresClientSession(
             settings: SessionSettings(["timezone": .value("Asia/Tokyo")]), reported: [:],
             defaults: ["TimeZone": "GMT", "DateStyle": "ISO, MDY"], registry: harness.registry)
         let backend = harness.backend()

@@ -4,9 +4,9 @@ import NIOCore
 import PostgresWire
 
 /// What completed statements leave in the session: settings to replay, and reasons to keep the backend.
-extension ClientSession {
+extension PostgresClientSession {
     /// A statement of the client's has completed.
-    func completed(_ effect: StatementEffect, rolledBack: Bool, on backend: BackendSession) {
+    func completed(_ effect: StatementEffect, rolledBack: Bool, on backend: PostgresBackendSession) {
         if !effect.pins.isEmpty { pin(effect.pins, by: effect.fingerprint) }
         if effect.needsAudit {
             needsAudit = true
@@ -93,11 +93,11 @@ extension ClientSession {
     // MARK: Settings
 
     /// Whether the server tells of the parameter (in lower case), so that its statement need not be remembered.
-    private func isReported(_ name: String, _ backend: BackendSession) -> Bool {
+    private func isReported(_ name: String, _ backend: PostgresBackendSession) -> Bool {
         switch name {
         // Since PostgreSQL 14 and 18.
         case "default_transaction_read_only", "search_path": backend.reported[name] != nil
-        default: ClientSession.isSettable(name)
+        default: PostgresClientSession.isSettable(name)
         }
     }
 
@@ -114,7 +114,7 @@ extension ClientSession {
 
     /// Takes what was committed into the client's settings and the backend's. They differ by the startup parameters
     /// that a RESET took from the server.
-    func applyChanges(_ backend: BackendSession) {
+    func applyChanges(_ backend: PostgresBackendSession) {
         var values = settings.values
         var lost: Set<String> = []
         if committed.resetsAll {
@@ -127,7 +127,7 @@ extension ClientSession {
             values[name] = assignment ?? base.values[name]
             if assignment == nil, base.values[name] != nil { lost.insert(name) } else { lost.remove(name) }
         }
-        for (name, value) in observed where ClientSession.isSettable(name) {
+        for (name, value) in observed where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
             let isDefault = defaults[name] == value
             // That is how the server reports the RESET.
@@ -155,7 +155,7 @@ extension ClientSession {
     /// Startup parameters as the server spells their values, so that later reports compare equal.
     func canonicalise() {
         var values = settings.values
-        for (name, value) in reported where ClientSession.isSettable(name) {
+        for (name, value) in reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
             if values[key] != nil { values[key] = defaults[name] == value ? nil : .value(value) }
         }
@@ -163,7 +163,7 @@ extension ClientSession {
         base = settings
     }
 
-    func reconcileReported(_ backend: BackendSession, _ out: inout RelayOutput) {
+    func reconcileReported(_ backend: PostgresBackendSession, _ out: inout RelayOutput) {
         guard backend.reported != reported else { return }
         for (name, value) in backend.reported.sorted(by: { $0.key < $1.key }) where reported[name] != value {
             out.write { $0.writePostgresParameterStatus(name, value) }
@@ -176,7 +176,7 @@ extension ClientSession {
         return names.isEmpty ? Audit.script : Audit.script(customNames: names)
     }
 
-    func finishAudit(_ backend: BackendSession) {
+    func finishAudit(_ backend: PostgresBackendSession) {
         if let error = backend.internalError {
             pin(.unknownState, by: "audit: \(error.message)")
             // The next transaction's end is another chance.
@@ -192,7 +192,7 @@ extension ClientSession {
         if let authorization = settings.values["session_authorization"] {
             values["session_authorization"] = authorization
         }
-        for (name, value) in backend.reported where ClientSession.isSettable(name) {
+        for (name, value) in backend.reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
             if values[key] != nil {
                 values[key] = defaults[name] == value && base.values[key] == nil ? nil : .value(value)

@@ -7,7 +7,7 @@ public import PostgresWire
 ///
 /// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>. Cleartext, md5 and
 /// SCRAM-SHA-256 are answered; a server that is to be verified, and has no TLS, gets an answer to SCRAM-SHA-256 only.
-public struct BackendLogin {
+public struct PostgresBackendLogin {
     public enum TLSMode: String, Sendable, Codable, CaseIterable {
         case disable, prefer, require
         /// The certificate has to name the host or the address that was connected to as well.
@@ -20,7 +20,7 @@ public struct BackendLogin {
         /// Put TLS under the connection, then call `encrypted`.
         case startTLS
         /// Done; the connection is idle.
-        case ready(BackendSession)
+        case ready(PostgresBackendSession)
         case fail(ServerError)
     }
 
@@ -122,7 +122,7 @@ public struct BackendLogin {
         case BackendMessage.ready:
             guard case .starting = state else { throw .unexpected(kind: header.kind) }
             state = .finished
-            return .ready(BackendSession(reported: reported, processID: processID, secret: secret))
+            return .ready(PostgresBackendSession(reported: reported, processID: processID, secret: secret))
         default: throw .unexpected(kind: header.kind)
         }
     }

@@ -6,12 +6,12 @@ import ProxyCore
 import Testing
 
 /// What the proxy tells a PostgreSQL server, or whoever answers in its place.
-@Suite struct BackendLoginTests {
+@Suite struct PostgresBackendLoginTests {
     private let password = Secret("secret")
 
     /// A login that has come as far as the server's first question.
-    private func begun(tls: Bool, verifiesServer: Bool) throws -> BackendLogin {
-        var login = BackendLogin(
+    private func begun(tls: Bool, verifiesServer: Bool) throws -> PostgresBackendLogin {
+        var login = PostgresBackendLogin(
             credentials: BackendCredentials(user: "app", password: password), database: "app", tls: .prefer,
             clientNonce: "abc", verifiesServer: verifiesServer)
         _ = login.start()
@@ -23,7 +23,7 @@ import Testing
 
     /// What the server gets for an authentication message, without its first bytes; nil when the proxy gives up.
     private func reply(
-        _ login: inout BackendLogin, to code: UInt32, _ text: String = "", from start: Int = 5
+        _ login: inout PostgresBackendLogin, to code: UInt32, _ text: String = "", from start: Int = 5
     ) throws -> String? {
         var bytes = ByteBuffer()
         bytes.writePostgresMessage(BackendMessage.authentication) {

@@ -7,18 +7,18 @@ import NIOSSL
 import PostgresWire
 import ProxyCore
 
-/// One client's connection: logs it in, then carries bytes between `ClientSession` and the backend it is lent.
+/// One client's connection: logs it in, then carries bytes between `PostgresClientSession` and the backend it is lent.
 ///
-/// Belongs to one event loop. Decisions are those of `ClientLogin`, `ClientSession` and the pool.
+/// Belongs to one event loop. Decisions are those of `PostgresClientLogin`, `PostgresClientSession` and the pool.
 final class PostgresClientConnection: ClientConnection, BackendBorrower {
-    private(set) var session: ClientSession?
+    private(set) var session: PostgresClientSession?
     private(set) var database = ""
-    private var login: ClientLogin?
+    private var login: PostgresClientLogin?
     private var secret: [UInt8] = []
-    private var pool: BackendPool<BackendConnection>?
+    private var pool: BackendPool<PostgresBackendConnection>?
     /// Where the backend comes from, or is to: `pool`, or that of the readers.
-    private var lender: BackendPool<BackendConnection>?
-    private var backend: BackendConnection?
+    private var lender: BackendPool<PostgresBackendConnection>?
+    private var backend: PostgresBackendConnection?
     private var welcomeKey = ""
 
     override var peer: RelayEnd? { backend }
@@ -28,7 +28,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     override var owesAnswer: Bool { backend?.session?.isQuiet == false }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {
-        login = ClientLogin(policy: listener.policy)
+        login = PostgresClientLogin(policy: listener.policy)
         super.init(listener: listener, group: group, loop: loop, stage: .loggingIn)
     }
 
@@ -63,7 +63,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     override func continueLogin() {
         guard var login else { return }
         while case .loggingIn = stage, var input = buffer {
-            let action: ClientLogin.Action
+            let action: PostgresClientLogin.Action
             do {
                 action = try login.receive(&input, serverNonce: Nonce.text)
             } catch {
@@ -79,7 +79,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
-    private func perform(_ action: ClientLogin.Action) {
+    private func perform(_ action: PostgresClientLogin.Action) {
         switch action {
         case .more: break
         case .reply(let bytes): write(bytes, flush: true)
@@ -163,7 +163,8 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
         guard let initial = startupSettings() else { return }
         let pool = group.pool(
-            PoolKey(role: listener.role, credentials: credentials, database: database), of: BackendConnection.self)
+            PoolKey(role: listener.role, credentials: credentials, database: database),
+            of: PostgresBackendConnection.self)
         self.pool = pool
         pool.clients += 1
         welcomeKey = initial.values.filter { $0.key != "application_name" }
@@ -184,12 +185,12 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     }
 
     private func makeSession(
-        settings: SessionSettings, reported: [String: String], in pool: BackendPool<BackendConnection>
+        settings: SessionSettings, reported: [String: String], in pool: BackendPool<PostgresBackendConnection>
     ) {
-        let session = ClientSession(
+        let session = PostgresClientSession(
             settings: settings, reported: reported, defaults: pool.common.defaults ?? [:],
             registry: pool.common.registry,
-            classifier: StatementClassifier(pinsSequences: group.configuration.pool.pinsSequences))
+            classifier: PostgresClassifier(pinsSequences: group.configuration.pool.pinsSequences))
         session.splitsReads = listener.splitsReads
         self.session = session
     }
@@ -285,7 +286,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         if session.terminated { close() }
     }
 
-    private func demand(_ session: ClientSession) {
+    private func demand(_ session: PostgresClientSession) {
         var out = RelayOutput()
         session.hasReaders = group.hasReaders
         do {
@@ -309,13 +310,13 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     }
 
     private func borrow(
-        from pool: BackendPool<BackendConnection>?, settings: SessionSettings, now: Int64 = Clock.now()
+        from pool: BackendPool<PostgresBackendConnection>?, settings: SessionSettings, now: Int64 = Clock.now()
     ) {
         lender = pool
         pool?.request(self, settings: settings, now: now)
     }
 
-    private func pumpRequests(_ session: ClientSession) {
+    private func pumpRequests(_ session: PostgresClientSession) {
         guard let backend else { return }
         var toBackend = RelayOutput()
         var toClient = RelayOutput()
@@ -345,7 +346,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
 
     // MARK: Backend
 
-    func borrowed(_ connection: BackendConnection) {
+    func borrowed(_ connection: PostgresBackendConnection) {
         isWaiting = false
         guard let session, let state = connection.session, context != nil else {
             lender?.release(connection)
@@ -382,7 +383,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     func stopLingering() {}
 
     /// Bytes and news from the backend.
-    func deliver(_ out: inout RelayOutput, _ outcome: BackendSession.Outcome) {
+    func deliver(_ out: inout RelayOutput, _ outcome: PostgresBackendSession.Outcome) {
         guard let session else { return }
         if session.isOnDetour { session.withhold(&out, outcome) }
         switch outcome {
@@ -401,7 +402,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         perform(step, &out)
     }
 
-    private func perform(_ step: ClientSession.Step, _ out: inout RelayOutput) {
+    private func perform(_ step: PostgresClientSession.Step, _ out: inout RelayOutput) {
         switch step {
         case .none: break
         case .pump:
@@ -437,7 +438,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
-    func backendLost(_ connection: BackendConnection) {
+    func backendLost(_ connection: PostgresBackendConnection) {
         backend = nil
         guard let session else { return }
         var error =
@@ -487,7 +488,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         drive()
     }
 
-    private func sendCancel(to backend: BackendConnection) {
+    private func sendCancel(to backend: PostgresBackendConnection) {
         guard let state = backend.session, !state.secret.isEmpty else { return }
         backend.cancelsUnderWay += 1
         let pool = lender

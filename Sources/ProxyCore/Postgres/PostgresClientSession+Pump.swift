@@ -6,7 +6,7 @@ public import PostgresWire
 /// Requests on their way to the linked backend.
 ///
 /// Messages nothing in which changes are passed on as slices of what was read.
-extension ClientSession {
+extension PostgresClientSession {
     /// State of one turn: bytes in `run ..< index` go out unchanged.
     struct Turn {
         let input: ByteBuffer
@@ -57,7 +57,7 @@ extension ClientSession {
     /// Handles the message at `turn.index`; false when more of it is needed.
     @inline(__always)
     private func accept(
-        _ header: MessageHeader, _ turn: inout Turn, _ backend: BackendSession
+        _ header: MessageHeader, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) throws(PostgresWireError) -> Bool {
         let limit = turn.index + header.total
         if backend.skipsUntilSync {
@@ -71,7 +71,7 @@ extension ClientSession {
             }
             backend.skipsUntilSync = false
         }
-        if limit > turn.end, header.total > ClientSession.heldTextLimit, Self.isShort(header.kind) {
+        if limit > turn.end, header.total > PostgresClientSession.heldTextLimit, Self.isShort(header.kind) {
             throw .badLength(kind: header.kind, length: header.total)
         }
         switch header.kind {
@@ -146,11 +146,11 @@ extension ClientSession {
     // MARK: Simple query
 
     private func query(
-        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) -> Bool {
         backend.unnamedSerial = nil
         if limit > turn.end {
-            guard header.total > ClientSession.heldTextLimit else { return false }
+            guard header.total > PostgresClientSession.heldTextLimit else { return false }
             replaceUnnamed()
             // Too long to read: pass it on, and ask the server afterwards what it did to the session.
             needsAudit = true
@@ -184,7 +184,7 @@ extension ClientSession {
     // MARK: Extended query
 
     private func bind(
-        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) throws(PostgresWireError) -> Bool {
         let start = turn.index + 5
         let available = min(limit, turn.end)
@@ -257,7 +257,7 @@ extension ClientSession {
     }
 
     private func describe(
-        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) throws(PostgresWireError) -> Bool {
         guard limit <= turn.end else { return false }
         let start = turn.index + 6
@@ -287,7 +287,7 @@ extension ClientSession {
     }
 
     private func close(
-        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) throws(PostgresWireError) -> Bool {
         guard limit <= turn.end else { return false }
         guard turn.input.getInteger(at: turn.index + 5, as: UInt8.self) == UInt8(ascii: "S") else {

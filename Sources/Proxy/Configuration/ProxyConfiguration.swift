@@ -164,7 +164,7 @@ package struct ProxyConfiguration: Sendable {
         package var targets: [Address] = []
         /// A file with a JSON list of targets, read again when it changes; it replaces `targets`.
         package var targetsFile: String?
-        package var targetTLS = BackendLogin.TLSMode.disable
+        package var targetTLS = PostgresBackendLogin.TLSMode.disable
         /// A file in PEM with the authority of the targets' certificates; nil takes any certificate.
         package var targetCA: String?
         package var listeners: [Listener] = []

@@ -6,14 +6,14 @@ public import PostgresWire
 /// An authenticated PostgreSQL client: its session state, and its requests on their way to a backend.
 ///
 /// The driver appends what the client sends (`append`), asks what is needed (`need`), and, once a backend is lent,
-/// calls `link` and performs the returned `Step`s. All protocol decisions are here and in `BackendSession`; there is no
+/// calls `link` and performs the returned `Step`s. All protocol decisions are here and in `PostgresBackendSession`; there is no
 /// I/O. A value of one event loop; not thread-safe.
 ///
 /// Session state is kept here and replayed, so that a client may get another backend for each transaction: parameters
 /// (`settings`), prepared statements (`statements`), the unnamed statement. `pins` says what cannot be replayed. How
-/// statements change them is in `ClientSession+Effects`. When a transaction is over, the backend goes back unless there
+/// statements change them is in `PostgresClientSession+Effects`. When a transaction is over, the backend goes back unless there
 /// is a pin: `transactionEnded`, and what it calls.
-public final class ClientSession {
+public final class PostgresClientSession {
     /// What the first unprocessed bytes ask for while no backend is linked.
     public enum Need: Equatable {
         /// More bytes from the client.
@@ -72,7 +72,7 @@ public final class ClientSession {
     /// Parameters this session may have set that the server lists nowhere.
     var customNames: Set<String> = []
     let registry: StatementRegistry
-    let classifier: StatementClassifier
+    let classifier: PostgresClassifier
     var statements = StatementTable()
     /// A Parse message for the unnamed statement, to be repeated where the server does not have it.
     var unnamedParse: ByteBuffer?
@@ -105,7 +105,7 @@ public final class ClientSession {
     // MARK: Requests on their way
 
     var phase = Phase.unlinked
-    public private(set) var backend: BackendSession?
+    public private(set) var backend: PostgresBackendSession?
     /// Bytes from the client that no backend has seen.
     public internal(set) var pending: ByteBuffer?
     public internal(set) var terminated = false
@@ -146,7 +146,7 @@ public final class ClientSession {
 
     public init(
         settings: SessionSettings, reported: [String: String], defaults: [String: String], registry: StatementRegistry,
-        classifier: StatementClassifier = StatementClassifier()
+        classifier: PostgresClassifier = PostgresClassifier()
     ) {
         self.settings = settings
         base = settings
@@ -176,19 +176,19 @@ public final class ClientSession {
     // MARK: Linking
 
     /// A backend has been lent.
-    public func link(_ backend: BackendSession) -> Step {
+    public func link(_ backend: PostgresBackendSession) -> Step {
         self.backend = backend
         backend.client = self
         return backend.settings == settings ? linked(backend) : synchronise(backend)
     }
 
-    private func synchronise(_ backend: BackendSession) -> Step {
+    private func synchronise(_ backend: PostgresBackendSession) -> Step {
         phase = .synchronising
         return .sendInternal(backend.beginStatement(settings.script(from: backend.settings), capturing: false))
     }
 
     /// The backend has the client's settings.
-    private func linked(_ backend: BackendSession) -> Step {
+    private func linked(_ backend: PostgresBackendSession) -> Step {
         if detour != nil, !isCaughtUp(backend) {
             phase = .following
             return .sendInternal(positionQuestion(backend))
@@ -200,7 +200,7 @@ public final class ClientSession {
 
     /// As `link`, at login: finds out whether the client's startup parameters are good, and what the server makes of
     /// them. `welcomeError` tells the result.
-    public func linkForWelcome(_ backend: BackendSession) -> Step {
+    public func linkForWelcome(_ backend: PostgresBackendSession) -> Step {
         self.backend = backend
         backend.client = self
         phase = .welcoming
@@ -280,7 +280,7 @@ public final class ClientSession {
     }
 
     /// The backend has reported `outcome`; `toClient` takes what the proxy adds to the answers.
-    public func advance(_ outcome: BackendSession.Outcome, toClient out: inout RelayOutput) -> Step {
+    public func advance(_ outcome: PostgresBackendSession.Outcome, toClient out: inout RelayOutput) -> Step {
         guard let backend else { return .none }
         switch (phase, outcome) {
         case (.active, .ready):
@@ -310,13 +310,13 @@ public final class ClientSession {
             // Nothing waits when it was a RESET that had to be made up for.
             return pending == nil ? afterTransaction(backend, &out) : linked(backend)
         case (.following, .internalDone):
-            if let replayed = ClientSession.position(backend) { backend.replayed = replayed }
+            if let replayed = PostgresClientSession.position(backend) { backend.replayed = replayed }
             if backend.internalError != nil || (!isCaughtUp(backend) && (detour?.asked ?? 0) >= Detour.askMost) {
                 return reroute()
             }
             return linked(backend)
         case (.marking, .internalDone):
-            if let written = ClientSession.position(backend) {
+            if let written = PostgresClientSession.position(backend) {
                 position = max(position, written)
                 isMarked = true
             }
@@ -348,7 +348,7 @@ public final class ClientSession {
     }
 
     /// Outside a transaction block, with nothing owed: settings are final, and the backend may go.
-    private func transactionEnded(_ backend: BackendSession, _ out: inout RelayOutput) -> Step {
+    private func transactionEnded(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
         // A later batch has begun: the server would not read a question of the proxy's own before the end of that.
         if backend.isMidBatch || bodyRemaining > 0 {
             isFreeBehindBody = !backend.isMidBatch
@@ -367,17 +367,17 @@ public final class ClientSession {
     }
 
     /// With readers in use, notes how far the writer is now that this session's transaction is over.
-    private func mark(_ backend: BackendSession, _ out: inout RelayOutput) -> Step {
+    private func mark(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
         detourRefused = false
         guard splitsReads, !isPinned, bodyRemaining == 0, !backend.skipsUntilSync else {
             return afterTransaction(backend, &out)
         }
         phase = .marking
-        return .sendInternal(backend.beginStatement(ClientSession.writerPositionQuestion))
+        return .sendInternal(backend.beginStatement(PostgresClientSession.writerPositionQuestion))
     }
 
     /// The backend goes back, or stays with a pinned client.
-    private func afterTransaction(_ backend: BackendSession, _ out: inout RelayOutput) -> Step {
+    private func afterTransaction(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
         // After a RESET the server has its own defaults, the client expects those of its startup packet.
         if backend.settings != settings { return synchronise(backend) }
         phase = .active

@@ -7,25 +7,25 @@ import NIOSSL
 import PostgresWire
 import ProxyCore
 
-/// One connection to a PostgreSQL server: logs in, then moves bytes between `BackendSession` and whoever uses it.
+/// One connection to a PostgreSQL server: logs in, then moves bytes between `PostgresBackendSession` and whoever uses it.
 ///
 /// Belongs to one event loop. Decisions are the machines'.
-final class BackendConnection: ServerConnection, PooledBackend {
-    let owner: any BackendOwner<BackendConnection>
-    private(set) var session: BackendSession?
+final class PostgresBackendConnection: ServerConnection, PooledBackend {
+    let owner: any BackendOwner<PostgresBackendConnection>
+    private(set) var session: PostgresBackendSession?
     var client: PostgresClientConnection?
-    private var login: BackendLogin
+    private var login: PostgresBackendLogin
     private let credentials: BackendCredentials
 
     override var peer: RelayEnd? { client }
 
     init(
         id: Int, target: ProxyConfiguration.Address, group: GroupContext,
-        owner: any BackendOwner<BackendConnection>, key: PoolKey
+        owner: any BackendOwner<PostgresBackendConnection>, key: PoolKey
     ) {
         self.owner = owner
         credentials = key.credentials
-        login = BackendLogin(
+        login = PostgresBackendLogin(
             credentials: credentials, database: key.database, tls: group.configuration.targetTLS,
             clientNonce: Nonce.text(), verifiesServer: group.configuration.targetCA != nil)
         super.init(id: id, target: target, group: group)
@@ -42,7 +42,7 @@ final class BackendConnection: ServerConnection, PooledBackend {
         }
     }
 
-    private func deliver(_ bytes: ByteBuffer, _ session: BackendSession) throws {
+    private func deliver(_ bytes: ByteBuffer, _ session: PostgresBackendSession) throws {
         var out = RelayOutput()
         let outcome = try session.receive(bytes, toClient: &out)
         if let client {
@@ -91,7 +91,7 @@ final class BackendConnection: ServerConnection, PooledBackend {
 
 // MARK: For the pool and the monitor
 
-extension BackendConnection {
+extension PostgresBackendConnection {
     var settings: SessionSettings { session?.settings ?? .none }
     var isInitialQueryUndone: Bool { session?.isInitialQueryUndone ?? false }
     var isInTransaction: Bool { session.map { $0.status != .idle } ?? false }

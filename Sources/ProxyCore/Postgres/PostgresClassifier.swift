@@ -112,15 +112,15 @@ public enum ScriptEffects: Equatable, Sendable {
 ///
 /// One pass, no allocation for plain statements. Functions are recognised by name only: a user's function that
 /// takes a session lock or sets a parameter is not seen, but a changed parameter that the server reports is (see
-/// `ClientSession`). The words looked for in a statement's body are listed in `bodyWord`.
-public struct StatementClassifier {
+/// `PostgresClientSession`). The words looked for in a statement's body are listed in `bodyWord`.
+public struct PostgresClassifier {
     /// With this on, `nextval`, `currval` and `lastval` pin, so that sequence functions answer as without a proxy.
     public var pinsSequences = false
 
     public init(pinsSequences: Bool = false) { self.pinsSequences = pinsSequences }
 
     public func classify(_ text: UnsafeRawBufferPointer) -> ScriptEffects {
-        var scanner = SQLScanner(text)
+        var scanner = PostgresScanner(text)
         var effects: [StatementEffect] = []
         var plain = 0
         while true {
@@ -149,7 +149,7 @@ public struct StatementClassifier {
     // MARK: One statement
 
     /// Reads up to and including the statement's semicolon.
-    private func statement(_ scanner: inout SQLScanner, first: SQLScanner.Token) -> StatementEffect {
+    private func statement(_ scanner: inout PostgresScanner, first: PostgresScanner.Token) -> StatementEffect {
         guard first == .word else { return body(&scanner, StatementEffect(.plain)) }
         let verb = scanner.tokenStart..<scanner.index
         switch scanner.lowercasedFirst(verb.lowerBound) {
@@ -199,7 +199,7 @@ public struct StatementClassifier {
 
     /// Skips to the end of the statement without looking at its words.
     private func finish(
-        _ scanner: inout SQLScanner, _ kind: StatementEffect.Kind, pins: PinReasons = [], needsAudit: Bool = false
+        _ scanner: inout PostgresScanner, _ kind: StatementEffect.Kind, pins: PinReasons = [], needsAudit: Bool = false
     ) -> StatementEffect {
         while true {
             let token = scanner.next()
@@ -209,7 +209,7 @@ public struct StatementClassifier {
     }
 
     /// Reads the rest of a statement, adding what words in it do.
-    private func body(_ scanner: inout SQLScanner, _ start: StatementEffect) -> StatementEffect {
+    private func body(_ scanner: inout PostgresScanner, _ start: StatementEffect) -> StatementEffect {
         var effect = start
         while true {
             let token = scanner.next()
@@ -217,7 +217,7 @@ public struct StatementClassifier {
             case .end, .symbol(UInt8(ascii: ";")): return effect
             case .word:
                 let first = scanner.lowercasedFirst(scanner.tokenStart)
-                if StatementClassifier.interesting(first) {
+                if PostgresClassifier.interesting(first) {
                     bodyWord(scanner, scanner.tokenStart..<scanner.index, &effect)
                 }
             case .quotedName, .string, .number, .symbol: continue
@@ -234,7 +234,7 @@ public struct StatementClassifier {
         }
     }
 
-    private func bodyWord(_ scanner: SQLScanner, _ word: Range<Int>, _ effect: inout StatementEffect) {
+    private func bodyWord(_ scanner: PostgresScanner, _ word: Range<Int>, _ effect: inout StatementEffect) {
         switch word.count {
         case 4 where scanner.spells(word, "temp"), 9 where scanner.spells(word, "temporary"):
             // SELECT ... INTO TEMP; as a column name it costs one audit.
@@ -248,7 +248,7 @@ public struct StatementClassifier {
             effect.needsAudit = true
         case 10 where scanner.spells(word, "set_config"):
             effect.needsAudit = true
-            let name = StatementClassifier.constant(behind: scanner)
+            let name = PostgresClassifier.constant(behind: scanner)
             if let name, name.contains(".") { effect.customNames.append(name) }
             if name.map(SessionSettings.affectsParsing) ?? true { effect.changesParsing = true }
         case 14... where scanner.spells(word, "dblink_connect"):
@@ -268,7 +268,7 @@ public struct StatementClassifier {
 
     // MARK: SET and RESET
 
-    private func set(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func set(_ scanner: inout PostgresScanner) -> StatementEffect {
         var token = scanner.next()
         var word = scanner.tokenStart..<scanner.index
         if token == .word, scanner.spells(word, "local") { return setLocal(&scanner) }
@@ -314,7 +314,7 @@ public struct StatementClassifier {
     }
 
     /// Adds the parts of a parameter's name that follow dots. Returns the token behind it.
-    private func complete(_ name: inout String, _ scanner: inout SQLScanner) -> SQLScanner.Token {
+    private func complete(_ name: inout String, _ scanner: inout PostgresScanner) -> PostgresScanner.Token {
         while true {
             let token = scanner.next()
             guard token == .symbol(UInt8(ascii: ".")) else { return token }
@@ -324,7 +324,7 @@ public struct StatementClassifier {
     }
 
     /// Gone with the transaction, so that there is nothing to replay.
-    private func setLocal(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func setLocal(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
         let name = scanner.name(scanner.tokenStart..<scanner.index)
@@ -335,13 +335,13 @@ public struct StatementClassifier {
         return effect
     }
 
-    private func ended(_ token: SQLScanner.Token, _ scanner: inout SQLScanner) -> StatementEffect {
+    private func ended(_ token: PostgresScanner.Token, _ scanner: inout PostgresScanner) -> StatementEffect {
         if token == .end || token == .symbol(UInt8(ascii: ";")) { return StatementEffect(.plain) }
         return finish(&scanner, .plain)
     }
 
     private func assignment(
-        _ scanner: inout SQLScanner, from start: Int, name: String, prefix: String = ""
+        _ scanner: inout PostgresScanner, from start: Int, name: String, prefix: String = ""
     ) -> StatementEffect {
         var end = scanner.index
         while true {
@@ -352,7 +352,7 @@ public struct StatementClassifier {
         return StatementEffect(.set(name: name, assignment: prefix + scanner.string(start..<end)))
     }
 
-    private func reset(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func reset(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
         var name = scanner.name(scanner.tokenStart..<scanner.index)
@@ -367,7 +367,7 @@ public struct StatementClassifier {
 
     // MARK: Other statements with a grammar of interest
 
-    private func rollback(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func rollback(_ scanner: inout PostgresScanner) -> StatementEffect {
         var kind = StatementEffect.Kind.rollback
         while true {
             let token = scanner.next()
@@ -380,7 +380,7 @@ public struct StatementClassifier {
         }
     }
 
-    private func create(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func create(_ scanner: inout PostgresScanner) -> StatementEffect {
         var effect = StatementEffect(.definition)
         var words = 0
         while true {
@@ -407,7 +407,7 @@ public struct StatementClassifier {
         }
     }
 
-    private func atomicBody(_ scanner: inout SQLScanner, _ effect: StatementEffect) -> StatementEffect {
+    private func atomicBody(_ scanner: inout PostgresScanner, _ effect: StatementEffect) -> StatementEffect {
         var depth = 1
         while true {
             let token = scanner.next()
@@ -420,7 +420,7 @@ public struct StatementClassifier {
         }
     }
 
-    private func declare(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func declare(_ scanner: inout PostgresScanner) -> StatementEffect {
         var previousWith = false
         var effect = StatementEffect(.plain)
         while true {
@@ -429,13 +429,13 @@ public struct StatementClassifier {
             let word = scanner.tokenStart..<scanner.index
             if token == .word, previousWith, scanner.spells(word, "hold") { effect.pins.insert(.holdCursor) }
             previousWith = token == .word && scanner.spells(word, "with")
-            if token == .word, StatementClassifier.interesting(scanner.lowercasedFirst(word.lowerBound)) {
+            if token == .word, PostgresClassifier.interesting(scanner.lowercasedFirst(word.lowerBound)) {
                 bodyWord(scanner, word, &effect)
             }
         }
     }
 
-    private func discard(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func discard(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word else { return ended(token, &scanner) }
         let all = scanner.spells(scanner.tokenStart..<scanner.index, "all")
@@ -443,7 +443,7 @@ public struct StatementClassifier {
     }
 
     /// A DO block's code is a string; what it does is found by asking the server afterwards.
-    private func anonymousBlock(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func anonymousBlock(_ scanner: inout PostgresScanner) -> StatementEffect {
         var effect = StatementEffect(.plain, needsAudit: true, changesParsing: true)
         while true {
             let token = scanner.next()
@@ -458,7 +458,7 @@ public struct StatementClassifier {
     }
 
     /// The first argument of a call, in lower case, if it is a constant.
-    private static func constant(behind scanner: SQLScanner) -> String? {
+    private static func constant(behind scanner: PostgresScanner) -> String? {
         var probe = scanner
         guard probe.next() == .symbol(UInt8(ascii: "(")), probe.next() == .string else { return nil }
         let text = probe.string(probe.tokenStart..<probe.index)
@@ -468,7 +468,7 @@ public struct StatementClassifier {
     }
 
     private func named(
-        _ scanner: inout SQLScanner, _ kind: (String, Range<Int>) -> StatementEffect.Kind
+        _ scanner: inout PostgresScanner, _ kind: (String, Range<Int>) -> StatementEffect.Kind
     ) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
@@ -476,7 +476,7 @@ public struct StatementClassifier {
         return body(&scanner, StatementEffect(kind(scanner.name(range), range)))
     }
 
-    private func prepare(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func prepare(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
         let range = scanner.tokenStart..<scanner.index
@@ -485,7 +485,7 @@ public struct StatementClassifier {
         return body(&scanner, StatementEffect(.prepare(name: scanner.name(range), at: range)))
     }
 
-    private func deallocate(_ scanner: inout SQLScanner) -> StatementEffect {
+    private func deallocate(_ scanner: inout PostgresScanner) -> StatementEffect {
         var token = scanner.next()
         if token == .word, scanner.spells(scanner.tokenStart..<scanner.index, "prepare") { token = scanner.next() }
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }

@@ -4,7 +4,7 @@ import NIOCore
 public import PostgresWire
 
 /// Requests of a client without a backend: what can be answered on the spot, and what needs one.
-extension ClientSession {
+extension PostgresClientSession {
     /// Looks at the front of `pending`; answers the proxy can give by itself are appended to `out`.
     public func need(_ out: inout RelayOutput) throws(PostgresWireError) -> Need {
         let need = try localNeed(&out)
@@ -30,7 +30,7 @@ extension ClientSession {
                 terminated = true
                 return .termination
             case FrontendMessage.query:
-                guard isWhole else { return header.total > ClientSession.heldTextLimit ? .backend : .bytes }
+                guard isWhole else { return header.total > PostgresClientSession.heldTextLimit ? .backend : .bytes }
                 let effects = classify(input, from: index + 5, to: index + header.total - 1)
                 guard answerLocally(effects, &out) else {
                     frontEffects = effects
@@ -39,7 +39,7 @@ extension ClientSession {
                 consume(header.total)
             case FrontendMessage.sync, FrontendMessage.flush:
                 guard isWhole else {
-                    guard header.total <= ClientSession.heldTextLimit else {
+                    guard header.total <= PostgresClientSession.heldTextLimit else {
                         throw .badLength(kind: header.kind, length: header.total)
                     }
                     return .bytes
@@ -57,18 +57,18 @@ extension ClientSession {
                     bodyDropped = true
                 }
             case FrontendMessage.close:
-                guard isWhole else { return header.total > ClientSession.heldTextLimit ? .backend : .bytes }
+                guard isWhole else { return header.total > PostgresClientSession.heldTextLimit ? .backend : .bytes }
                 guard input.getInteger(at: index + 5, as: UInt8.self) == UInt8(ascii: "S") else { return .backend }
                 closeStatement(input, from: index + 6, limit: index + header.total)
                 out.write { $0.writePostgresEmpty(BackendMessage.closeComplete) }
                 consume(header.total)
             case FrontendMessage.parse:
-                guard isWhole else { return header.total > ClientSession.heldTextLimit ? .backend : .bytes }
+                guard isWhole else { return header.total > PostgresClientSession.heldTextLimit ? .backend : .bytes }
                 guard prepareLocally(input, from: index + 5, limit: index + header.total) else { return .backend }
                 out.write { $0.writePostgresEmpty(BackendMessage.parseComplete) }
                 consume(header.total)
             case FrontendMessage.bind:
-                guard isWhole || header.total > ClientSession.heldTextLimit else { return .bytes }
+                guard isWhole || header.total > PostgresClientSession.heldTextLimit else { return .bytes }
                 return .backend
             default: return .backend
             }

@@ -7,7 +7,7 @@ public enum Fingerprint {
     public static let limit = 160
 
     public static func of(_ text: UnsafeRawBufferPointer) -> String {
-        var scanner = SQLScanner(text)
+        var scanner = PostgresScanner(text)
         var result = ""
         var previousWord = false
         while result.utf8.count < limit {

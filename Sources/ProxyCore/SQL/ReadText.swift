@@ -10,7 +10,7 @@ enum ReadText {
     private static let writingWords: [StaticString] = ["into", "update", "share", "insert", "delete", "merge", "lock"]
 
     static func isRead(postgres text: UnsafeRawBufferPointer) -> Bool {
-        var scanner = SQLScanner(text)
+        var scanner = PostgresScanner(text)
         var token = scanner.next()
         while token == .symbol(UInt8(ascii: "(")) { token = scanner.next() }
         guard token == .word, spells(scanner, scanner.tokenStart..<scanner.index, verbs) else { return false }
@@ -34,7 +34,7 @@ enum ReadText {
     }
 
     /// PostgreSQL's functions about the server itself, and those that depend on the session.
-    private static func isLocal(_ scanner: SQLScanner, _ name: Range<Int>) -> Bool {
+    private static func isLocal(_ scanner: PostgresScanner, _ name: Range<Int>) -> Bool {
         scanner.byte(name.lowerBound) == UInt8(ascii: "\"") || scanner.begins(name, "pg_")
             || scanner.begins(name, "lo_") || scanner.begins(name, "dblink") || scanner.begins(name, "txid_")
             || spells(scanner, name, ["nextval", "setval", "currval", "lastval", "set_config"])

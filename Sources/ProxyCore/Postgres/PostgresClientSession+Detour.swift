@@ -4,7 +4,7 @@ import NIOCore
 import PostgresWire
 
 /// Reads outside transactions may run on a reader that has replayed what this session wrote.
-extension ClientSession {
+extension PostgresClientSession {
     public var isOnDetour: Bool { detour != nil }
 
     /// Looks whether the front of `pending` is a read, and if so prepares for it to run on a reader, alone.
@@ -83,10 +83,10 @@ extension ClientSession {
     // MARK: How far the reader is
 
     /// Whether `backend` is known to have replayed what this session wrote.
-    func isCaughtUp(_ backend: BackendSession) -> Bool { backend.replayed >= position }
+    func isCaughtUp(_ backend: PostgresBackendSession) -> Bool { backend.replayed >= position }
 
     /// The question that brings `isCaughtUp` up to date; the second time and later it gives the reader a moment first.
-    func positionQuestion(_ backend: BackendSession) -> ByteBuffer {
+    func positionQuestion(_ backend: PostgresBackendSession) -> ByteBuffer {
         let pause = (detour?.asked ?? 0) > 0 ? ", pg_catalog.pg_sleep(\(Detour.pauseSeconds))" : ""
         detour?.asked += 1
         // The sleep's column comes first in evaluation, the position is read behind it.
@@ -103,7 +103,7 @@ extension ClientSession {
         FROM pg_catalog.pg_current_wal_insert_lsn() lsn) p
         """
 
-    static func position(_ backend: BackendSession) -> UInt64? {
+    static func position(_ backend: PostgresBackendSession) -> UInt64? {
         guard backend.internalError == nil else { return nil }
         return backend.internalRows.first?.first.flatMap { $0 }.flatMap { UInt64($0) }
     }
@@ -111,7 +111,7 @@ extension ClientSession {
     // MARK: The answer
 
     /// Takes what the reader sent into custody; what `out` holds afterwards is for the client.
-    public func withhold(_ out: inout RelayOutput, _ outcome: BackendSession.Outcome) {
+    public func withhold(_ out: inout RelayOutput, _ outcome: PostgresBackendSession.Outcome) {
         detour?.withhold(&out, isWhole: outcome != .moved)
     }
 

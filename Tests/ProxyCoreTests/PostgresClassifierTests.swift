@@ -3,9 +3,9 @@
 import ProxyCore
 import Testing
 
-@Suite struct StatementClassifierTests {
+@Suite struct PostgresClassifierTests {
     private func effects(_ text: String) -> [StatementEffect] {
-        if case .statements(let list) = StatementClassifier().classify(text) { return list }
+        if case .statements(let list) = PostgresClassifier().classify(text) { return list }
         return []
     }
 
@@ -17,7 +17,7 @@ import Testing
         "DECLARE c CURSOR FOR SELECT 1",
     ])
     func `a statement without effects on the session is plain`(text: String) {
-        #expect(StatementClassifier().classify(text) == .plain)
+        #expect(PostgresClassifier().classify(text) == .plain)
     }
 
     @Test func `settings are found with the words to repeat them`() {

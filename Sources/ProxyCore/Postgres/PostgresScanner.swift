@@ -5,7 +5,7 @@
 /// It follows <https://www.postgresql.org/docs/current/sql-syntax-lexical.html>: quoted strings (standard, E'',
 /// dollar-quoted), quoted identifiers, nested comments, numbers, identifiers. It never fails: an unterminated
 /// construct runs to the end of the text, as the server will then refuse the text anyway.
-public struct SQLScanner: ScannedText {
+public struct PostgresScanner: ScannedText {
     public enum Token: Equatable, Sendable {
         /// An unquoted identifier or keyword.
         case word
@@ -32,7 +32,7 @@ public struct SQLScanner: ScannedText {
         tokenStart = index
         guard index < text.count else { return .end }
         let first = text[index]
-        if SQLScanner.startsWord(first) { return wordOrPrefixedString(first) }
+        if PostgresScanner.startsWord(first) { return wordOrPrefixedString(first) }
         switch first {
         case UInt8(ascii: "'"):
             index = endOfQuoted(from: index, backslashes: false)
@@ -41,7 +41,7 @@ public struct SQLScanner: ScannedText {
             index = endOfQuoted(from: index, backslashes: false)
             return .quotedName
         case UInt8(ascii: "0")...UInt8(ascii: "9"):
-            while index < text.count, SQLScanner.continuesWord(text[index]) || text[index] == UInt8(ascii: ".") {
+            while index < text.count, PostgresScanner.continuesWord(text[index]) || text[index] == UInt8(ascii: ".") {
                 index += 1
             }
             return .number
@@ -69,7 +69,7 @@ public struct SQLScanner: ScannedText {
             }
         }
         var end = index + 1
-        while end < text.count, SQLScanner.continuesWord(text[end]) { end += 1 }
+        while end < text.count, PostgresScanner.continuesWord(text[end]) { end += 1 }
         index = end
         return .word
     }
@@ -77,7 +77,7 @@ public struct SQLScanner: ScannedText {
     private mutating func skipBlank() {
         while index < text.count {
             let current = text[index]
-            if SQLScanner.isBlank(current) {
+            if PostgresScanner.isBlank(current) {
                 index += 1
             } else if isPair(UInt8(ascii: "-"), UInt8(ascii: "-"), at: index) {
                 while index < text.count, text[index] != 0x0a, text[index] != 0x0d { index += 1 }
@@ -90,13 +90,13 @@ public struct SQLScanner: ScannedText {
     }
 
     /// A scanner for the text inside the dollar quotes of the token last returned; nil for other strings.
-    public func insideDollarQuotes() -> SQLScanner? {
+    public func insideDollarQuotes() -> PostgresScanner? {
         guard tokenStart < index, text[tokenStart] == UInt8(ascii: "$") else { return nil }
         var tagEnd = tokenStart + 1
         while tagEnd < index, text[tagEnd] != UInt8(ascii: "$") { tagEnd += 1 }
         let length = tagEnd - tokenStart + 1
         guard index - length >= tagEnd + 1 else { return nil }
-        return SQLScanner(UnsafeRawBufferPointer(rebasing: text[(tagEnd + 1)..<(index - length)]))
+        return PostgresScanner(UnsafeRawBufferPointer(rebasing: text[(tagEnd + 1)..<(index - length)]))
     }
 
     /// Skips `$tag$ ... $tag$` if one starts here.
@@ -104,7 +104,7 @@ public struct SQLScanner: ScannedText {
         var close = index + 1
         if close < text.count, text[close] >= UInt8(ascii: "0"), text[close] <= UInt8(ascii: "9") { return false }
         while close < text.count, text[close] != UInt8(ascii: "$") {
-            guard SQLScanner.continuesWord(text[close]) else { return false }
+            guard PostgresScanner.continuesWord(text[close]) else { return false }
             close += 1
         }
         guard close < text.count else { return false }

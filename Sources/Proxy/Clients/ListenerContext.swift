@@ -12,7 +12,7 @@ final class ListenerContext: Sendable {
     let splitsReads: Bool
     private let allowed: [AddressRange]?
     let tls: NIOSSLContext?
-    let policy: ClientLogin.Policy
+    let policy: PostgresClientLogin.Policy
     let mysqlPolicy: MySQLClientLogin.Policy
     let state: ProxyState
     let router: ClientRouter
@@ -34,7 +34,7 @@ final class ListenerContext: Sendable {
         self.state = state
         self.router = router
         tls = try Self.tls(of: listener)
-        policy = ClientLogin.Policy(offersTLS: tls != nil, requiresTLS: requiresTLS)
+        policy = PostgresClientLogin.Policy(offersTLS: tls != nil, requiresTLS: requiresTLS)
     }
 
     /// Whether a client of this address may connect.

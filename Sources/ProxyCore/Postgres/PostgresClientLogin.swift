@@ -33,7 +33,7 @@ public struct BackendCredentials: Sendable, Hashable {
 ///
 /// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>. The driver feeds bytes to
 /// `receive` as long as it returns something other than `more`, and calls `begin` when asked to authenticate.
-public struct ClientLogin {
+public struct PostgresClientLogin {
     public enum Action {
         /// Wait for more bytes.
         case more
@@ -93,7 +93,7 @@ public struct ClientLogin {
         let index = buffer.readerIndex
         guard let header = try buffer.postgresHeader(at: index) else { return .more }
         guard header.kind == FrontendMessage.password else { throw .unexpected(kind: header.kind) }
-        guard header.total <= ClientLogin.largestPassword else {
+        guard header.total <= PostgresClientLogin.largestPassword else {
             throw .badLength(kind: header.kind, length: header.total)
         }
         guard header.total <= buffer.readableBytes else { return .more }
@@ -151,19 +151,19 @@ public struct ClientLogin {
         switch method {
         case .trust:
             state = .finished
-            ClientLogin.writeAuthentication(0, to: &reply)
+            PostgresClientLogin.writeAuthentication(0, to: &reply)
             return .accepted(reply)
         case .scram(let verifier): state = .scramFirst(SCRAMServer(verifier: verifier))
         case .md5(let stored):
             state = .md5(stored: stored, salt: salt)
-            ClientLogin.writeAuthentication(5, to: &reply) { $0.writeBytes(salt) }
+            PostgresClientLogin.writeAuthentication(5, to: &reply) { $0.writeBytes(salt) }
             return .reply(reply)
         case .cleartext(let check):
             guard tls || !policy.offersTLS else {
                 return failed(.fatal("28000", "password authentication in clear text needs TLS"))
             }
             state = .cleartext(check)
-            ClientLogin.writeAuthentication(3, to: &reply)
+            PostgresClientLogin.writeAuthentication(3, to: &reply)
             return .reply(reply)
         case .needsTLS: return failed(.fatal("28000", "IAM authentication needs a TLS connection"))
         case .refuse:
@@ -174,7 +174,7 @@ public struct ClientLogin {
             verifier.iterations = 4096
             state = .scramFirst(SCRAMServer(verifier: verifier))
         }
-        ClientLogin.writeAuthentication(10, to: &reply) {
+        PostgresClientLogin.writeAuthentication(10, to: &reply) {
             $0.writePostgresString("SCRAM-SHA-256")
             $0.writeInteger(UInt8(0))
         }
@@ -193,7 +193,7 @@ public struct ClientLogin {
             let challenge = try server.receiveFirst(message, serverNonce: serverNonce())
             state = .scramFinal(server)
             var reply = ByteBuffer()
-            ClientLogin.writeAuthentication(11, to: &reply) { $0.writeString(challenge) }
+            PostgresClientLogin.writeAuthentication(11, to: &reply) { $0.writeString(challenge) }
             return .reply(reply)
         case .scramFinal(var server):
             guard let message = buffer.getString(at: start, length: limit - start) else {
@@ -203,8 +203,8 @@ public struct ClientLogin {
             guard let answer, !refused else { return wrongPassword() }
             state = .finished
             var reply = ByteBuffer()
-            ClientLogin.writeAuthentication(12, to: &reply) { $0.writeString(answer) }
-            ClientLogin.writeAuthentication(0, to: &reply)
+            PostgresClientLogin.writeAuthentication(12, to: &reply) { $0.writeString(answer) }
+            PostgresClientLogin.writeAuthentication(0, to: &reply)
             return .accepted(reply)
         case .md5(let stored, let salt):
             guard let (text, _) = buffer.postgresString(at: start, limit: limit) else {
@@ -231,7 +231,7 @@ public struct ClientLogin {
         guard good else { return wrongPassword() }
         state = .finished
         var reply = ByteBuffer()
-        ClientLogin.writeAuthentication(0, to: &reply)
+        PostgresClientLogin.writeAuthentication(0, to: &reply)
         return .accepted(reply)
     }
 

@@ -10,7 +10,7 @@ public import PostgresWire
 ///
 /// Invariants: `queue` lists unanswered requests in the order sent; the connection may be given to another client only
 /// when `isQuiet` and `status == .idle`.
-public final class BackendSession {
+public final class PostgresBackendSession {
     /// What a turn of `receive` brought about.
     public enum Outcome: Equatable {
         /// Bytes moved, nothing to decide.
@@ -44,7 +44,7 @@ public final class BackendSession {
     var replayed: UInt64 = 0
 
     /// The client it works for; nil while it is in the pool.
-    var client: ClientSession?
+    var client: PostgresClientSession?
     /// After an error the server ignores everything up to the next Sync, and so do we.
     var skipsUntilSync = false
     /// The server takes COPY data.
@@ -107,7 +107,7 @@ public final class BackendSession {
 
     /// Closes the least recently used statement when there are too many; call only inside an extended-query batch.
     func makeRoomForPreparation(_ out: inout ByteBuffer) {
-        guard prepared.count >= BackendSession.preparedLimit,
+        guard prepared.count >= PostgresBackendSession.preparedLimit,
             let oldest = prepared.min(by: { $0.value < $1.value })?.key
         else { return }
         prepared[oldest] = nil
@@ -172,8 +172,8 @@ public final class BackendSession {
                 index = min(limit, end)
                 continue
             }
-            if limit > end, BackendSession.isHeldWhole(header.kind) || (queue.first?.swallowed ?? true) {
-                guard header.total <= BackendSession.heldMessageLimit else {
+            if limit > end, PostgresBackendSession.isHeldWhole(header.kind) || (queue.first?.swallowed ?? true) {
+                guard header.total <= PostgresBackendSession.heldMessageLimit else {
                     throw .badLength(kind: header.kind, length: header.total)
                 }
                 break

@@ -96,7 +96,7 @@ extension ProxyConfiguration {
             var engine: Engine?
             var targets: [Address]?
             var targetsFile: String?
-            var targetTLS: BackendLogin.TLSMode?
+            var targetTLS: PostgresBackendLogin.TLSMode?
             var targetCA: String?
             var listeners: [Listener]
             var users: [User]

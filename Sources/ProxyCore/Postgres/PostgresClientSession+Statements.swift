@@ -6,11 +6,11 @@ import PostgresWire
 /// Prepared statements on their way to the linked backend, which has them under the pool's own names.
 ///
 /// One that the backend lacks is prepared first, in the same write.
-extension ClientSession {
+extension PostgresClientSession {
     /// The text of a query with SQL-level names of prepared statements replaced; nil when it stays as it is.
     func rewritten(
         _ effects: [StatementEffect], _ input: ByteBuffer, _ start: Int, _ end: Int, _ detail: ExpectationDetail,
-        _ turn: inout Turn, _ backend: BackendSession, inBatch: Bool
+        _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool
     ) -> String? {
         var replacements: [(range: Range<Int>, name: String)] = []
         for (offset, effect) in effects.enumerated() {
@@ -92,7 +92,7 @@ extension ClientSession {
 
     /// Prepares `statement` on the backend if it lacks it, ahead of what comes next.
     func ensure(
-        _ statement: SharedStatement, _ turn: inout Turn, _ backend: BackendSession, inBatch: Bool = true
+        _ statement: SharedStatement, _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool = true
     ) {
         if backend.has(statement) { return }
         turn.cut(to: turn.index)
@@ -119,11 +119,11 @@ extension ClientSession {
     // MARK: Parse
 
     func parse(
-        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ header: MessageHeader, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) throws(PostgresWireError) -> Bool {
         let start = turn.index + 5
         if limit > turn.end {
-            guard header.total > ClientSession.heldTextLimit, start < turn.end else { return false }
+            guard header.total > PostgresClientSession.heldTextLimit, start < turn.end else { return false }
             parseLarge(header, isUnnamed: turn.input.getInteger(at: start, as: UInt8.self) == 0, backend)
             pass(limit, &turn)
             return true
@@ -179,7 +179,7 @@ extension ClientSession {
     /// backends: it is prepared for this client alone, which stays.
     private func parseNaming(
         _ list: [StatementEffect], _ name: [UInt8], _ textStart: Int, _ textEnd: Int, _ limit: Int,
-        _ turn: inout Turn, _ backend: BackendSession
+        _ turn: inout Turn, _ backend: PostgresBackendSession
     ) {
         let input = turn.input
         var text = input.getString(at: textStart, length: textEnd - textStart) ?? ""
@@ -211,7 +211,7 @@ extension ClientSession {
     }
 
     /// Too long to keep, or one too many: it stays on this backend under the client's own name.
-    private func parseLarge(_ header: MessageHeader, isUnnamed: Bool, _ backend: BackendSession) {
+    private func parseLarge(_ header: MessageHeader, isUnnamed: Bool, _ backend: PostgresBackendSession) {
         pin(isUnnamed ? .largeUnnamed : .largeStatement, by: "Parse of \(header.total) bytes")
         if isUnnamed {
             unnamedParse = nil
@@ -228,7 +228,8 @@ extension ClientSession {
 
     /// The server must refuse the batch; it does when asked for a name it has, and the client reads its own name.
     private func refuseDuplicate(
-        _ name: [UInt8], _ existing: SharedStatement, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ name: [UInt8], _ existing: SharedStatement, _ limit: Int, _ turn: inout Turn,
+        _ backend: PostgresBackendSession
     ) {
         ensure(existing, &turn, backend)
         turn.cut(to: limit)
@@ -242,7 +243,7 @@ extension ClientSession {
     }
 
     private func parseUnnamed(
-        _ textStart: Int, _ textEnd: Int, _ limit: Int, _ turn: inout Turn, _ backend: BackendSession
+        _ textStart: Int, _ textEnd: Int, _ limit: Int, _ turn: inout Turn, _ backend: PostgresBackendSession
     ) {
         replaceUnnamed()
         let effects = classify(turn.input, from: textStart, to: textEnd)
@@ -277,7 +278,7 @@ extension ClientSession {
     }
 
     /// Repeats the client's unnamed Parse if another one, or none, is on this backend.
-    func ensureUnnamed(_ turn: inout Turn, _ backend: BackendSession) {
+    func ensureUnnamed(_ turn: inout Turn, _ backend: PostgresBackendSession) {
         if backend.unnamedSerial == unnamedSerial { return }
         guard let message = unnamedParse else { return closeUnnamed(&turn, backend) }
         turn.cut(to: turn.index)
@@ -287,7 +288,7 @@ extension ClientSession {
     }
 
     /// The client has no unnamed statement, and must not find another client's.
-    private func closeUnnamed(_ turn: inout Turn, _ backend: BackendSession) {
+    private func closeUnnamed(_ turn: inout Turn, _ backend: PostgresBackendSession) {
         // That one was passed on unread, and is here.
         if pins.contains(.largeUnnamed) { return }
         turn.cut(to: turn.index)
