@@ -251,6 +251,15 @@ static void gather(char *to, size_t length, const struct iovec **part, size_t *s
     }
 }
 
+// Back-pressure from a disk that is nearly full. The pause is bounded, for the driver may be waiting for storage.
+static void yield_to_eviction(void) {
+    for (int round = 0; round < 10; round++) {
+        const uint64_t most = bx_load(&bx.ring->write_bytes_max);
+        if (BX_LIKELY(most == 0 || bx_load(&bx.ring->write_bytes) <= most)) return;
+        usleep(1000);
+    }
+}
+
 static ssize_t write_file(int fd, struct bx_fd *file, const struct iovec *parts, int count, off_t offset, bool positioned) {
     uint64_t total = 0;
     for (int i = 0; i < count; i++) total += parts[i].iov_len;
@@ -269,6 +278,7 @@ valid:;
     uint64_t done = 0;
     bool well = true;
     int saved = errno;
+    yield_to_eviction();
     if (append) {
         // Nobody may append between our look at the size and our write.
         bx_lock(0);

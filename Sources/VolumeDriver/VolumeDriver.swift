@@ -45,8 +45,8 @@ package final class VolumeDriver: Sendable {
         var namespace: Namespace?
         var counters = Counters()
         var isGroupPending = false
-        /// While a sweep evicts: the `Counters.intake` above which fetches yield to it.
-        var intakeMax: Int64?
+        /// The `Counters.intake` above which fetches yield to eviction: by the free space, and by the limit during a sweep.
+        var intakeMax = (disk: Int64.max, sweep: Int64.max)
         var counterparts = Counterparts()
         var prefetch = PrefetchPlan()
         var hints = Hints()
@@ -58,7 +58,7 @@ package final class VolumeDriver: Sendable {
         var preference = NodePreference()
         var isRingPrivate = false
 
-        var isCacheOverrun: Bool { intakeMax.map { counters.intake > $0 } ?? false }
+        var isCacheOverrun: Bool { counters.intake > min(intakeMax.disk, intakeMax.sweep) }
 
         /// Becomes the volume's writer where a recovery has left off.
         mutating func beginTenure(_ recovered: RecoveredVolume, lal: Int) {

@@ -189,7 +189,8 @@ typedef struct bx_ring {
     uint8_t pad5[8];
     uint64_t barrier;   /* atomic max: fetches wait for this position */
     uint32_t fetch_seq; /* futex word, changes when a slot becomes BX_FETCH_ASKED or BX_FETCH_HINTED */
-    uint8_t pad6[52];
+    uint8_t pad6[44];
+    uint64_t write_bytes_max; /* atomic: beyond it writes pause, so that eviction keeps up with them; 0: no limit */
 
     /* Counters, relaxed; for tests and `borealis volume stat`. */
     uint64_t writes, write_bytes, shipped_bytes, syncs, sync_waits, fetches, wakes, creates;

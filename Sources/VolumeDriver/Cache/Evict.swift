@@ -17,8 +17,6 @@ extension VolumeDriver {
     private static let targetPercent: UInt64 = 90
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
-    /// How long a fetch yields to a sweep that has fallen behind.
-    private static let yieldMilliseconds = 10
     /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
     private static let extendedMatch: Int32 = 1 << 5
 
@@ -30,10 +28,7 @@ extension VolumeDriver {
     }
 
     func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) {
-        var system = statvfs()
-        guard statvfs(root, &system) == 0 else { return }
-        let disk = CacheBudget.Disk(
-            size: UInt64(system.f_blocks * system.f_frsize), free: UInt64(system.f_bavail * system.f_frsize))
+        guard let disk = grantRoom(ring) else { return }
         let counters = core.withLock { $0.counters }
         let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
         guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return }
@@ -47,19 +42,11 @@ extension VolumeDriver {
             logger.notice("the disk is nearly full: the local cache gives up blocks", metadata: ["path": "\(root)"])
         }
         let intakeMax = counters.intake + Int64(eviction.budget.ceiling(over: limit)) - Int64(used)
-        core.withLock { $0.intakeMax = intakeMax }
-        defer { core.withLock { $0.intakeMax = nil } }
+        core.withLock { $0.intakeMax.sweep = intakeMax }
+        defer { core.withLock { $0.intakeMax.sweep = .max } }
         let excess = used - limit / 100 * Self.targetPercent
         guard let freed = sweep(files.filter(isEvictable), from: &eviction.hand, for: excess, ring) else { return }
         eviction.budget.swept(leaving: used - min(used, freed), limit: limit, now: bx_monotonic_ns())
-    }
-
-    /// Back-pressure: many clients can fetch faster than one thread evicts.
-    func yieldToEviction() {
-        for _ in 0..<Self.yieldMilliseconds {
-            guard core.withLock({ $0.isCacheOverrun }) else { return }
-            usleep(1000)
-        }
     }
 
     private func isEvictable(_ file: CachedFile) -> Bool {
@@ -86,6 +73,7 @@ extension VolumeDriver {
                     return nil
                 }
                 freed += bytes
+                grantRoom(freed: bytes, ring)
             } while hand.offset > 0
         }
         return freed

@@ -43,6 +43,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     let modeField: UnsafeMutablePointer<UInt32>
     let fetchSequence: UnsafeMutablePointer<UInt32>
     let barrierField: UnsafeMutablePointer<UInt64>
+    let writeLimitField: UnsafeMutablePointer<UInt64>
     let stateField: UnsafeMutablePointer<UInt32>
     let nextFileField: UnsafeMutablePointer<UInt64>
     let locks: UnsafeMutablePointer<UInt32>
@@ -124,6 +125,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         modeField = field(\.mode)
         fetchSequence = field(\.fetch_seq)
         barrierField = field(\.barrier)
+        writeLimitField = field(\.write_bytes_max)
         stateField = field(\.state)
         nextFileField = field(\.next_file_id)
         // The locks are the control area's last field, and `bx_ring` has no padding after them.
