@@ -141,7 +141,7 @@ extension TailIndex.State {
             files.formUnion(index.files)
         }
         if batches.isEmpty {
-            versions.removeAll(keepingCapacity: true)
+            versions = [:]
             tombstones = TombstoneSet()
             return
         }
@@ -149,6 +149,10 @@ extension TailIndex.State {
             let kept = versions[key]?.firstIndex { $0.lsn.value > lsn.value } ?? versions[key]?.count ?? 0
             versions[key]?.removeFirst(kept)
             if versions[key]?.isEmpty ?? true { versions[key] = nil }
+        }
+        // A dictionary never shrinks by itself, and a group that has gone quiet would keep megabytes for good.
+        if versions.count < versions.capacity / 8 {
+            versions = Dictionary(uniqueKeysWithValues: versions.lazy.map { ($0.key, $0.value) })
         }
         tombstones.remove(upTo: lsn, files: files)
     }
@@ -174,7 +178,8 @@ extension TailIndex.State {
         }
         let number = numbers
         numbers += 1
-        let pieces = scan.pieces
+        // Copied to size: with small records, the pieces take more memory than the payload.
+        let pieces = scan.pieces.withUnsafeBufferPointer { Array($0) }
         var keys: Set<BlockKey> = []
         var at = 0
         while at < pieces.count {

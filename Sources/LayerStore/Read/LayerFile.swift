@@ -15,7 +15,8 @@ final class LayerFile: Sendable {
     let identity: SegmentID
     let number: UInt32
     /// All chunks, in file order: grouped by kind, and within a kind by key.
-    let rows: [LayerFormat.Row]
+    var rows: [LayerFormat.Row] { index.rows }
+    private let index: LayerIndex
     private let entryCount: Int
     /// The chunks of each kind, in the order of `ChunkKind.allCases`.
     private let ranges: [Range<Int>]
@@ -38,7 +39,7 @@ final class LayerFile: Sendable {
     ) {
         self.identity = identity
         self.number = number
-        self.rows = rows
+        index = .interning(rows)
         entryCount = rows.prefix { $0.kind == .entries }.count
         ranges = ChunkKind.allCases.map { kind in
             let first = rows.firstIndex { $0.kind == kind } ?? rows.count
@@ -53,7 +54,7 @@ final class LayerFile: Sendable {
     init(damaged number: UInt32, _ identity: SegmentID, _ what: String) {
         self.identity = identity
         self.number = number
-        rows = []
+        index = .interning([])
         ranges = ChunkKind.allCases.map { _ in 0..<0 }
         entryCount = 0
         path = nil
