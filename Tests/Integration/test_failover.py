@@ -269,3 +269,12 @@ def test_the_supervisor_dies_at_every_step_of_a_failover(make_region, tmp_path):
         with region.connect() as connection:
             assert Committer.numbers(connection) == list(range(number + 1)), step
     wait_equal(region)
+
+
+def test_dropping_the_cache_is_no_reason_for_a_failover(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--readers", 1)
+    writer = wait_all(region, 2)["writer"]["id"]
+    region.command("volume", "detach-cache")
+    cluster = wait_all(region, 2)
+    assert cluster["writer"]["id"] == writer and "failover" not in cluster

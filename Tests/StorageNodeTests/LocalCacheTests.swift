@@ -5,6 +5,7 @@ import Crypto
 import Foundation
 import Keyring
 import Logging
+import StorageNode
 import Testing
 import VolumeDriver
 
@@ -39,7 +40,7 @@ import VolumeDriver
                 try handle.write(contentsOf: Data(repeating: 1, count: bytes))
             }
             _ = try driver.reattachAfterEngineExit(keepingCache: false)
-            #expect(try handles.map { try $0.seekToEnd() } == [5, 16 << 20])
+            try until { handles.map { try? $0.seekToEnd() } == [5, 0] }
             #expect(
                 try paths.map { try Data(contentsOf: URL(fileURLWithPath: $0)) } == [Data(count: 5), Data(count: 6)])
         }
@@ -80,20 +81,39 @@ import VolumeDriver
         }
     }
 
+    @Test func `a driver that was abandoned before its attach claims no epoch`() throws {
+        let key = SymmetricKey(size: .bits256)
+        try VolumeCreationTests().withDriver(dataKey: key) { driver, host in
+            #expect(try driver.createVolume())
+            _ = try driver.attach { _ in }
+            let late = try rival(of: driver, host, key)
+            defer { late.detach() }
+            late.abandon()
+            #expect(throws: DriverError.self) { try late.attach { _ in } }
+            _ = try driver.reattachAfterEngineExit(keepingCache: false)
+            #expect(!driver.isFenced)
+        }
+    }
+
     @Test func `a writer that makes its cache anew does not take the volume back from its successor`() throws {
         let key = SymmetricKey(size: .bits256)
         try VolumeCreationTests().withDriver(dataKey: key) { driver, host in
             #expect(try driver.createVolume())
             _ = try driver.attach { _ in }
-            let configuration = DriverConfiguration(
-                volume: driver.configuration.volume, instance: "next",
-                directory: "\(driver.configuration.directory)/next", mode: .writer)
-            let successor = try VolumeDriver(
-                configuration, storage: .inProcess(host), keys: FixedVolumeKey(key), logger: Logger(label: "test"))
+            let successor = try rival(of: driver, host, key)
             defer { successor.detach() }
             _ = try successor.attach { _ in }
             #expect(throws: DriverError.self) { try driver.reattachAfterEngineExit(keepingCache: false) }
             #expect(driver.isFenced && !successor.isFenced)
         }
+    }
+
+    /// Another writer of the same volume, not attached yet.
+    private func rival(of driver: VolumeDriver, _ host: StorageHost, _ key: SymmetricKey) throws -> VolumeDriver {
+        let configuration = DriverConfiguration(
+            volume: driver.configuration.volume, instance: "next", directory: "\(driver.configuration.directory)/next",
+            mode: .writer)
+        return try VolumeDriver(
+            configuration, storage: .inProcess(host), keys: FixedVolumeKey(key), logger: Logger(label: "test"))
     }
 }

@@ -159,13 +159,10 @@ extension InstanceRunner {
     /// For an instance that has stopped, and is not about to start again.
     func lockCache() { CacheKey(ofInstance: role.directory)?.withdraw() }
 
-    /// Removes the local copy of the volume. No engine runs and no driver is attached.
-    func removeCache() throws {
-        EngineFile.removeDirectory(cache, of: role.engine.account)
-        guard !FileManager.default.fileExists(atPath: cache) else {
-            throw RegionError("cannot remove \(cache)", remedy: "check its owner")
-        }
-        state.withLock { $0.dropsCache = false }
+    /// Has the next attach lay the cache out anew, which frees the old files in the background. No driver is attached.
+    func disownCache() {
+        VolumeDriver.disownCache(in: role.directory)
+        state.withLock { ($0.dropsCache, $0.driver) = (false, nil) }
     }
 
     /// The last line of a log that says something, for a message.

@@ -305,11 +305,12 @@ package final class InstanceRunner: Sendable {
         enter(.attaching)
         try clearUpAfterFormerAccount()
         try killLeftovers()
-        if state.withLock({ $0.dropsCache }) { try removeCache() }
-        let isCacheEncrypted = try encryptCache()
-        let driver = try VolumeDriver(driverConfiguration(), storage: access, keys: keys, logger: logger)
+        if state.withLock({ $0.dropsCache }) { disownCache() }
+        var configuration = try driverConfiguration()
+        configuration.isCacheEncrypted = try encryptCache()
+        let driver = try VolumeDriver(configuration, storage: access, keys: keys, logger: logger)
         state.withLock { state in
-            state.isCacheEncrypted = isCacheEncrypted
+            state.isCacheEncrypted = configuration.isCacheEncrypted
             state.driver = driver
             state.driverFailure = nil
         }
@@ -317,6 +318,8 @@ package final class InstanceRunner: Sendable {
             try? killLeftovers()
             driver.detach()
         }
+        // A stop that came before has found no driver to abandon, and an attach would fence the successor.
+        guard !isStopping else { return }
         let isMade = role.isCloned == true || Milestone.volumeMade.isReached(by: role)
         if role.localAt == nil, !state.withLock({ $0.created }), !isMade {
             state.withLock { $0.progress = "making the volume on its six nodes" }
@@ -546,14 +549,16 @@ package final class InstanceRunner: Sendable {
     private func watch(_ driver: VolumeDriver) {
         Thread.detachNewThread { [self] in
             let reason = driver.waitUntilFailed()
-            let process = state.withLock { state -> ChildProcess? in
-                guard state.driver === driver, !state.isStopping else { return nil }
+            let (isLoss, process) = state.withLock { state -> (Bool, ChildProcess?) in
+                guard state.driver === driver, !state.isStopping else { return (false, nil) }
+                // It is detached on purpose.
+                guard !state.dropsCache else { return (false, state.process) }
                 state.driverFailure = reason
                 state.endedByItself = true
-                return state.process
+                return (true, state.process)
             }
             process?.signal(SIGKILL)
-            if state.withLock({ $0.driver === driver && !$0.isStopping }) { lose("the driver stopped: \(reason)") }
+            if isLoss { lose("the driver stopped: \(reason)") }
         }
     }
 

@@ -69,6 +69,9 @@ extension VolumeDriver {
         }
     }
 
+    /// The next attach in an instance's directory keeps nothing of the cache there.
+    package static func disownCache(in directory: String) { _ = CacheNote.take(from: directory) }
+
     /// Finds the end of a log that has no writer, as its next writer would, so that the nodes know what is durable. Ends the driver.
     ///
     /// - Parameter goesOn: asked before each claim, and while it waits: a writer that has come meanwhile is not to be outbid

@@ -199,7 +199,7 @@ extension VolumeDriver {
             }
         }
         var large: [Int32] = []
-        defer { free(large) }
+        defer { reclaim(large) }
         var pending = [""]
         while let directory = pending.popLast() {
             // What is in it may have to go.
@@ -214,7 +214,7 @@ extension VolumeDriver {
                 switch info.st_mode & S_IFMT {
                 case S_IFDIR where directories.contains(relative): pending.append(relative)
                 case S_IFREG where info.st_blocks * 512 >= Self.largeFileBytes:
-                    let fd = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
+                    let fd = open(path, O_RDWR | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
                     if fd >= 0 { large.append(fd) }
                     try removeTree(path)
                 // Another name of the file would show what is laid out here.
@@ -224,12 +224,6 @@ extension VolumeDriver {
                 }
             }
         }
-    }
-
-    /// Closes files that have no name any more, and so gives their blocks back, while the engine starts.
-    private func free(_ descriptors: [Int32]) {
-        guard !descriptors.isEmpty else { return }
-        startThread("free") { for fd in descriptors { close(fd) } }
     }
 
     private func lay(_ item: Namespace.Item, _ namespace: Namespace, _ ring: Ring) throws(DriverError) {

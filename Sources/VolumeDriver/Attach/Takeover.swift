@@ -47,6 +47,7 @@ extension VolumeDriver {
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
             claiming: while true {
+                if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
                 guard goesOn() else { throw DriverError("the recovery is given up") }
                 transport.send(pending.compactMap { order($0, of: epoch, payloads) })
                 for action in pending {
@@ -85,7 +86,6 @@ extension VolumeDriver {
                     let away = core.withLock { core in transport.nodes.filter { !core.reachable.contains($0) } }
                     progress("waiting for a write quorum" + (away.isEmpty ? "" : "; unreachable: \(away)"))
                 }
-                if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
             }
         }
     }

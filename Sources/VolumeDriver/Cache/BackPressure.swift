@@ -10,29 +10,22 @@ internal import Locks
 /// are dropped.
 extension VolumeDriver {
     private static let yieldMilliseconds = 10
-    /// An engine that only overwrites needs no room, and goes on with a full disk.
-    private static let grantBytesMin: UInt64 = 8 << 20
 
-    /// Lets fetches and writes each take a third of what is free on the disk.
-    /// - Returns: nil if the disk does not tell
-    func grantRoom(_ ring: Ring) -> CacheBudget.Disk? {
+    /// The cache's; nil if it does not tell.
+    func disk() -> CacheBudget.Disk? {
         var system = statvfs()
         guard statvfs(root, &system) == 0 else { return nil }
         // A tmpfs without a limit has no size.
-        let disk =
-            system.f_blocks == 0
-            ? CacheBudget.Disk(size: .max, free: .max)
-            : CacheBudget.Disk(
-                size: UInt64(system.f_blocks * system.f_frsize), free: UInt64(system.f_bavail * system.f_frsize))
-        let room = max(disk.free / 3, Self.grantBytesMin)
-        bx_store64(ring.writeLimitField, ring.counters.writeBytes &+ room)
-        core.withLock { $0.intakeMax.disk = $0.counters.intake + Int64(room) }
-        return disk
+        guard system.f_blocks > 0 else { return CacheBudget.Disk(size: 1 << 62, free: 1 << 62) }
+        return CacheBudget.Disk(
+            size: UInt64(system.f_blocks * system.f_frsize), free: UInt64(system.f_bavail * system.f_frsize))
     }
 
-    /// During a sweep, writes get half of what it frees, so that it gains on them.
-    func grantRoom(freed: UInt64, _ ring: Ring) {
-        bx_store64(ring.writeLimitField, bx_load64(ring.writeLimitField) &+ freed / 2)
+    /// Lets fetches and writes each take half of what the disk can spare now.
+    func grantRoom(on disk: CacheBudget.Disk, atLeast bytes: UInt64 = 0, _ ring: Ring) {
+        let room = max(disk.spare / 2, bytes)
+        bx_store64(ring.writeLimitField, ring.counters.writeBytes &+ room)
+        core.withLock { $0.intakeMax.disk = $0.counters.intake + Int64(room) }
     }
 
     /// The shim does the same for writes.

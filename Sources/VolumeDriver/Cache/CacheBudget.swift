@@ -16,8 +16,11 @@ package struct CacheBudget {
             self.free = free
         }
 
-        /// What is missing of the free space that the cache leaves to others, such as storage nodes and backups.
-        var shortfall: UInt64 { max(min(size / 5, 4 << 30), free) - free }
+        /// The free space that the cache leaves to others, such as storage nodes and backups.
+        private var reserve: UInt64 { min(size / 5, 4 << 30) }
+        var shortfall: UInt64 { reserve - min(reserve, free) }
+        /// What the cache may take while eviction catches up: all but half of the reserve.
+        var spare: UInt64 { free - min(free, reserve / 2) }
         /// What the cache may have in any case, so that a disk which others have filled does not turn every read into a fetch.
         var cacheMin: UInt64 { min(size / 4, 1 << 30) }
     }
@@ -48,6 +51,9 @@ package struct CacheBudget {
         guard used > limit(used: used, on: disk) else { return false }
         return remainder.map { now >= $0.retry || used > $0.used + $0.used / 4 } ?? true
     }
+
+    /// What a sweep evicts down to: enough below the limit that the next round needs none, but no long burst of work.
+    package static func target(under limit: UInt64) -> UInt64 { limit - min(limit / 10, 256 << 20) }
 
     /// The size above which fetches yield to a sweep.
     package func ceiling(over limit: UInt64) -> UInt64 { max(limit + limit / 4, (remainder?.used ?? 0) / 2 * 3) }

@@ -13,10 +13,9 @@ internal import VolumeModel
 /// engine's own buffers keep what is hot, so what is evicted too early costs one fetch. A writer can give up any block once its log
 /// is durable, a mount only those that the volume has too (`Counterparts`).
 extension VolumeDriver {
-    /// Evict down to this share of the limit, so that the hand does not move at every round.
-    private static let targetPercent: UInt64 = 90
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
+    private static let grantBytesMin: UInt64 = 8 << 20
     /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
     private static let extendedMatch: Int32 = 1 << 5
 
@@ -28,7 +27,9 @@ extension VolumeDriver {
     }
 
     func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) {
-        guard let disk = grantRoom(ring) else { return }
+        guard let disk = disk() else { return }
+        // Between sweeps there is always some room: an engine that only overwrites needs none, and goes on with a full disk.
+        grantRoom(on: disk, atLeast: max(disk.free / 4, Self.grantBytesMin), ring)
         let counters = core.withLock { $0.counters }
         let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
         guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return }
@@ -43,8 +44,11 @@ extension VolumeDriver {
         }
         let intakeMax = counters.intake + Int64(eviction.budget.ceiling(over: limit)) - Int64(used)
         core.withLock { $0.intakeMax.sweep = intakeMax }
-        defer { core.withLock { $0.intakeMax.sweep = .max } }
-        let excess = used - limit / 100 * Self.targetPercent
+        defer {
+            core.withLock { $0.intakeMax.sweep = .max }
+            grantRoom(on: self.disk() ?? disk, atLeast: Self.grantBytesMin, ring)
+        }
+        let excess = used - CacheBudget.target(under: limit)
         guard let freed = sweep(files.filter(isEvictable), from: &eviction.hand, for: excess, ring) else { return }
         eviction.budget.swept(leaving: used - min(used, freed), limit: limit, now: bx_monotonic_ns())
     }
@@ -73,7 +77,7 @@ extension VolumeDriver {
                     return nil
                 }
                 freed += bytes
-                grantRoom(freed: bytes, ring)
+                if let disk = disk() { grantRoom(on: disk, atLeast: bytes / 2, ring) }
             } while hand.offset > 0
         }
         return freed
