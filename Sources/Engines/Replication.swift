@@ -124,6 +124,9 @@ package protocol EngineLink: AnyObject {
     /// Writer: commits something small that readers replay. Returns when it is durable, with a position that a reader has
     /// reached once it has replayed this and all that was written to the volume before; nil if there is no such number.
     func beat() throws -> UInt64?
+    /// Writer: where a recovery would begin now, in the numbers that `beat` answers. Nil if there is no such number, and until that
+    /// is past the last recovery: replay can leave older pages in the volume than were there before.
+    func checkpoint() throws -> UInt64?
     /// Writer: writes out what a shutdown would have to, while clients are served. May take seconds.
     func settle() throws
     /// Writer: ends replication from another region, if there is any. Waits for a second at most.

@@ -7,7 +7,7 @@ import time
 import psycopg
 import pytest
 
-from harness.cluster import wait_all
+from harness.cluster import wait_all, wait_writer_other_than
 from harness.region import amcheck, until
 
 ROWS = "SELECT i AS id, 0 AS n, repeat(md5(i::text), 30) AS body FROM generate_series(1, 12000) i"
@@ -50,6 +50,8 @@ class Pair:
             assert self.reader.execute(query).fetchone() == self.writer.execute(query).fetchone(), table
 
     def is_evicted(self, table):
+        """Each look also asks for the checkpoint that eviction waits for."""
+        self.write("CHECKPOINT")
         path, size = self.writer.execute("SELECT pg_relation_filepath(%s), pg_relation_size(%s)", [table, table]).fetchone()
         return self.region.cached_bytes(f"*/{path}", self.instance["id"]) < size / 4
 
@@ -65,9 +67,23 @@ def test_replayed_pages_are_evicted_once_the_volume_has_them(pair):
     pair.write("UPDATE mounted SET n = 1; VACUUM FREEZE mounted, replayed")
     # So far only the reader's own files have these pages: its read point is older.
     pair.agree()
-    pair.write("CHECKPOINT")
     for table in pair.tables:
-        until(f"{table} is evicted", lambda: pair.is_evicted(table))
+        until(f"{table} is evicted", lambda: pair.is_evicted(table), pause=1)
+    pair.agree()
+
+
+@pytest.mark.long
+def test_eviction_goes_on_after_a_failover(pair):
+    """The reader keeps its mount, and follows a writer that has been through crash recovery."""
+    pair.region.command("instance", "add", "--tier", "0")
+    old = wait_all(pair.region, 3)["writer"]["id"]
+    pair.write("UPDATE replayed SET n = 2")
+    pair.region.fault("crash-writer")
+    wait_writer_other_than(pair.region, old)
+    pair.writer = pair.region.connect()
+    pair.write("UPDATE replayed SET n = 3; VACUUM FREEZE replayed")
+    pair.agree()
+    until("what the new writer wrote is evicted", lambda: pair.is_evicted("replayed"), pause=1)
     pair.agree()
 
 

@@ -5,18 +5,12 @@ import Testing
 import VolumeModel
 
 @Suite struct ReplayedFilesTests {
-    @Test func `a file counts from the mark after the first one that is past it`() {
+    @Test func `a file counts once a checkpoint is past the record that may have made it`() {
         var files = ReplayedFiles()
-        files.saw(below: FileID(5), at: 100)
-        files.saw(below: FileID(9), at: 250)
-        let created = [101, 200, 300, 400].map { files.created(byMarkAt: $0) }
-        #expect(created == [.none, .none, FileID(5), FileID(9)])
-    }
-
-    @Test func `a mark that is told twice is not the next one`() {
-        var files = ReplayedFiles()
-        files.saw(below: FileID(5), at: 100)
-        let created = [200, 200, 201].map { files.created(byMarkAt: $0) }
-        #expect(created == [.none, .none, FileID(5)])
+        files.saw(below: FileID(5), at: 1000)
+        files.saw(below: FileID(5), at: 2000)
+        files.saw(below: FileID(9), at: 3000)
+        let created = [1000, 1040, 1500, 3000, 4000].map { files.created(before: $0) }
+        #expect(created == [.none, .none, FileID(5), FileID(5), FileID(9)])
     }
 }

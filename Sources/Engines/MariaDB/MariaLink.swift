@@ -44,6 +44,8 @@ final class MariaLink: EngineLink {
     /// Accounts name the plugin.
     func admitTokens() throws {}
 
+    func checkpoint() throws -> UInt64? { nil }
+
     func beat() throws -> UInt64? {
         try session.run(
             "UPDATE \(MariaReplication.heartbeat) SET at = \(MariaReplication.now) WHERE id = \(MariaReplication.beatRow)"

@@ -25,6 +25,8 @@ package final class PostgresLink: EngineLink {
     private let fd: Int32
     private var isOpen = true
     private var admitted: (account: ReplicationAccount, verifier: String)?
+    /// How far the engine had replayed when `checkpoint` was first called.
+    private var recovered: UInt64?
 
     /// Each call on the socket blocks for the time limit at most.
     package init(socket path: String, user: String, database: String, timeoutMilliseconds: Int) throws {
@@ -88,6 +90,15 @@ package final class PostgresLink: EngineLink {
         let row = try query(
             "SELECT pg_logical_emit_message(true, '\(Self.beatPrefix)', ''), pg_current_wal_insert_lsn()")
         return row.last.flatMap { $0 }.flatMap(Self.position)
+    }
+
+    package func checkpoint() throws -> UInt64? {
+        let row = try query("SELECT redo_lsn, coalesce(pg_last_wal_replay_lsn(), '0/0') FROM pg_control_checkpoint()")
+            .compactMap { $0.flatMap(Self.position) }
+        guard row.count == 2 else { throw EngineSilence("it does not say where its checkpoint is") }
+        let end = recovered ?? row[1]
+        recovered = end
+        return row[0] >= end ? row[0] : nil
     }
 
     package func settle() throws { try query("CHECKPOINT") }

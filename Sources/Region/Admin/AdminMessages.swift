@@ -365,6 +365,8 @@ package struct WatchFacts: Codable, Sendable, Equatable {
 /// Ties the engine's stream to the volume: whoever has replayed up to `position` has replayed all changes that the volume
 /// has at `vdl`.
 package struct StreamMark: Codable, Sendable, Equatable {
+    /// A position in the stream before which no recovery of the volume, at `vdl` or later, begins.
+    package var checkpoint: UInt64
     package var vdl: UInt64
     package var position: UInt64
 }

@@ -231,14 +231,22 @@ extension InstanceRunner {
             return state.withLock { $0.tending.answered = .now }
         }
         // What is durable now was in the volume before the beat is in the stream.
-        let vdl = driver?.status(isBrief: true).vdl
+        let flushed = try flushed(link)
         let position = try link.beat()
         state.withLock { state in
             state.tending.answered = .now
             state.tending.answering = nil
-            if let vdl, let position { state.tending.mark = StreamMark(vdl: vdl, position: position) }
+            if let (checkpoint, vdl) = flushed, let position {
+                state.tending.mark = StreamMark(checkpoint: checkpoint, vdl: vdl, position: position)
+            }
         }
         if let account = engine.settings.replication?.account { try link.admitReaders(account) }
+    }
+
+    /// The first two parts of a `StreamMark`, noted in their order; nil if readers must not move their read points now.
+    private func flushed(_ link: any EngineLink) throws -> (checkpoint: UInt64, vdl: UInt64)? {
+        guard let checkpoint = try link.checkpoint(), let driver else { return nil }
+        return (checkpoint, driver.status(isBrief: true).vdl)
     }
 
     // MARK: - Reader
@@ -246,8 +254,7 @@ extension InstanceRunner {
     private func tendReader(_ link: any EngineLink, _ process: ChildProcess, mustTell: Bool) throws {
         if mustTell, let replication = engine.settings.replication { try link.follow(replication) }
         // The writer's next commit is due about now: the moment at which it is seen here tells the lag, to a poll.
-        let vdl =
-            isSecondary && engine.settings.replication?.hasReaders == true ? driver?.status(isBrief: true).vdl : nil
+        let flushed = isSecondary && engine.settings.replication?.hasReaders == true ? try flushed(link) : nil
         let nextFile = driver?.nextFileID ?? FileID.none
         let first = try link.replicaState()
         notePosition(first)
@@ -268,8 +275,10 @@ extension InstanceRunner {
         // What the volume has of a secondary cluster is where it replays.
         guard role.part == .reader else {
             // A page of the record that it was replaying may be in the volume, too.
-            if let vdl, engine.settings.engine.replicatesPages, let position = found.position {
-                state.withLock { $0.tending.mark = StreamMark(vdl: vdl, position: position + 1) }
+            if let (checkpoint, vdl) = flushed, let position = found.position {
+                state.withLock {
+                    $0.tending.mark = StreamMark(checkpoint: checkpoint, vdl: vdl, position: position + 1)
+                }
             }
             return
         }
@@ -404,7 +413,7 @@ extension InstanceRunner {
             else { return nil }
             state.tending.mark = nil
             state.tending.isMoving = true
-            return (mark, state.tending.files.created(byMarkAt: mark.position), driver)
+            return (mark, state.tending.files.created(before: mark.checkpoint), driver)
         }
         guard let (mark, created, driver) = found else { return }
         Thread.detachNewThread { [self] in

@@ -4,14 +4,14 @@ package import VolumeModel
 
 /// Which of the files that a reader's replay has created are in the volume at a read point.
 ///
-/// A path alone does not tell: the volume may still have an earlier file there. But the writer has made a file once it is past the
-/// position at which the reader had it. A `StreamMark`'s VDL is noted before its position, so the file is sure to be in the next
-/// mark's.
+/// A path alone does not tell: the volume may still have an earlier file there, or the writer may make this one again in a recovery.
+/// Neither is so once the writer has a checkpoint past the position at which the reader had the file.
 package struct ReplayedFiles {
     private static let sightingsMax = 1024
+    /// The record that was being replayed may have made the file. It begins within so many bytes of the position, after a page header.
+    private static let margin: UInt64 = 64
 
     private var sightings: [(below: FileID, position: UInt64)] = []
-    private var lastMark: UInt64 = 0
     private var created = FileID.none
 
     package init() {}
@@ -22,12 +22,11 @@ package struct ReplayedFiles {
         sightings.append((file, position))
     }
 
-    /// The id below which the volume has all files, as of the mark with that position.
-    package mutating func created(byMarkAt position: UInt64) -> FileID {
-        guard position > lastMark else { return created }
-        // The record that begins at a sighting's position may have made the file, and a secondary cluster's marks are one too high.
-        while let first = sightings.first, first.position + 1 < lastMark { created = sightings.removeFirst().below }
-        lastMark = position
+    /// The id below which all files are older than the writer's checkpoint.
+    package mutating func created(before checkpoint: UInt64) -> FileID {
+        while let first = sightings.first, first.position + Self.margin < checkpoint {
+            created = sightings.removeFirst().below
+        }
         return created
     }
 }
