@@ -4,22 +4,34 @@
 // holds the owner's thread id, so that a lock whose owner was killed can be taken over.
 #include "shim.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #define CONTENDED 0x80000000u
+
+// A zombie counts: an orphan stays one in a container that has no init.
+static bool has_ended(uint32_t owner) {
+    if (kill((pid_t)owner, 0) != 0) return errno == ESRCH;
+    struct pollfd process = {.fd = (int)syscall(SYS_pidfd_open, owner, 0), .events = POLLIN};
+    if (process.fd < 0) return false;
+    const bool ended = poll(&process, 1, 0) == 1;
+    bx_real.close(process.fd);
+    return ended;
+}
 
 void bx_lock(uint32_t index) {
     uint32_t *word = &bx.ring->locks[index];
     uint32_t self = bx_thread_id(), seen = 0;
     if (__atomic_compare_exchange_n(word, &seen, self, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) return;
     int saved = errno;
-    for (int round = 0;; round++) {
+    for (;;) {
         seen = bx_load(word);
         uint32_t owner = seen & ~CONTENDED;
         // Taking it with the mark set keeps the other sleepers' claim to be woken.
-        bool dead = owner != 0 && round % 8 == 7 && kill((pid_t)owner, 0) != 0 && errno == ESRCH;
-        if (owner == 0 || dead) {
+        if (owner == 0 || has_ended(owner)) {
             if (__atomic_compare_exchange_n(word, &seen, self | CONTENDED, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) break;
             continue;
         }
