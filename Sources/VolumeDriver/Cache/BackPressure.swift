@@ -22,8 +22,9 @@ extension VolumeDriver {
     }
 
     /// Lets fetches and writes each take half of what the disk can spare now.
-    func grantRoom(on disk: CacheBudget.Disk, atLeast bytes: UInt64 = 0, _ ring: Ring) {
-        let room = max(disk.spare / 2, bytes)
+    func grantRoom(_ ring: Ring, atLeast minimum: (CacheBudget.Disk) -> UInt64) {
+        guard let disk = disk() else { return }
+        let room = max(disk.spare / 2, minimum(disk))
         bx_store64(ring.writeLimitField, ring.counters.writeBytes &+ room)
         core.withLock { $0.intakeMax.disk = $0.counters.intake + Int64(room) }
     }

@@ -38,7 +38,7 @@ extension VolumeDriver {
             }
             if now >= due {
                 due = now + Int64(Self.roundMilliseconds) * 1_000_000
-                evictIfNeeded(&eviction, ring)
+                keepWithinBudget(&eviction, ring)
             }
             if !prefetchSome(), bx_monotonic_ns() < due {
                 keeperBell.wait(seen: seen, milliseconds: Self.roundMilliseconds)

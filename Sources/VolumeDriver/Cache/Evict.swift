@@ -15,7 +15,6 @@ internal import VolumeModel
 extension VolumeDriver {
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
-    private static let grantBytesMin: UInt64 = 8 << 20
     /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
     private static let extendedMatch: Int32 = 1 << 5
 
@@ -26,17 +25,23 @@ extension VolumeDriver {
         var hasReportedDisk = false
     }
 
-    func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) {
-        guard let disk = disk() else { return }
-        // Between sweeps there is always some room: an engine that only overwrites needs none, and goes on with a full disk.
-        grantRoom(on: disk, atLeast: max(disk.free / 4, Self.grantBytesMin), ring)
+    /// One round of the keeper.
+    func keepWithinBudget(_ eviction: inout Eviction, _ ring: Ring) {
+        let isDone = evictIfNeeded(&eviction, ring)
+        // With nothing more to evict there is always some room: an engine that only overwrites goes on with a full disk.
+        grantRoom(ring) { disk in isDone ? max(disk.free / 4, 8 << 20) : 0 }
+    }
+
+    /// - Returns: false if a sweep has been interrupted
+    private func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) -> Bool {
+        guard let disk = disk() else { return true }
         let counters = core.withLock { $0.counters }
         let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
-        guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return }
+        guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return true }
         let files = cachedFiles(ring)
         let used = files.reduce(0) { $0 + $1.bytes }
         eviction.budget.measure(used: used, admitted: admitted, now: now)
-        guard eviction.budget.needsSweep(used: used, on: disk, now: now) else { return }
+        guard eviction.budget.needsSweep(used: used, on: disk, now: now) else { return true }
 
         let limit = eviction.budget.limit(used: used, on: disk)
         if limit != configuration.cacheBytesMax, !exchange(&eviction.hasReportedDisk, with: true) {
@@ -44,13 +49,13 @@ extension VolumeDriver {
         }
         let intakeMax = counters.intake + Int64(eviction.budget.ceiling(over: limit)) - Int64(used)
         core.withLock { $0.intakeMax.sweep = intakeMax }
-        defer {
-            core.withLock { $0.intakeMax.sweep = .max }
-            grantRoom(on: self.disk() ?? disk, atLeast: Self.grantBytesMin, ring)
-        }
+        defer { core.withLock { $0.intakeMax.sweep = .max } }
         let excess = used - CacheBudget.target(under: limit)
-        guard let freed = sweep(files.filter(isEvictable), from: &eviction.hand, for: excess, ring) else { return }
+        guard let freed = sweep(files.filter(isEvictable), from: &eviction.hand, for: excess, ring) else {
+            return false
+        }
         eviction.budget.swept(leaving: used - min(used, freed), limit: limit, now: bx_monotonic_ns())
+        return true
     }
 
     private func isEvictable(_ file: CachedFile) -> Bool {
@@ -77,7 +82,7 @@ extension VolumeDriver {
                     return nil
                 }
                 freed += bytes
-                if let disk = disk() { grantRoom(on: disk, atLeast: bytes / 2, ring) }
+                grantRoom(ring) { _ in bytes / 2 }
             } while hand.offset > 0
         }
         return freed
