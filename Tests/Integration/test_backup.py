@@ -333,8 +333,9 @@ def test_going_back_by_a_backup(make_region, layout):
         connection.execute("DROP TABLE kept")
     region.command("backup", "create", "after")
     region.command("backtrack", "--cluster", "demo", "--to", then)
-    # What a cluster had gets no other nodes.
-    region.command("volume", "replace", "b2")
+    # As a day later, when the nodes let go of what the cluster had.
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", timeout=60)) as metadata, metadata:
+        metadata.execute("UPDATE volume SET isRemoved = 1 WHERE id IN (SELECT volume FROM backtrack)")
     with region.connect() as connection:
         connection.execute("INSERT INTO kept VALUES (2)")
     region.command("backtrack", "--cluster", "demo", "--to", then)
