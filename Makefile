@@ -30,8 +30,8 @@ build: shim
 shim:
 	$(MAKE) --no-print-directory -s -C Shim
 
-## All tests.
-test: setup build
+## All tests. The unit tests build the programs too, in one go: they compile while the last large target has one core.
+test: setup shim
 	scripts/check-purity
 	$(MAKE) --no-print-directory -s -C Shim check
 	scripts/test-unit
