@@ -35,7 +35,7 @@ test: setup shim
 	scripts/check-purity
 	$(MAKE) --no-print-directory -s -C Shim check
 	scripts/test-unit
-	scripts/test
+	$(MAKE) --no-print-directory integration
 
 ## The suites with real engines in full: also the tests that CI leaves out, and more of everything random.
 test-long: setup build
