@@ -4,20 +4,27 @@ public import LogWire
 public import NIOCore
 public import VolumeModel
 
-/// A part of a record that falls into one block: `length` bytes at `at` of the block become those at `source` of the
-/// batch's payload, or zeros.
+/// A run of bytes within one block: `length` bytes at `at` become those at `source` of the batch's payload, or zeros.
+///
+/// Kept to eight bytes, because a write that sets a page's hint bits has a piece for every row.
 public struct Piece: Sendable {
     /// `source` of a piece that is zeros.
     public static let zeros = UInt32.max
 
-    public var key: BlockKey
-    public var lsn: LSN
-    /// Which batch of the caller's list.
-    public var batch: UInt32
     /// Offset in the payload's readable bytes.
     public var source: UInt32
     public var at: UInt16
     public var length: UInt16
+}
+
+/// What one record does to one block. A record whose ranges leave a block and return to it has several.
+struct BlockChange {
+    var key: BlockKey
+    var lsn: LSN
+    /// Which batch of the caller's list.
+    var batch: Int
+    /// Indices of `BatchScan.pieces`.
+    var pieces: Range<Int>
 }
 
 /// What the records of one or more payloads do, sorted out by kind of record. Malformed bytes throw, never trap.
@@ -33,15 +40,16 @@ public struct BatchScan: Sendable {
         public var place: Range<Int>
     }
 
-    /// All three in the order of the log.
-    public private(set) var pieces: [Piece] = []
+    /// All four in the order of the log.
+    private(set) var changes: [BlockChange] = []
+    private(set) var pieces: [Piece] = []
     public private(set) var tombstones: [Tombstone] = []
     public private(set) var others: [Other] = []
 
     public init() {}
 
     /// Adds a payload's records.
-    /// - Parameter batch: goes into each piece
+    /// - Parameter batch: goes into each change
     public mutating func add(_ payload: ByteBuffer, batch: Int) throws(RecordError) {
         guard payload.readableBytes < Int(UInt32.max) else { throw .badLength(UInt32.max) }
         var decoder = RecordDecoder(payload)
@@ -118,13 +126,21 @@ public struct BatchScan: Sendable {
         while left > 0 {
             let at = offset % size
             let count = min(left, size - at)
-            pieces.append(
-                Piece(
-                    key: BlockKey(file: header.file, block: offset / size), lsn: header.lsn, batch: UInt32(batch),
-                    source: source, at: UInt16(at), length: UInt16(count)))
+            append(
+                Piece(source: source, at: UInt16(at), length: UInt16(count)),
+                to: BlockKey(file: header.file, block: offset / size), header.lsn, batch)
             if source != Piece.zeros { source += UInt32(count) }
             offset &+= count
             left -= count
+        }
+    }
+
+    private mutating func append(_ piece: Piece, to key: BlockKey, _ lsn: LSN, _ batch: Int) {
+        pieces.append(piece)
+        if let last = changes.last, last.lsn == lsn, last.key == key, last.batch == batch {
+            changes[changes.count - 1].pieces = last.pieces.lowerBound..<pieces.count
+        } else {
+            changes.append(BlockChange(key: key, lsn: lsn, batch: batch, pieces: pieces.count - 1..<pieces.count))
         }
     }
 }

@@ -7,17 +7,10 @@ public import VolumeModel
 /// Turns the payloads of consecutive batches into the chunks of a delta layer.
 ///
 /// What records do to blocks is sorted by key and LSN; tombstones by file and LSN; namespace records and timestamps stay in
-/// log order. Holds references to the payloads and about 40 bytes a touched block range, no copies, until it is done.
+/// log order. Holds references to the payloads and their `BatchScan`, no copies, until it is done.
 public struct DeltaLayerBuilder {
     /// An entry with more ranges than this is stored as its disjoint runs.
     private static let rangesMax = 512
-
-    /// What to sort: a piece's key, and its place in the log order.
-    private struct Place {
-        var file: UInt64
-        var block: UInt64
-        var index: UInt32
-    }
 
     private var payloads: [ByteBuffer] = []
     private var scan = BatchScan()
@@ -71,41 +64,27 @@ public struct DeltaLayerBuilder {
     }
 
     private borrowing func emitEntries(_ emit: (PlainChunk) throws -> Void) throws -> ClosedRange<BlockKey>? {
-        let pieces = scan.pieces
-        var places: [Place] = []
-        places.reserveCapacity(pieces.count)
-        for index in pieces.indices {
-            let key = pieces[index].key
-            places.append(Place(file: key.file.value, block: key.block, index: UInt32(truncatingIfNeeded: index)))
-        }
-        places.sort { a, b in
-            if a.file != b.file { return a.file < b.file }
-            if a.block != b.block { return a.block < b.block }
-            return a.index < b.index
-        }
+        // The sort is stable, so a block's changes stay in log order.
+        let changes = scan.changes.sorted { $0.key < $1.key }
         var chunker = Chunker(.entries)
         var group: [Piece] = []
-        var at = 0
-        while at < places.count {
-            let head = pieces[Int(places[at].index)]
+        var rest = changes[...]
+        while let head = rest.first {
             group.removeAll(keepingCapacity: true)
-            while at < places.count {
-                let piece = pieces[Int(places[at].index)]
-                guard piece.lsn.value == head.lsn.value, piece.key == head.key else { break }
-                group.append(piece)
-                at += 1
+            while let change = rest.first, change.lsn == head.lsn, change.key == head.key {
+                group += scan.pieces[change.pieces]
+                rest.removeFirst()
             }
-            try chunker.append(head.key, emit: emit) { Self.write(group, payloads, to: &$0) }
+            let payload = payloads[head.batch]
+            try chunker.append(head.key, emit: emit) { Self.write(head, group, of: payload, to: &$0) }
         }
         try chunker.flush(emit)
-        guard let first = places.first, let last = places.last else { return nil }
-        return pieces[Int(first.index)].key...pieces[Int(last.index)].key
+        guard let first = changes.first, let last = changes.last else { return nil }
+        return first.key...last.key
     }
 
     /// One entry from the pieces of one record in one block.
-    private static func write(_ group: [Piece], _ payloads: [ByteBuffer], to buffer: inout ByteBuffer) {
-        let head = group[0]
-        let payload = payloads[Int(head.batch)]
+    private static func write(_ head: BlockChange, _ group: [Piece], of payload: ByteBuffer, to buffer: inout ByteBuffer) {
         if group.count > rangesMax {
             var overlay = BlockOverlay(tracking: true)
             BlockVersion.apply(group[...], of: payload, to: &overlay)

@@ -25,7 +25,7 @@ public final class TailIndex: Sendable {
     fileprivate struct IndexedBatch {
         var payload: ByteBuffer
         var pieces: [Piece]
-        var keys: Set<BlockKey>
+        var keys: [BlockKey]
         var files: Set<FileID>
     }
 
@@ -33,8 +33,7 @@ public final class TailIndex: Sendable {
     fileprivate struct Version {
         var lsn: LSN
         var batch: UInt64
-        var first: UInt32
-        var count: UInt32
+        var pieces: Range<Int>
     }
 
     fileprivate struct State {
@@ -112,8 +111,7 @@ public final class TailIndex: Sendable {
                     for version in state.versions[BlockKey(file: file, block: block)] ?? [] {
                         if version.lsn > at { break }
                         guard let batch = state.indexed[version.batch] else { continue }
-                        let pieces = batch.pieces[Int(version.first)..<Int(version.first + version.count)]
-                        found.append(.pieces(version.lsn, payload: batch.payload, pieces))
+                        found.append(.pieces(version.lsn, payload: batch.payload, batch.pieces[version.pieces]))
                     }
                     for tombstone in tombstones where tombstone.lsn <= at {
                         if let range = tombstone.overlap(block: block) { found.append(.zeros(tombstone.lsn, range)) }
@@ -178,22 +176,12 @@ extension TailIndex.State {
         }
         let number = numbers
         numbers += 1
-        // Copied to size: with small records, the pieces take more memory than the payload.
-        let pieces = scan.pieces.withUnsafeBufferPointer { Array($0) }
-        var keys: Set<BlockKey> = []
-        var at = 0
-        while at < pieces.count {
-            let head = pieces[at]
-            var end = at + 1
-            while end < pieces.count, pieces[end].lsn.value == head.lsn.value, pieces[end].key == head.key { end += 1 }
-            insert(
-                TailIndex.Version(lsn: head.lsn, batch: number, first: UInt32(at), count: UInt32(end - at)), head.key)
-            keys.insert(head.key)
-            at = end
+        for change in scan.changes {
+            insert(TailIndex.Version(lsn: change.lsn, batch: number, pieces: change.pieces), change.key)
         }
         for tombstone in scan.tombstones { tombstones.insert(tombstone) }
         indexed[number] = TailIndex.IndexedBatch(
-            payload: payload, pieces: pieces, keys: keys, files: Set(scan.tombstones.map(\.file)))
+            payload: payload, pieces: scan.pieces, keys: scan.changes.map(\.key), files: Set(scan.tombstones.map(\.file)))
         batches[place].number = number
         unindexed -= 1
     }
