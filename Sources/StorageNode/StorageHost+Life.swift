@@ -13,6 +13,7 @@ extension StorageHost {
     /// Replays the journal, opens the port, starts the background work.
     package func start() throws {
         sweep(nodes)
+        try loadLineage()
         let report = try device.withLock { device throws(StorageFailure) in
             let report = try device.journal.replay { entry in replay(entry) }
             note(lost: report.lost)
@@ -29,6 +30,7 @@ extension StorageHost {
         let server = try StorageServer(self)
         self.server.withLock { $0 = server }
         links.start()
+        startWork("lineage") { [self] in runLineage() }
         startWork("gossip") { [self] in runTicks() }
         startWork("layers") { [self] in runLayers() }
         startWork("merge") { [self] in runMerging() }

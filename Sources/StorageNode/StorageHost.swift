@@ -62,6 +62,10 @@ package final class StorageHost: Sendable {
         var starting: Set<NodeID> = []
         /// Nodes that a failure of their disk has taken out, and the failure.
         var failed: [NodeID: StorageFailure] = [:]
+        /// Nodes whose directory was restored from an older copy. They are out until they are replaced.
+        var rolledBack: Set<NodeID> = []
+        /// The directories of the peers that lineages have been compared with since the start.
+        var witnesses: Set<Lineage.DirectoryID> = []
         /// Layers of nodes that were let go: somebody may be at work on them still.
         var abandoned: [NodeID: [LayerStore]] = [:]
         /// Why the log device failed: nothing that arrives could be kept.
@@ -86,7 +90,7 @@ package final class StorageHost: Sendable {
         func isReady(_ node: NodeID) -> Bool { !isOut(node) && !starting.contains(node) }
 
         /// Whether the node's segments are not in memory.
-        func isOut(_ node: NodeID) -> Bool { down.contains(node) || failed[node] != nil }
+        func isOut(_ node: NodeID) -> Bool { down.contains(node) || failed[node] != nil || rolledBack.contains(node) }
 
         /// Whether what the journal has of a segment counts.
         func replays(_ id: SegmentID) -> Bool {
@@ -140,6 +144,9 @@ package final class StorageHost: Sendable {
     let recycling = Mutex<[Absentee: UInt64]>([:])
     /// Held during each step of merging, for who has to wait for one.
     let mergeStep = Mutex<Void>(())
+    /// As on disk. Held while it is written, and taken before the state lock.
+    let lineageFile = Mutex(LineageFile())
+    let isWitnessed = Latch()
     let cache: ChunkCache
     let layering = EventCount()
     let layered = EventCount()

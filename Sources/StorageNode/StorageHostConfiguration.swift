@@ -67,6 +67,8 @@ package struct StorageHostConfiguration: Sendable {
     package var startsWithoutPins = false
     /// Tenths of a second in which each segment gossips at least once, and is looked at for what can be collected.
     package var roundTicks = 3000
+    /// How often a directory that is written to begins a generation of its `Lineage`. A shorter rollback may go unnoticed.
+    package var generationMilliseconds: Int32 = 10_000
     /// Size of one journal file.
     package var journalFileBytes = Journal.fileBytes
     /// More journal files than this are not kept for nodes that are out, nor for groups at rest.

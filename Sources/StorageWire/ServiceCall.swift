@@ -42,6 +42,8 @@ public enum ServiceCall: Hashable, Sendable {
     /// group at an LSN. The group's last part ends at `end`. Answered with nothing once it is on disk, also if it was
     /// before.
     case clone(volume: VolumeID, group: GroupID, node: NodeID, end: LSN, at: LSN, clone: VolumeID, tenure: Tenure)
+    /// What a storage process knows of all directories, its own included: answered with the same.
+    case lineage(Lineage)
 
     private var code: UInt8 {
         switch self {
@@ -58,6 +60,7 @@ public enum ServiceCall: Hashable, Sendable {
         case .scrub: 11
         case .tail: 12
         case .clone: 13
+        case .lineage: 14
         }
     }
 
@@ -93,6 +96,7 @@ public enum ServiceCall: Hashable, Sendable {
             buffer.writeMultipleIntegers(
                 volume.value, group.value, node.value, end.value, at.value, clone.value, endianness: .little)
             tenure.write(to: &buffer)
+        case .lineage(let lineage): lineage.write(to: &buffer)
         }
     }
 
@@ -176,6 +180,9 @@ public enum ServiceCall: Hashable, Sendable {
             self = .clone(
                 volume: VolumeID(volume), group: GroupID(group), node: NodeID(node), end: LSN(end), at: LSN(at),
                 clone: VolumeID(clone), tenure: tenure)
+        case 14:
+            guard let lineage = Lineage(readingFrom: &buffer) else { return nil }
+            self = .lineage(lineage)
         default: return nil
         }
     }

@@ -171,3 +171,17 @@ extension SegmentReport: WireValue {
             headers: headers, lost: lost)
     }
 }
+
+extension Lineage: WireValue {
+    public func write(to buffer: inout ByteBuffer) {
+        buffer.writeLittle(owner)
+        buffer.writeList(generations.sorted(by: <)) { $1.writeMultipleIntegers($0.key, $0.value, endianness: .little) }
+    }
+
+    public init?(readingFrom buffer: inout ByteBuffer) {
+        guard let owner: UInt64 = buffer.readLittle(),
+            let pairs = buffer.readList({ $0.readMultipleIntegers(endianness: .little, as: (UInt64, UInt64).self) })
+        else { return nil }
+        self.init(owner: owner, generations: Dictionary(pairs, uniquingKeysWith: max))
+    }
+}

@@ -105,7 +105,9 @@ extension StorageHost {
     /// Without its segments.
     private static func status(of node: NodeID, in state: State) -> NodeStatus {
         let (condition, reason): (String, String?) =
-            if state.down.contains(node) {
+            if state.rolledBack.contains(node) {
+                ("failed", "its directory was restored from an older copy (run `borealis volume replace \(node)`)")
+            } else if state.down.contains(node) {
                 ("down", "stopped by a fault; `borealis fault heal` starts it")
             } else if let failure = state.deviceFailure ?? state.failed[node] {
                 (failure.isFull ? "full" : "failed", advice(failure, node))

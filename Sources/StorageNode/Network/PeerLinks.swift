@@ -20,6 +20,9 @@ final class PeerLinks: Sendable {
         }
     }
 
+    /// How many other processes there are.
+    var count: Int { clients.count { $0 != nil } }
+
     func start() { for client in clients { client?.start() } }
 
     func stop() { for client in clients { client?.close() } }
@@ -30,6 +33,8 @@ final class PeerLinks: Sendable {
         guard let client = client(of: id.node), client.isWritable else { return }
         client.send(.message(id.volume, id.group, to: id.node, from: from, create: false, message, payload: payload))
     }
+
+    func askAll(_ call: ServiceCall) -> [PendingCall] { clients.compactMap { $0?.ask(call, onAnswer: {}) } }
 
     /// Asks a peer's process and waits.
     func call(_ call: ServiceCall, node: NodeID) throws -> ByteBuffer {

@@ -35,8 +35,8 @@ package final class PendingCall: Sendable {
     package var answer: Result<ByteBuffer, any Error>? { state.withLock { $0.answer } }
 
     /// Waits for the answer, if it comes in time.
-    package func wait() throws -> ByteBuffer {
-        guard isAnswered.wait(Self.limit), let answer else { throw CallFailure("no answer in time") }
+    package func wait(_ limit: Duration = PendingCall.limit) throws -> ByteBuffer {
+        guard isAnswered.wait(limit), let answer else { throw CallFailure("no answer in time") }
         return try answer.get()
     }
 

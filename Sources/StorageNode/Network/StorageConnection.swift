@@ -63,6 +63,7 @@ final class StorageConnection {
     func end() { if let driver { host.disconnect(driver) } }
 
     private func connect() {
+        host.awaitWitnesses()
         bx_thread_is_commit_path()
         // Linux wakes threads for what comes at once on one processor, and the others stay idle.
         if let node = host.nodes.first, let (index, count) = host.configuration.peers.neighbourhood(of: node) {
@@ -113,7 +114,7 @@ struct CallPools: Sendable {
 
     func pool(of call: ServiceCall) -> NIOThreadPool {
         switch call {
-        case .blocks, .namespace, .inventory, .pin, .tail: reads
+        case .blocks, .namespace, .inventory, .pin, .tail, .lineage: reads
         case .digests, .log, .layers, .layerContent, .timeline, .audit, .scrub, .clone: others
         }
     }

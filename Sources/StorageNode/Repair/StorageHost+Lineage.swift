@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Locks
+internal import Logging
+internal import NIOCore
+internal import SegmentCore
+internal import StorageWire
+internal import Synchronization
+internal import VolumeModel
+
+/// Notices that this process's directory was restored from an older copy, and keeps its nodes out of all quorums.
+///
+/// A write quorum spans two processes, and whichever starts later compares its `Lineage` with the other's before it serves a
+/// driver. One exchange lets both sides judge themselves.
+extension StorageHost {
+    /// How long after a start drivers wait for a peer that may be down.
+    private static let witnessLimit = Duration.seconds(2)
+
+    var lineagePath: String { "\(configuration.directory)/lineage" }
+
+    /// Reads the lineage. Comes before the journal's replay, which passes over nodes that are out.
+    func loadLineage() throws {
+        guard let file = try LineageFile.read(from: lineagePath) else { return }
+        lineageFile.withLock { $0 = file }
+        state.withLock { $0.rolledBack = file.rolledBack }
+    }
+
+    /// Returns when the peers have had their chance to say that this directory is an older copy.
+    func awaitWitnesses() { while !isWitnessed.wait(Self.witnessLimit) {} }
+
+    func runLineage() {
+        let end = ContinuousClock.now + Self.witnessLimit
+        while witnessCount < links.count, ContinuousClock.now < end, !isStopping.load(ordering: .acquiring) {
+            askPeers(until: end)
+            if witnessCount < links.count { rest(milliseconds: 20) }
+        }
+        isWitnessed.open()
+        var journaled: UInt64 = 0
+        while links.count > 0, !isStopping.load(ordering: .acquiring) {
+            // Without a witness, an older copy would count its way past the evidence.
+            let written = device.withLock { $0.journal.bytesWritten }
+            if written > journaled, witnessCount > 0, update({ $0.lineage.advance() }) { journaled = written }
+            askPeers(until: .now + Self.witnessLimit)
+            rest(milliseconds: configuration.generationMilliseconds)
+        }
+    }
+
+    /// Takes what a peer knows, and answers with what this process knows.
+    func answerLineage(_ peer: Lineage) -> ByteBuffer {
+        compare(with: peer)
+        var answer = ByteBuffer()
+        lineageFile.withLock { $0.lineage.write(to: &answer) }
+        return answer
+    }
+
+    private var witnessCount: Int { state.withLock { $0.witnesses.count } }
+
+    private func askPeers(until end: ContinuousClock.Instant) {
+        for call in links.askAll(.lineage(lineageFile.withLock { $0.lineage })) {
+            guard var answer = try? call.wait(end - .now), let peer = Lineage(readingFrom: &answer) else { continue }
+            compare(with: peer)
+        }
+    }
+
+    private func compare(with peer: Lineage) {
+        let isSaved = update { file in
+            if file.lineage.isRolledBack(accordingTo: peer) {
+                // Under a new name: nodes that join the directory from now on have forgotten nothing.
+                file = LineageFile(rolledBack: takeOutRolledBackNodes())
+            }
+            file.lineage.merge(peer)
+        }
+        if isSaved { state.withLock { _ = $0.witnesses.insert(peer.owner) } }
+    }
+
+    private func takeOutRolledBackNodes() -> Set<NodeID> {
+        logger.critical("the directory is an older copy; its nodes are out", metadata: ["nodes": "\(nodes)"])
+        return state.withLock { state in
+            for node in state.nodes where state.rolledBack.insert(node).inserted { forget(node, in: &state) }
+            return state.rolledBack
+        }
+    }
+
+    /// Changes the file, and only then what peers are told. False if the disk has refused.
+    private func update(_ change: (inout LineageFile) -> Void) -> Bool {
+        lineageFile.withLock { file in
+            var changed = file
+            change(&changed)
+            do { if changed != file { try changed.write(to: lineagePath) } } catch {
+                logger.warning("save the lineage", metadata: ["error": "\(error)"])
+                return false
+            }
+            file = changed
+            return true
+        }
+    }
+}

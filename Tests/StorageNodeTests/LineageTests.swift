@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Crypto
+import Foundation
+import Keyring
+import Logging
+import NIOCore
+import SegmentCore
+import StorageNode
+import StorageWire
+import Testing
+import VolumeModel
+
+/// A host with one node, and the test as its peer.
+@Suite final class LineageTests {
+    private let directory = FileManager.default.temporaryDirectory.path + "/lineage-\(UUID().uuidString)"
+    private var file: URL { URL(fileURLWithPath: "\(directory)/lineage") }
+    private var peer = Lineage(owner: 1, generations: [1: 5])
+
+    deinit { try? FileManager.default.removeItem(atPath: directory) }
+
+    private func withHost(_ body: (StorageHost) throws -> Void) throws {
+        let peers = ["a1", "b1"].map { PeerAddress(nodes: [NodeID($0)!], host: "127.0.0.1", port: 1) }
+        var configuration = StorageHostConfiguration(
+            directory: directory, nodes: peers[0].nodes, peers: PeerDirectory(peers), listenHost: "127.0.0.1",
+            listenPort: 0, security: .plain)
+        configuration.journalFileBytes = 1 << 20
+        configuration.generationMilliseconds = 10
+        let keys = FixedVolumeKey(SymmetricKey(size: .bits256))
+        let host = try StorageHost(configuration, keys: keys, logger: Logger(label: "test"))
+        try host.start()
+        defer { host.stop() }
+        try body(host)
+    }
+
+    /// - Returns: the host's generation
+    @discardableResult
+    private func exchange(with host: StorageHost) throws -> UInt64? {
+        var bytes = try host.answer(.lineage(peer))
+        let answer = try #require(Lineage(readingFrom: &bytes))
+        peer.merge(answer)
+        return answer.generations[answer.owner]
+    }
+
+    /// Runs the host twice, and puts back the file that the first run left.
+    private func rollBack() throws {
+        try withHost { host in try until { try exchange(with: host) == 1 } }
+        let copy = try Data(contentsOf: file)
+        try withHost { host in
+            try until { try exchange(with: host) == 2 }
+            #expect(host.status().map(\.state) == ["up"])
+        }
+        try copy.write(to: file)
+    }
+
+    @Test func `nodes of an older copy stay out, also after a restart without the peer`() throws {
+        try rollBack()
+        try withHost { try exchange(with: $0) }
+        try withHost { #expect($0.status().map(\.state) == ["failed"]) }
+    }
+
+    @Test func `a node that joins after the rollback is not blamed for it`() throws {
+        try rollBack()
+        try withHost { host in
+            try exchange(with: host)
+            try host.addNode(HostFixture.a2, directory: nil)
+            try exchange(with: host)
+            #expect(host.status().map(\.state) == ["failed", "up"])
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a deleted or damaged file starts a new lineage`(isDamaged: Bool) throws {
+        try rollBack()
+        var bytes = try Data(contentsOf: file)
+        #expect(bytes.starts(with: "BXLINEA1".utf8))
+        bytes[bytes.count - 12] ^= 1
+        if isDamaged { try bytes.write(to: file) } else { try FileManager.default.removeItem(at: file) }
+        try withHost { host in
+            try exchange(with: host)
+            #expect(host.status().map(\.state) == ["up"])
+        }
+    }
+
+    @Test func `the call has these bytes`() {
+        var bytes = ByteBuffer()
+        ServiceCall.lineage(peer).write(to: &bytes)
+        #expect(bytes.hexDump(format: .compact) == "0e01000000000000000100000001000000000000000500000000000000")
+        #expect(ServiceCall(readingFrom: &bytes) == .lineage(peer))
+    }
+}
