@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import StorageNode
 import Testing
 import VolumeDriver
 
 @Suite struct CacheBudgetTests {
     let second: Int64 = 1_000_000_000
-    let roomy = CacheBudget.Disk(size: 100_000, free: 50_000)
+    let roomy = DiskSpace(size: 100_000, free: 50_000)
 
     @Test func `a cache without a cap is not even measured while its disk has room`() {
         let budget = CacheBudget(cap: nil)
@@ -14,7 +15,7 @@ import VolumeDriver
     }
 
     @Test func `it gives up what the disk lacks, down to a minimum`() {
-        let tight = CacheBudget.Disk(size: 100 << 30, free: 1 << 30)
+        let tight = DiskSpace(size: 100 << 30, free: 1 << 30)
         #expect(CacheBudget(cap: nil).limit(used: 50 << 30, on: tight) == 47 << 30)
         #expect(CacheBudget(cap: nil).limit(used: 2 << 30, on: tight) == 1 << 30)
         #expect(CacheBudget(cap: 1000).limit(used: 2 << 30, on: tight) == 1000)

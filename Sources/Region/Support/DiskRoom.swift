@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
-internal import Glibc
+internal import StorageNode
 
 /// What is free on a disk, bytes.
 struct DiskRoom {
@@ -12,11 +12,10 @@ struct DiskRoom {
 
     /// Nil if the path cannot be looked at.
     init?(_ path: String) {
-        var disk = statvfs()
-        guard let file = FileIdentity(path), statvfs(path, &disk) == 0 else { return nil }
+        guard let file = FileIdentity(path), let disk = DiskSpace(at: path) else { return nil }
         device = file.device
-        free = UInt64(disk.f_bavail) * UInt64(disk.f_frsize)
-        reserve = min(UInt64(disk.f_blocks) * UInt64(disk.f_frsize) / 10, 2 << 30)
+        free = disk.free
+        reserve = min(disk.size / 10, 2 << 30)
     }
 
     /// Whether so much can be put there, bytes.

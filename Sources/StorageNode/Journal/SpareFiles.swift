@@ -35,9 +35,7 @@ final class SpareFiles: Sendable {
     /// Makes a file if there is none, unless the disk is nearly full: filling one takes as long as many commits, none of which
     /// is to wait for it.
     func prepareAhead() throws(StorageFailure) {
-        var disk = statvfs()
-        guard statvfs(directory, &disk) == 0, UInt64(disk.f_bavail) * UInt64(disk.f_frsize) >= Self.plenty * fileBytes
-        else { return }
+        guard let disk = DiskSpace(at: directory), disk.free >= Self.plenty * fileBytes else { return }
         try prepare()
     }
 

@@ -131,8 +131,7 @@ extension VolumeDriver {
         let fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW)
         guard fd >= 0 else { return true }
         defer { close(fd) }
-        let hole = bx_next_hole(fd, 0)
-        return hole >= 0 && hole < lseek(fd, 0, SEEK_END)
+        return hasHole(fd, 0, UInt64(clamping: lseek(fd, 0, SEEK_END)))
     }
 
     private func punch(_ path: String, _ doubt: InDoubt) throws(DriverError) {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+package import StorageNode
+
 /// How much the local cache may hold, and when it is worth measuring or sweeping. A pure value.
 ///
 /// The limit is the configured cap, or less if the disk is filling up. Some of a cache cannot be evicted: the engine's log, and what
@@ -7,24 +9,6 @@
 ///
 /// Sizes are bytes, and times monotonic nanoseconds. `admitted` counts all that was ever fetched or written.
 package struct CacheBudget {
-    package struct Disk {
-        let size: UInt64
-        let free: UInt64
-
-        package init(size: UInt64, free: UInt64) {
-            self.size = size
-            self.free = free
-        }
-
-        /// The free space that the cache leaves to others, such as storage nodes and backups.
-        private var reserve: UInt64 { min(size / 5, 4 << 30) }
-        var shortfall: UInt64 { reserve - min(reserve, free) }
-        /// What the cache may take while eviction catches up: all but half of the reserve.
-        var spare: UInt64 { free - min(free, reserve / 2) }
-        /// What the cache may have in any case, so that a disk which others have filled does not turn every read into a fetch.
-        var cacheMin: UInt64 { min(size / 4, 1 << 30) }
-    }
-
     private static let second: Int64 = 1_000_000_000
 
     private let cap: UInt64
@@ -34,20 +18,20 @@ package struct CacheBudget {
 
     package init(cap: UInt64?) { self.cap = cap ?? .max }
 
-    package func limit(used: UInt64, on disk: Disk) -> UInt64 {
+    package func limit(used: UInt64, on disk: DiskSpace) -> UInt64 {
         guard disk.shortfall > 0 else { return cap }
         return min(cap, max(disk.cacheMin, used - min(used, disk.shortfall)))
     }
 
     /// Whether the cache may have to be swept. A measurement is trusted for ten seconds.
-    package func needsMeasuring(admitted: UInt64, on disk: Disk, now: Int64) -> Bool {
+    package func needsMeasuring(admitted: UInt64, on disk: DiskSpace, now: Int64) -> Bool {
         guard cap < .max || disk.shortfall > 0 else { return false }
         guard let measured, now - measured.at < 10 * Self.second else { return true }
         // The engine's account can write any number into the ring's counter.
         return needsSweep(used: measured.used &+ (admitted &- measured.admitted), on: disk, now: now)
     }
 
-    package func needsSweep(used: UInt64, on disk: Disk, now: Int64) -> Bool {
+    package func needsSweep(used: UInt64, on disk: DiskSpace, now: Int64) -> Bool {
         guard used > limit(used: used, on: disk) else { return false }
         return remainder.map { now >= $0.retry || used > $0.used + $0.used / 4 } ?? true
     }
@@ -69,4 +53,14 @@ package struct CacheBudget {
         measured?.used = used
         remainder = used > limit ? (used, now + max(Self.second, 20 * duration)) : nil
     }
+}
+
+extension DiskSpace {
+    /// The free space that the cache leaves to others, such as storage nodes and backups.
+    private var reserve: UInt64 { min(size / 5, 4 << 30) }
+    var shortfall: UInt64 { reserve - min(reserve, free) }
+    /// What the cache may take while eviction catches up: all but half of the reserve.
+    var spare: UInt64 { free - min(free, reserve / 2) }
+    /// What the cache may have in any case, so that a disk which others have filled does not turn every read into a fetch.
+    var cacheMin: UInt64 { min(size / 4, 1 << 30) }
 }

@@ -34,7 +34,7 @@ extension VolumeDriver {
 
     /// - Returns: false if a sweep has been interrupted
     private func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) -> Bool {
-        guard let disk = disk() else { return true }
+        guard let disk = DiskSpace(at: root) else { return true }
         let counters = core.withLock { $0.counters }
         let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
         guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return true }

@@ -30,7 +30,7 @@ extension VolumeDriver {
     /// Not if the room is needed, or an encrypted cache is about to be locked: open files would prevent that.
     private var mayRest: Bool {
         let isToBeLocked = configuration.isCacheEncrypted && core.withLock { $0.failure != nil }
-        return !isToBeLocked && disk()?.spare ?? 0 > 0
+        return !isToBeLocked && DiskSpace(at: root)?.spare ?? 0 > 0
     }
 
     /// - Returns: how long a step took; nil if the file is empty, or has another name

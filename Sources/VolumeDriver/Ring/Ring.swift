@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import Glibc
+internal import StorageNode
 internal import VolumeModel
 
 /// The consumer's side of the shared-memory ring; see `borealis_ring.h` for the layout and the protocol.
@@ -141,10 +142,9 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
 
     /// Bytes for the file table, and as many for the log: a power of two.
     private static func room(in path: String) -> Int {
-        var system = statvfs()
         let directory = String(path[...(path.lastIndex(of: "/") ?? path.startIndex)])
-        guard statvfs(directory, &system) == 0, system.f_blocks > 0 else { return .max }
-        let bytes = max(Int(system.f_blocks * system.f_frsize) / share, 4 * Int(BX_WRITE_MAX))
+        guard let memory = DiskSpace(at: directory) else { return .max }
+        let bytes = max(Int(memory.size) / share, 4 * Int(BX_WRITE_MAX))
         return 1 << (Int.bitWidth - 1 - bytes.leadingZeroBitCount)
     }
 
