@@ -19,8 +19,9 @@ public enum ChunkKind: UInt8, Sendable, CaseIterable {
 
 /// A chunk before it is sealed, or after it was opened.
 public struct PlainChunk: Sendable {
-    /// Chunks are cut at about this size; one with a single large entry may be longer.
-    public static let target = 64 << 10
+    /// Chunks are cut at about this size; one with a single large entry may be longer. With a whole block on top it is still
+    /// under 64 KiB, which matters because a `ByteBuffer` rounds its capacity up to a power of two.
+    public static let target = 55 << 10
     /// No chunk is longer: the target, and the longest record or entry on top.
     public static let longest = 8 << 20
 
@@ -51,7 +52,7 @@ public struct Chunker {
 
     public init(_ kind: ChunkKind) {
         self.kind = kind
-        bytes.reserveCapacity(PlainChunk.target + 16384)
+        bytes.reserveCapacity(PlainChunk.target)
     }
 
     /// - Parameter write: appends one entry
@@ -74,7 +75,7 @@ public struct Chunker {
         first = nil
         continues = false
         bytes = ByteBuffer()
-        bytes.reserveCapacity(PlainChunk.target + 16384)
+        bytes.reserveCapacity(PlainChunk.target)
     }
 }
 

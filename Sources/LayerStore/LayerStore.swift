@@ -50,7 +50,7 @@ package final class LayerStore: Sendable {
 
     /// Opens the segment in a directory, or makes an empty one.
     ///
-    /// Reads the index of every layer (32 bytes a 64 KiB chunk). A layer that is missing or unreadable does not keep the
+    /// Reads the index of every layer (32 bytes a chunk). A layer that is missing or unreadable does not keep the
     /// store from opening: what needs it throws `damaged`.
     /// - Parameters:
     ///   - sealer: made with `identity.sealingPurpose`
@@ -226,7 +226,7 @@ package final class LayerStore: Sendable {
         let key = cacheKey(file, index)
         if file.damage == nil, let bytes = cache.chunks[key] { return bytes }
         let bytes = try file.chunk(index)
-        cache.chunks.insert(bytes, for: key, bytes: bytes.readableBytes)
+        cache.chunks.insert(bytes, for: key, bytes: bytes.storageCapacity)
         return bytes
     }
 
