@@ -84,7 +84,9 @@ public struct DeltaLayerBuilder {
     }
 
     /// One entry from the pieces of one record in one block.
-    private static func write(_ head: BlockChange, _ group: [Piece], of payload: ByteBuffer, to buffer: inout ByteBuffer) {
+    private static func write(
+        _ head: BlockChange, _ group: [Piece], of payload: ByteBuffer, to buffer: inout ByteBuffer
+    ) {
         if group.count > rangesMax {
             var overlay = BlockOverlay(tracking: true)
             BlockVersion.apply(group[...], of: payload, to: &overlay)

@@ -181,7 +181,8 @@ extension TailIndex.State {
         }
         for tombstone in scan.tombstones { tombstones.insert(tombstone) }
         indexed[number] = TailIndex.IndexedBatch(
-            payload: payload, pieces: scan.pieces, keys: scan.changes.map(\.key), files: Set(scan.tombstones.map(\.file)))
+            payload: payload, pieces: scan.pieces, keys: scan.changes.map(\.key),
+            files: Set(scan.tombstones.map(\.file)))
         batches[place].number = number
         unindexed -= 1
     }

@@ -52,6 +52,18 @@ import VolumeModel
         #expect(ends(index, after: 30) == after(30).map(\.end))
     }
 
+    @Test(arguments: [(part: 1_000_000, weight: 1_000_000...1_000_000), (part: 100, weight: 100...2000)])
+    func `a short payload of a long batch weighs what it expands to`(part: Int, weight: ClosedRange<Int>) {
+        let sealer = PartSealer(group: .namespace, dataKey: DataKey(size: .bits256))
+        let tail = GroupTail(volume: VolumeID(1), group: .namespace, sealer: sealer)
+        var header = headers[0]
+        header.end = LSN(2_000_000)
+        let payload = sealer.seal(ByteBuffer(repeating: 1, count: part), header)
+        header.payloadBytes = UInt32(payload.readableBytes)
+        tail.add(header, payload)
+        #expect(weight.contains(tail.weight(of: header)))
+    }
+
     @Test func `an annulled part that was read does not stay`() throws {
         _ = try index(from: 0)
         tail.discard(headers[9])

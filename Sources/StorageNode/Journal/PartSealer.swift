@@ -28,7 +28,7 @@ package final class PartSealer: Sendable {
     private static let magic: UInt32 = 0x345a_5842
     private static let headBytes = 8
     /// Shorter records stay as they are, bytes.
-    private static let least = 4096
+    static let least = 4096
 
     private let unsalted: Sealer
     /// Drawn once, so that no commit waits for it: as long as a driver lives, its epochs and LSNs only rise.
@@ -61,13 +61,20 @@ package final class PartSealer: Sendable {
     /// The records, or nil if the payload is not what was sealed.
     package func open(_ payload: ByteBuffer, _ header: BatchHeader) -> ByteBuffer? {
         guard var plain = unseal(payload, header) else { return nil }
-        guard plain.getInteger(at: plain.readerIndex, endianness: .little, as: UInt32.self) == Self.magic else {
-            return plain
-        }
-        guard let (_, length) = plain.readMultipleIntegers(endianness: .little, as: (UInt32, UInt32).self),
-            length <= JournalEntry.payloadMax
-        else { return nil }
-        return LZ4Block.expand(plain, to: Int(length))
+        guard let length = Self.readHead(&plain) else { return plain }
+        return length <= JournalEntry.payloadMax ? LZ4Block.expand(plain, to: length) : nil
+    }
+
+    /// How long the result of `open` would be. Decrypts the payload, but does not expand it.
+    func openedBytes(of payload: ByteBuffer, _ header: BatchHeader) -> Int? {
+        guard var plain = unseal(payload, header) else { return nil }
+        return Self.readHead(&plain) ?? plain.readableBytes
+    }
+
+    /// The length that compressed records expand to; nil for others, of which nothing is read.
+    private static func readHead(_ plain: inout ByteBuffer) -> Int? {
+        guard plain.getInteger(at: plain.readerIndex, endianness: .little, as: UInt32.self) == magic else { return nil }
+        return plain.readMultipleIntegers(endianness: .little, as: (UInt32, UInt32).self).map { Int($0.1) }
     }
 
     private func unseal(_ payload: ByteBuffer, _ header: BatchHeader) -> ByteBuffer? {

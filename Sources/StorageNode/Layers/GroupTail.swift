@@ -14,7 +14,7 @@ package import VolumeModel
 package final class GroupTail: Sendable {
     private struct State {
         /// Sealed payloads by the end of their part.
-        var sealed: [UInt64: (header: BatchHeader, payload: ByteBuffer)] = [:]
+        var sealed: [UInt64: (header: BatchHeader, payload: ByteBuffer, weight: Int)] = [:]
         var opened: [UInt64: ByteBuffer] = [:]
         /// What is indexed: everything after the first and up to the second.
         var indexedFrom = LSN.zero
@@ -44,13 +44,20 @@ package final class GroupTail: Sendable {
     /// - Returns: whether it held nothing before
     @discardableResult
     package func add(_ header: BatchHeader, _ payload: ByteBuffer) -> Bool {
-        state.withLock { state in
+        let weight =
+            header.isEstimateSure ? header.estimate : max(header.estimate, sealer.openedBytes(of: payload, header) ?? 0)
+        return state.withLock { state in
             let before = state.bytes
-            if state.sealed.updateValue((header, payload), forKey: header.end.value) == nil {
-                state.bytes += header.weight
-            }
+            let replaced = state.sealed.updateValue((header, payload, weight), forKey: header.end.value)
+            state.bytes += weight - (replaced?.weight ?? 0)
             return before == 0 && state.bytes > 0
         }
+    }
+
+    /// About how long a part's records are, in bytes.
+    package func weight(of header: BatchHeader) -> Int {
+        header.isEstimateSure
+            ? header.estimate : state.withLock { $0.sealed[header.end.value]?.weight } ?? header.estimate
     }
 
     package func payload(_ header: BatchHeader) -> ByteBuffer? {
@@ -66,7 +73,7 @@ package final class GroupTail: Sendable {
             guard let found = state.sealed[header.end.value], found.header == header else { return }
             state.sealed[header.end.value] = nil
             state.opened[header.end.value] = nil
-            state.bytes -= header.weight
+            state.bytes -= found.weight
             guard header.end > state.indexedFrom, header.end <= state.indexed else { return }
             // Whoever reads next starts the index over.
             state.index = TailIndex()
@@ -87,7 +94,7 @@ package final class GroupTail: Sendable {
             for (end, part) in state.sealed where end <= lsn.value {
                 state.sealed[end] = nil
                 state.opened[end] = nil
-                state.bytes -= part.header.weight
+                state.bytes -= part.weight
             }
             state.index.drop(through: lsn)
             // A node that was down may come back with a floor below this; it starts the index over.
@@ -148,6 +155,11 @@ package final class GroupTail: Sendable {
 }
 
 extension BatchHeader {
-    /// About how long the part's records are, bytes: the payload may be compressed. The batch's length in the log bounds it.
-    var weight: Int { max(Int(payloadBytes), min(Int(end.value - start.value), 16 * Int(payloadBytes))) }
+    fileprivate var batchBytes: Int { Int(clamping: end.value &- start.value) }
+
+    /// About how long the part's records are, in bytes. The batch's length bounds it, and most payloads expand less than 16-fold.
+    fileprivate var estimate: Int { max(Int(payloadBytes), min(batchBytes, 16 * Int(payloadBytes))) }
+
+    /// False if the records may be much longer: LZ4 reaches 255-fold. Only the payload tells, which is short in that case.
+    fileprivate var isEstimateSure: Bool { batchBytes <= max(estimate, PartSealer.least) }
 }

@@ -157,7 +157,7 @@ extension StorageHost {
             let all = segment.machine.history(after: segment.machine.floor.lsn, upTo: complete)
             var bytes = 0
             let history = all.prefix { header in
-                defer { bytes += header.weight }
+                defer { bytes += segment.tail.weight(of: header) }
                 return bytes < configuration.layerBytes
             }
             return (Array(history), history.count == all.count ? complete : history.last?.end ?? .zero)
