@@ -175,7 +175,8 @@ extension InstanceRunner {
         guard let file = EngineFile.handle(forReadingAtPath: path) else { return nil }
         defer { try? file.close() }
         let size = (try? file.seekToEnd()) ?? 0
-        try? file.seek(toOffset: max(start, size > 4096 ? size - 4096 : 0))
+        // A log that is shorter than `start` has been rotated.
+        try? file.seek(toOffset: max(start <= size ? start : 0, size > 4096 ? size - 4096 : 0))
         let text = String(decoding: (try? file.readToEnd()) ?? Data(), as: UTF8.self)
         let lines = text.split(separator: "\n").filter { !$0.allSatisfy(\.isWhitespace) }
         // MariaDB says `ERROR: 1396` of a statement that it runs at its start, PostgreSQL `ERROR:  ` of any.

@@ -448,12 +448,12 @@ package final class InstanceRunner: Sendable {
         LogFile.rotate(engine.logFile)
         try engine.prepare()
         try engine.writeGuestList()
-        state.withLock { $0.tending.overrides = engine.settings.overrides }
-        if isSecondary {
-            try engine.prepareSecondary(root: attachment.root)
-            let bytes = try? EngineFile.handle(forReadingAtPath: engine.logFile)?.seekToEnd()
-            state.withLock { $0.tending.logBytes = bytes ?? 0 }
+        let logBytes = try? EngineFile.handle(forReadingAtPath: engine.logFile)?.seekToEnd()
+        state.withLock { state in
+            state.tending.overrides = engine.settings.overrides
+            state.tending.logBytes = logBytes ?? 0
         }
+        if isSecondary { try engine.prepareSecondary(root: attachment.root) }
         let collector = collector(for: engine)
         defer { collector?.stop() }
         defer {
@@ -496,7 +496,7 @@ package final class InstanceRunner: Sendable {
             return state.endedByItself ? .loss : .restart
         }
         guard case .loss = end else { return end }
-        let last = lastLine(of: engine.logFile)
+        let last = tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }) ?? "no log"
         logger.warning("the engine ended", metadata: ["instance": "\(role.id)", "exit": "\(exit)", "log": "\(last)"])
         let reason = "the engine ended with \(exit): \(last)"
         state.withLock { $0.reason = reason }
