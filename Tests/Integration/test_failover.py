@@ -118,6 +118,9 @@ def test_failover_on_request(region, capsys):
         target = before["readers"][0]["id"]
         region.command("failover", "--target", target)
         assert region.cluster()["writer"]["id"] == target
+        # The command returns only when the new writer takes writes.
+        with psycopg.connect(region.url) as connection:
+            assert connection.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
 
     fail_over(region, capsys, "on request", act)
     wait_all(region, 2)

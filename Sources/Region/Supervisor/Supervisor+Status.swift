@@ -130,7 +130,8 @@ extension Supervisor {
     }
 
     private static func status(_ writer: InstanceStatus?) -> String {
-        guard let writer else { return "starting" }
+        // A reader that has been chosen in a failover still runs as one for a moment.
+        guard let writer, writer.part != .reader else { return "starting" }
         if writer.phase == .available && writer.driver?.waiting != nil { return "waiting" }
         return writer.phase.rawValue
     }
