@@ -23,8 +23,6 @@ package struct DriverConfiguration: Sendable {
     package var chunkBytes: UInt64 = 16 << 20
     /// Size cap of the local cache, bytes; nil: only its disk limits it (`CacheBudget`).
     package var cacheBytesMax: UInt64?
-    /// Whether the file system encrypts the local cache.
-    package var isCacheEncrypted = false
     /// How much of the files in use is fetched in the background after an attach with a cold cache, bytes.
     package var prefetchBytes: UInt64 = 0
     /// Account that owns the files; -1 keeps the caller's.

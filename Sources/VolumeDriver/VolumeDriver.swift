@@ -112,6 +112,8 @@ package final class VolumeDriver: Sendable {
     let keeper = StoppableThread()
     /// Ends the keeper's rest.
     let keeperBell = EventCount()
+    let reclaimer = StoppableThread()
+    let reclaimerBell = EventCount()
     let filePaths = Mutex(FilePaths())
 
     package init(

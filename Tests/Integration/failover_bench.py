@@ -214,7 +214,7 @@ class Bench:
     def size(self):
         """Bytes of the volume's files."""
         writer = self.region.cluster()["writer"]["id"]
-        files = (self.region.directory / "instances").glob(f"{writer}/volume/**/*")
+        files = (self.region.directory / "instances").glob(f"{writer}/volume/*data/**/*")
         return sum(path.stat().st_size for path in files if path.is_file() and not path.is_symlink())
 
     def fill(self, gigabytes):

@@ -40,10 +40,35 @@ import VolumeDriver
                 try handle.write(contentsOf: Data(repeating: 1, count: bytes))
             }
             _ = try driver.reattachAfterEngineExit(keepingCache: false)
-            try until { handles.map { try? $0.seekToEnd() } == [5, 0] }
+            try until { handles.map(Self.links) == [1, 0] }
             #expect(
                 try paths.map { try Data(contentsOf: URL(fileURLWithPath: $0)) } == [Data(count: 5), Data(count: 6)])
         }
+    }
+
+    @Test func `of many small files only some are emptied in place, and the trash does not stay`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            let attachment = try driver.attach { _ in }
+            var ring = try EngineRing(mapping: attachment.ringPath)
+            defer { ring.unmap() }
+            let urls = (1...200).map { URL(fileURLWithPath: "\(attachment.root)/\($0)") }
+            for (id, url) in zip(UInt64(1)..., urls) {
+                ring.create(url.lastPathComponent, as: id, "new")
+                try Data(repeating: 1, count: 4096).write(to: url)
+            }
+            try until { ring.isDrained }
+            let handles = try urls.map(FileHandle.init(forReadingFrom:))
+            _ = try driver.reattachAfterEngineExit(keepingCache: false)
+            try until { try listDirectory(attachment.root).count == urls.count }
+            #expect(handles.count { Self.links($0) == 1 } == 128)
+            #expect(try urls.allSatisfy { try Data(contentsOf: $0) == Data(count: 3) })
+        }
+    }
+
+    private static func links(_ file: FileHandle) -> Int {
+        var info = stat()
+        return fstat(file.fileDescriptor, &info) == 0 ? Int(info.st_nlink) : -1
     }
 
     @Test(.enabled(if: geteuid() == 0))

@@ -306,11 +306,11 @@ package final class InstanceRunner: Sendable {
         try clearUpAfterFormerAccount()
         try killLeftovers()
         if state.withLock({ $0.dropsCache }) { disownCache() }
-        var configuration = try driverConfiguration()
-        configuration.isCacheEncrypted = try encryptCache()
+        let configuration = try driverConfiguration()
+        let isCacheEncrypted = try encryptCache()
         let driver = try VolumeDriver(configuration, storage: access, keys: keys, logger: logger)
         state.withLock { state in
-            state.isCacheEncrypted = configuration.isCacheEncrypted
+            state.isCacheEncrypted = isCacheEncrypted
             state.driver = driver
             state.driverFailure = nil
         }

@@ -18,6 +18,8 @@ internal import VolumeModel
 extension VolumeDriver {
     /// To free a file of this size takes longer than to make one: 0.2 s a GiB, and a reader's cache may have hundreds.
     private static let largeFileBytes = 8 << 20
+    /// An attach frees so many small files itself, each of which may take the disk 2 ms.
+    private static let freedFilesMax = 128
 
     var root: String { configuration.directory + "/volume" }
 
@@ -187,7 +189,7 @@ extension VolumeDriver {
 
     /// Removes what the last attach left, but for small files and directories that are there again: they are emptied by `lay`. Some
     /// file systems (ext4 without a journal) take long to find new inodes right after many were given up, and a failover
-    /// wants the same ones again.
+    /// wants the same ones again. What would take long to free goes to the trash.
     private func keepInodes(of namespace: Namespace) throws(DriverError) {
         var (directories, files): (Set<String>, Set<String>) = ([], [])
         namespace.forEachItem { item in
@@ -197,8 +199,8 @@ extension VolumeDriver {
             case .symlink: break
             }
         }
-        var large: [Int32] = []
-        defer { reclaim(large) }
+        let usesTrash = mayFreeSlowly
+        var filled = 0
         var pending = [""]
         while let directory = pending.popLast() {
             // What is in it may have to go.
@@ -210,12 +212,15 @@ extension VolumeDriver {
                 let path = "\(root)/\(relative)"
                 var info = stat()
                 guard lstat(path, &info) == 0 else { throw failed("look at", path) }
-                switch info.st_mode & S_IFMT {
+                let kind = info.st_mode & S_IFMT
+                if usesTrash, kind == S_IFREG, info.st_nlink == 1, info.st_blocks > 0 {
+                    filled += 1
+                    let isCostly = filled > Self.freedFilesMax || info.st_blocks * 512 >= Self.largeFileBytes
+                    if isCostly, moveToTrash(path, inode: info.st_ino) { continue }
+                }
+                switch kind {
+                case S_IFDIR where usesTrash && relative == Self.trashName: break
                 case S_IFDIR where directories.contains(relative): pending.append(relative)
-                case S_IFREG where info.st_blocks * 512 >= Self.largeFileBytes:
-                    let fd = open(path, O_RDWR | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
-                    if fd >= 0 { large.append(fd) }
-                    try removeTree(path)
                 // Another name of the file would show what is laid out here.
                 case S_IFREG where files.contains(relative) && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600:
                     break

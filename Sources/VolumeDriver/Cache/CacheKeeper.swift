@@ -18,7 +18,10 @@ extension VolumeDriver {
     /// Linux writes out what is half a minute old, and earlier where memory is short.
     private static let diskLookNanoseconds: Int64 = 10_000_000_000
 
-    func startKeeper() { keeper.start(name: "keeper") { [self] in runKeeper() } }
+    func startKeeper() {
+        keeper.start(name: "keeper") { [self] in runKeeper() }
+        reclaimer.start(name: "reclaim") { [self] in emptyTrash() }
+    }
 
     private func runKeeper() {
         bx_thread_is_background()
@@ -59,7 +62,10 @@ extension VolumeDriver {
     }
 
     /// Before the pump stops: the keeper waits for durability now and then.
-    func stopKeeper() { keeper.stop { keeperBell.signal() } }
+    func stopKeeper() {
+        keeper.stop { keeperBell.signal() }
+        reclaimer.stop { reclaimerBell.signal() }
+    }
 
     /// Runs `body` with those of a file's chunks locked whose locks are free, once the ring is durable up to a position.
     /// Not at all if that takes longer than a moment.

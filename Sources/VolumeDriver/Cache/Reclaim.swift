@@ -2,44 +2,60 @@
 
 internal import CBorealis
 internal import Glibc
-internal import Locks
 internal import StorageNode
 
 /// Giving back the space of a cache that has been laid out anew, while the engine starts and serves.
 ///
-/// Freeing blocks is work for the disk, above all with `discard`, and flushes queue behind it. Closing 13 GB of files at once
-/// stretched a failover from half a second to ten. So files shrink in small steps, with rests in between.
+/// Freeing blocks is work for the disk, above all with `discard`, and flushes queue behind it. Done at once, it stretched a failover
+/// to 10 s with 13 GB of files, and to 44 s with 8,000 small tables. So an attach only moves files to a trash directory. They shrink
+/// there in small steps, with rests in between. What is left at a detach waits for the next attach.
 extension VolumeDriver {
+    /// It is within the cache, so that it has the cache's owner and encryption key.
+    static let trashName = ".trash"
     private static let stepBytes: off_t = 16 << 20
     /// A rest is so many times as long as its step.
     private static let restFactor: Int64 = 4
 
-    /// - Parameter descriptors: of files that have been unlinked, open for writing; they are closed
-    func reclaim(_ descriptors: [Int32]) {
-        guard !descriptors.isEmpty else { return }
-        startThread("reclaim") { [self] in
-            for fd in descriptors {
-                while let nanoseconds = Self.shrink(fd), mayRest {
-                    usleep(UInt32(min(Self.restFactor * nanoseconds / 1000, 1_000_000)))
+    private var trash: String { "\(root)/\(Self.trashName)" }
+
+    /// False if the disk is so full that space has to be freed at once.
+    var mayFreeSlowly: Bool { DiskSpace(at: root)?.spare ?? 0 > 0 }
+
+    /// - Returns: whether the file is out of the way
+    func moveToTrash(_ path: String, inode: ino_t) -> Bool {
+        mkdir(trash, 0o700)
+        return rename(path, "\(trash)/\(inode)") == 0
+    }
+
+    /// Runs on the `reclaimer` thread.
+    func emptyTrash() {
+        asOwner {
+            for name in (try? listDirectory(trash)) ?? [] {
+                var isGone = false
+                while !isGone {
+                    let seen = reclaimerBell.value
+                    guard !reclaimer.isStopping else { return }
+                    let began = bx_monotonic_ns()
+                    isGone = Self.shrinkOrRemove("\(trash)/\(name)")
+                    let rest = min(Self.restFactor * (bx_monotonic_ns() - began) / 1_000_000, 1000)
+                    if rest > 0, mayFreeSlowly { reclaimerBell.wait(seen: seen, milliseconds: Int32(rest)) }
                 }
-                close(fd)
             }
+            rmdir(trash)
         }
     }
 
-    /// Not if the room is needed, or an encrypted cache is about to be locked: open files would prevent that.
-    private var mayRest: Bool {
-        let isToBeLocked = configuration.isCacheEncrypted && core.withLock { $0.failure != nil }
-        return !isToBeLocked && DiskSpace(at: root)?.spare ?? 0 > 0
-    }
-
-    /// - Returns: how long a step took; nil if the file is empty, or has another name
-    private static func shrink(_ fd: Int32) -> Int64? {
-        let began = bx_monotonic_ns()
+    /// Frees one step of a file. Returns whether that was the last.
+    private static func shrinkOrRemove(_ path: String) -> Bool {
+        let fd = open(path, O_RDWR | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
+        defer { if fd >= 0 { close(fd) } }
         var info = stat()
-        guard fstat(fd, &info) == 0, info.st_nlink == 0, info.st_size > 0,
-            ftruncate(fd, max(0, info.st_size - stepBytes)) == 0
-        else { return nil }
-        return bx_monotonic_ns() - began
+        if fstat(fd, &info) == 0, info.st_nlink == 1, info.st_size > stepBytes,
+            ftruncate(fd, info.st_size - stepBytes) == 0
+        {
+            return false
+        }
+        unlink(path)
+        return true
     }
 }

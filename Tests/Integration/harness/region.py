@@ -293,7 +293,7 @@ class Region:
                 return pid
         return None
 
-    def cached_bytes(self, pattern="**/*", instance="*"):
+    def cached_bytes(self, pattern="*data/**/*", instance="*"):
         """What files of the local cache take on the disk: holes count nothing."""
         total = 0
         for path in (self.directory / "instances").glob(f"{instance}/volume/{pattern}"):
