@@ -66,6 +66,9 @@ package struct PostgresConfiguration: Sendable {
         Setting(
             name: "max_wal_size", value: "256MB",
             reason: "a bulk load checkpoints more often than by the clock, or its crash would be replayed for long"),
+        Setting(
+            name: "recovery_init_sync_method", value: "syncfs",
+            reason: "one sync covers the whole volume, so recovery need not open every file twice"),
         Setting(name: "checkpoint_warning", value: "0", reason: "frequent checkpoints are what is wanted"),
         Setting(
             name: "maintenance_io_concurrency", value: "64",
