@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Clients that come through an endpoint: the engine gets their own connections. The protocol is in borealis_client.h.
-// Those that come past the endpoints have to be on its list of guests, if it has one.
+// Hands the engine the original connections of clients that come through an endpoint; the protocol is in
+// borealis_client.h. Clients that bypass the endpoints must be on the engine's guest list, if it has one.
 #include "exports.h"
 
 #include "borealis_client.h"
@@ -12,7 +12,7 @@
 
 static int mailbox = -1;
 static pthread_mutex_t taking = PTHREAD_MUTEX_INITIALIZER;
-// Those whose knock is still to come, by its port: a descriptor plus one, or LOST.
+// Clients whose knock has yet to arrive, indexed by the knock's port: a descriptor plus one, or LOST.
 static int early[1 << 16];
 static int early_count; // of descriptors
 #define LOST -1 // for want of descriptors
@@ -33,7 +33,7 @@ int listen(int fd, int backlog) {
     const char *path = bx_active() ? getenv("BOREALIS_CLIENTS") : NULL;
     if (path && mailbox < 0) {
         int saved = errno;
-        // In use: this is a program that the engine runs, and listens for something else.
+        // EADDRINUSE: this is a program started by the engine that listens for another purpose.
         if ((mailbox = bx_open_mailbox(path)) >= 0) pthread_atfork(NULL, NULL, leave_mailbox);
         else if (errno != EADDRINUSE) bx_complain("cannot open %s: %s", path, strerror(errno));
         bx.is_engine = mailbox >= 0;
@@ -50,7 +50,7 @@ static int client_of(uint16_t port) {
     do {
         int client = bx_take_client(mailbox, &found);
         if (client < 0 && errno != EMFILE) break;
-        // One that is there still has no knock any more: the port is another's.
+        // A client still in this slot is stale: its knock's port has been reused.
         if (early[found] > 0) {
             bx_real.close(early[found] - 1);
             early_count--;
@@ -76,7 +76,8 @@ static bool is_knock(int fd, uint16_t *port) {
     return true;
 }
 
-// Whether the peer of `fd` is in a range of the file that BOREALIS_GUESTS names, as `10.0.0.0/8` on a line. Without that, everybody is.
+// Whether the peer of `fd` is in a range listed in the BOREALIS_GUESTS file, one per line, such as `10.0.0.0/8`. If the
+// variable is unset, every peer is allowed.
 static bool is_guest(int fd) {
     const char *path = getenv("BOREALIS_GUESTS");
     struct sockaddr_in from;
@@ -96,7 +97,7 @@ static bool is_guest(int fd) {
     return found;
 }
 
-// What accept returns for `fd`: itself, or the client that it was a knock for.
+// The descriptor for accept to return: `fd` itself, or the client's connection if `fd` is a knock.
 static int welcome(int fd, int flags, struct sockaddr *address, socklen_t *length, socklen_t room) {
     uint16_t port;
     if (fd < 0 || !bx_active()) return fd;
@@ -108,7 +109,7 @@ static int welcome(int fd, int flags, struct sockaddr *address, socklen_t *lengt
         return -1;
     }
     if (client < 0) {
-        // No error, after which PostgreSQL would let everybody wait for a tenth of a second.
+        // Do not fail the accept: PostgreSQL would then stall all new connections for a tenth of a second.
         if (!is_guest(fd)) shutdown(fd, SHUT_RDWR);
         bx_track_client(fd, -1);
         return fd;
@@ -134,7 +135,7 @@ int accept4(int fd, struct sockaddr *address, socklen_t *length, int flags) {
     return welcome(bx_real.accept4(fd, address, length, flags), flags, address, length, room);
 }
 
-// The engine's own address, and not the endpoint's: clients tell by it which instance they have (`inet_server_addr()`).
+// Returns the engine's address, not the endpoint's: clients use it to identify their instance (`inet_server_addr()`).
 int getsockname(int fd, struct sockaddr *address, socklen_t *length) {
     const struct bx_fd *file = bx_tracked(fd);
     const bool led = file && file->kind == BX_KIND_CLIENT && file->private_fd > 0;

@@ -2,8 +2,8 @@
 //
 // A name for the engine's account.
 //
-// Each cluster has an account that is a number only (EngineAccounts.swift). initdb, and a PostgreSQL in single-user mode, end if they
-// find no name for theirs.
+// Each cluster's account is only a number (EngineAccounts.swift). initdb and single-user PostgreSQL exit if their
+// account has no name.
 #include "exports.h"
 
 static struct passwd own_entry(void) {

@@ -55,7 +55,8 @@ static void own(int fd, int made) {
 }
 
 void bx_track_client(int client, int knock) {
-    // Beyond the table the knock stays open: the endpoint counts the client until the engine ends.
+    // If either descriptor is beyond the table, the knock stays open and the endpoint counts the client until the
+    // engine exits.
     if (knock >= BX_DESCRIPTORS || client >= BX_DESCRIPTORS) return;
     track(client, BX_KIND_CLIENT, 0, 0, 0, 0);
     if (knock < 0) return;
@@ -63,7 +64,7 @@ void bx_track_client(int client, int knock) {
     bx_fds[client].private_fd = knock + 1;
 }
 
-// A description of our own: SEEK_DATA through the program's descriptor would move its offset.
+// A separate open file description, because SEEK_DATA on the program's descriptor would move its offset.
 int bx_private_descriptor(int fd, struct bx_fd *file) {
     int held = __atomic_load_n(&file->private_fd, __ATOMIC_ACQUIRE) - 1;
     if (held >= 0) return held;
@@ -87,8 +88,9 @@ int bx_private_descriptor(int fd, struct bx_fd *file) {
     return made;
 }
 
-// Not by fstat, which asks for the times too: the kernel then stamps the file's next write with a time between two ticks, and what
-// is written after it anywhere no older. So every append to the journal had a new time, and an inode to write beside its data.
+// Avoids fstat, which also queries the timestamps. The kernel then gives the file's next write a fine-grained
+// timestamp, and later writes to any file get one at least as new. Every journal append therefore changed the journal's
+// timestamp and had to write the inode as well as the data.
 off_t bx_size(int fd) {
     struct statx found;
     return statx(fd, "", AT_EMPTY_PATH, STATX_SIZE, &found) == 0 ? (off_t)found.stx_size : -1;
@@ -135,7 +137,7 @@ static int take(int fd, int flags, const char *path, struct stat *st) {
         if (!S_ISREG(st->st_mode)) return 0;
         if ((id = bx_table_find(st->st_ino, &slot))) return track(fd, BX_KIND_FILE, fd_flags(flags), st->st_ino, id, slot);
         if (st->st_nlink == 0) return 1;
-        // Its creator is between the creation and the table entry.
+        // Another thread or process has created the file but not yet entered it in the table.
         if (round < 1000) sched_yield();
         else nanosleep(&pause, NULL);
     }
@@ -223,8 +225,8 @@ static int adopt(int fd, int flags) {
     return -1;
 }
 
-// What sysfs says of the sectors of the cache's disk is not true of the volume, where no write is torn, whatever its length:
-// InnoDB would write its log in such units, and we would ship what it pads them with, which is garbage.
+// The sector size that sysfs reports for the cache's disk does not apply to the volume, where no write of any length is
+// torn. InnoDB would pad its log writes to that size with garbage, which we would have to ship.
 static bool asks_for_sectors(const char *path) {
     static const char disks[] = "/sys/dev/block/";
     return BX_UNLIKELY(strncmp(path, disks, sizeof disks - 1) == 0) && strstr(path, "block_size");
@@ -306,7 +308,7 @@ int creat64(const char *path, mode_t mode) {
 
 // ---- Temporary names.
 
-// Fills in the Xs and tries `make` until a name is free.
+// Fills in the Xs and retries until a name is free.
 static int temporary(char *path, int suffix, int flags, bool directory) {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
     static uint64_t counter;
@@ -479,7 +481,7 @@ int fcntl64(int fd, int command, ...) {
     return control(fd, command, argument);
 }
 
-// A reflink would change a volume file without a write, or take holes for the content of one; programs fall back to copying.
+// A reflink would change a volume file without a write, or copy its holes as content. Programs fall back to copying.
 int ioctl(int fd, unsigned long request, ...) {
     BX_POINTER_ARGUMENT(request)
     if (request == FIONBIO) bx_make_ordinary(fd);

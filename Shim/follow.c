@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Serving a client of this machine on the processor that it runs on.
+// Serving a local client on the CPU that the client runs on.
 //
-// Where all processors are busy, Linux wakes a thread on the one that it ran on last. If its client is on another, each request and each
-// answer goes from one's caches to the other's, and each wake-up takes the other's run queue. So now and then a thread moves over to where
-// its requests come from (SO_INCOMING_CPU in socket(7)). It is not bound there: where processors are idle it is soon taken away again,
-// and tries half as often each time.
+// When all CPUs are busy, Linux wakes a thread on the CPU where it last ran. If its client is on another, every request
+// and response crosses CPU caches, and every wake-up takes the other CPU's run queue. So a thread periodically migrates
+// to the CPU that its requests come from (SO_INCOMING_CPU in socket(7)). It is not pinned there: if CPUs are idle, the
+// scheduler soon moves it away, and it tries half as often each time.
 #include "shim.h"
 
 #include <netinet/in.h>
@@ -15,7 +15,7 @@
 #define INTERVAL_MIN 64u
 #define INTERVAL_MAX 8192u
 
-// What comes over a network comes on the processor that the card interrupts, and has nothing more to do with that one.
+// A remote client's requests arrive on the CPU that handles the network interrupt, so following them is pointless.
 static bool is_local(int fd) {
     struct sockaddr_in peer;
     return getpeername(fd, (struct sockaddr *)&peer, &(socklen_t){sizeof peer}) == 0 && peer.sin_family == AF_INET &&

@@ -23,7 +23,7 @@ static const bx_file *slot_of(struct bx_fd *file) {
 bool bx_may_have_holes(struct bx_fd *file) {
     const bx_file *slot = slot_of(file);
     if (BX_LIKELY(slot)) return bx_load(&slot->flags) & BX_FILE_HOLES;
-    // Any eviction since it was opened may have been from this file.
+    // Any eviction since the open may have affected this file.
     return (file->flags & BX_FD_HOLES) || (bx_load(&bx.ring->mode) & BX_MODE_EVICTED);
 }
 
@@ -43,8 +43,8 @@ ssize_t bx_pwrite_all(int fd, const char *from, size_t length, off_t offset) {
     return (ssize_t)done;
 }
 
-// Block by block, and not by SEEK_HOLE: that walks every extent or page up to the next hole, in a file that has been fetched
-// completely up to its end.
+// Probes block by block. SEEK_HOLE would walk every extent or page up to the next hole, which in a fully fetched file
+// is its end.
 bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end) {
     for (off_t at = from; at < to; at = (at | (BX_HOLE - 1)) + 1) {
         const off_t data = bx_real.lseek(fd, at, SEEK_DATA);
@@ -57,7 +57,7 @@ bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end) {
     return false;
 }
 
-// A free one of the first `count` slots, claimed; NULL if there is none now.
+// Claims a free slot among the first `count`. NULL if there is none.
 static bx_fetch *claim_free_slot(uint64_t count) {
     for (uint64_t i = 0; i < count; i++) {
         bx_fetch *slot = &bx.fetches[(i + bx.pid) % count];
@@ -69,12 +69,12 @@ static bx_fetch *claim_free_slot(uint64_t count) {
     return NULL;
 }
 
-// One whose answer nobody takes any more, as when a program that the engine runs is interrupted; NULL if there is none.
+// Claims a slot whose requester has died, as when a program that the engine runs is interrupted. NULL if there is none.
 static bx_fetch *claim_abandoned_slot(void) {
     for (bx_fetch *slot = bx.fetches; slot < bx.fetches + bx.ring->fetch_slots; slot++) {
         uint32_t pid = bx_load(&slot->pid);
         if (kill((pid_t)pid, 0) == 0 || errno != ESRCH) continue;
-        // Whoever asks signs first, so an answer is the dead one's if his name is there still.
+        // A requester stores its pid first, so the answer belongs to the dead process if the pid is unchanged.
         uint32_t state = bx_load(&slot->state);
         if ((state == BX_FETCH_DONE || state == BX_FETCH_ERROR) &&
             __atomic_compare_exchange_n(&slot->pid, &pid, bx.pid, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
@@ -134,8 +134,8 @@ static bx_fetch *ask(struct bx_fd *file, off_t offset, uint32_t length) {
     }
 }
 
-// Fetches [from, to), widened to multiples of `unit`, and fills the holes there. The caller holds the lock of the chunk that it
-// lies in, so holes only vanish through us.
+// Fetches [from, to), widened to multiples of `unit`, and fills the holes there. The caller holds the lock of the chunk
+// that it lies in, so holes only vanish through us.
 static int fill(struct bx_fd *file, int fd, off_t from, off_t to, off_t unit) {
     off_t begin, end;
     const off_t size = bx_size(fd);
@@ -160,7 +160,7 @@ static int fill(struct bx_fd *file, int fd, off_t from, off_t to, off_t unit) {
     return status;
 }
 
-// A scan is read ahead by so many chunks, once it has passed as many.
+// The read-ahead distance, and the number of sequential chunks that triggers read-ahead.
 #define READ_AHEAD_CHUNKS 8
 
 // Notes where the file is read, and whether that continues a scan.
@@ -181,8 +181,8 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     int saved = errno;
     off_t end = offset + (off_t)length;
     if (end < offset) end = INT64_MAX;
-    // A cache that is filling up gets whole chunks, and so does a scan. In a full one, the rest of a random read's chunk would only
-    // push out as much that is just as likely to be needed.
+    // Fetch whole chunks for a scan and while the cache is filling. In a full cache, the rest of a random read's chunk
+    // would only displace blocks that are just as likely to be needed.
     const off_t unit = follow_scan(fd, file, offset) || bx_evictions(file) == 0 ? BX_FETCH_BYTES : BX_BLOCK;
     for (off_t at = offset, from, stop, to; bx_find_hole(own, at, end, &from, &stop); at = to) {
         const off_t size = bx_size(own), chunk = from & ~(off_t)(BX_FETCH_BYTES - 1);
@@ -201,7 +201,7 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     return 0;
 }
 
-// Advice about more than this is cut short: whoever reads that much in order fetches whole chunks anyway.
+// Longer hints are truncated: a sequential read of that length fetches whole chunks anyway.
 #define HINT_BYTES (8 * (off_t)BX_FETCH_BYTES)
 
 void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
@@ -215,7 +215,7 @@ void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
     for (off_t at = offset, chunk_end, begin, stop; at < end; at = chunk_end) {
         chunk_end = (at & ~(off_t)(BX_FETCH_BYTES - 1)) + (off_t)BX_FETCH_BYTES;
         if (!bx_find_hole(own, at, chunk_end < end ? chunk_end : end, &begin, &stop)) continue;
-        // Half of the slots are for those who wait.
+        // Half of the slots are reserved for blocking fetches.
         bx_fetch *slot = claim_free_slot(bx.ring->fetch_slots / 2);
         if (!slot) break;
         post(slot, file, chunk_end - (off_t)BX_FETCH_BYTES, BX_FETCH_BYTES, BX_FETCH_HINTED);

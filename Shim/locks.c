@@ -12,7 +12,7 @@
 
 #define CONTENDED 0x80000000u
 
-// A zombie counts: an orphan stays one in a container that has no init.
+// A zombie counts as ended: in a container without init, an orphan is never reaped.
 static bool has_ended(uint32_t owner) {
     if (kill((pid_t)owner, 0) != 0) return errno == ESRCH;
     struct pollfd process = {.fd = (int)syscall(SYS_pidfd_open, owner, 0), .events = POLLIN};
@@ -30,7 +30,7 @@ void bx_lock(uint32_t index) {
     for (;;) {
         seen = bx_load(word);
         uint32_t owner = seen & ~CONTENDED;
-        // Taking it with the mark set keeps the other sleepers' claim to be woken.
+        // Acquire with CONTENDED set, so that the unlock still wakes other waiters.
         if (owner == 0 || has_ended(owner)) {
             if (__atomic_compare_exchange_n(word, &seen, self | CONTENDED, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) break;
             continue;

@@ -2,9 +2,10 @@
 //
 // MariaDB's part in log-ins with IAM tokens: `CREATE USER jane IDENTIFIED WITH AWSAuthenticationPlugin AS 'RDS'`.
 //
-// It holds no policy. It asks the client for a password, as mysql_clear_password does, and the instance whether that is good: by
-// an LDAP bind (RFC 4511, 4.2), as stock PostgreSQL does, at the port of 127.0.0.1 that BOREALIS_LOGINS names. The structures are
-// those of MariaDB's interfaces for plugins (1.x) and for authentication (2.2): mariadb.com/kb/en/development-writing-plugins-for-mariadb.
+// The plugin holds no policy. It asks the client for a password, as mysql_clear_password does, and has the instance
+// verify it with an LDAP bind (RFC 4511, 4.2), as stock PostgreSQL does, on 127.0.0.1 at the port in BOREALIS_LOGINS.
+// The structures follow MariaDB's plugin (1.x) and authentication (2.2) interfaces:
+// mariadb.com/kb/en/development-writing-plugins-for-mariadb.
 #include <arpa/inet.h>
 #include <poll.h>
 #include <stdbool.h>
@@ -63,8 +64,8 @@ struct plugin {
     unsigned maturity;
 };
 
-// Whether the client's next packet comes in a TLS record, which the interface does not tell. A plain packet that begins with the
-// same three bytes has more than 64 KiB, and so no token.
+// Whether the client's next packet is in a TLS record, which the plugin interface does not expose. A plaintext packet
+// that starts with the same three bytes is over 64 KiB long, so it cannot be a token.
 static bool is_encrypted(struct channel *client) {
     struct channel_info info = {0};
     client->describe(client, &info);
@@ -97,7 +98,7 @@ static bool send_bind(int fd, const char *user, const void *password, size_t len
     return sent == size;
 }
 
-// Whatever is not the one answer that admits somebody refuses him.
+// Anything but the exact success response refuses the login.
 static bool is_admitted(const char *user, const void *password, size_t length) {
     static const uint8_t success[14] = {0x30, 12, 2, 1, 1, 0x61, 7, 10, 1, 0, 4, 0, 4, 0};
     const char *port = getenv("BOREALIS_LOGINS");
@@ -118,7 +119,7 @@ static bool is_admitted(const char *user, const void *password, size_t length) {
 }
 
 static int authenticate(struct channel *client, struct login *login) {
-    // Asked for anew in any case: what a client has sent by itself came before anybody could look how.
+    // Always request the password again: one that the client sent unprompted arrived before we could check for TLS.
     if (client->write(client, (const unsigned char *)"", 0) != 0) return REFUSED;
     const bool encrypted = is_encrypted(client);
     unsigned char *password;

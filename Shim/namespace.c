@@ -176,7 +176,7 @@ static int symlink_any(const char *target, int dir, const char *path) {
     if (!bx_active()) return bx_real.symlinkat(target, dir, path);
     if (bx_place_exactly(dir, path, &place) != 0) return -1;
     if (place.where != BX_VOLUME) return bx_real.symlinkat(target, dir, path);
-    // An absolute target leaves the volume as well: elsewhere the volume has another root.
+    // An absolute target also counts as leaving the volume, whose root differs between instances.
     char parent[PATH_MAX];
     strcpy(parent, place.path);
     *strrchr(parent, '/') = 0;

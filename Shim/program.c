@@ -2,9 +2,9 @@
 //
 // The engine's program on huge pages.
 //
-// An engine runs megabytes of code all the time, in pages of 4 KiB more than a processor remembers the addresses of, and in a virtual
-// machine looking one up costs twice. Linux has huge pages for memory, but not for files: so the code is copied into memory that then
-// takes its place, with the same bytes at the same addresses. Processes that are forked later share it.
+// An engine constantly runs megabytes of code, more 4 KiB pages than the TLB holds, and a miss costs twice as much in a
+// virtual machine. Linux has huge pages for anonymous memory but not for files, so the code is copied into anonymous
+// memory that is then remapped to the original addresses. Processes forked later share it.
 #include "shim.h"
 
 #include <link.h>
@@ -21,7 +21,7 @@ struct program {
     uintptr_t code_from, code_to; // 0: not met yet
 };
 
-// Called for the program first, and for no other object.
+// dl_iterate_phdr visits the main program first, and this callback stops it there.
 static int find_program(struct dl_phdr_info *info, size_t size, void *context) {
     (void)size;
     struct program *program = context;
@@ -55,7 +55,7 @@ void bx_enlarge_program_pages(void) {
     if (!are_offered()) return;
     struct program program = {0};
     dl_iterate_phdr(find_program, &program);
-    // Constants beside the code come along, so that all of it is on whole huge pages.
+    // Include adjacent read-only data, so that all of the code is on whole huge pages.
     uintptr_t from = DOWN(program.code_from, HUGE_PAGE), to = UP(program.code_to, HUGE_PAGE);
     if (from < program.from) from += HUGE_PAGE;
     if (to > program.to) to -= HUGE_PAGE;
@@ -67,7 +67,7 @@ void bx_enlarge_program_pages(void) {
     char *copy = (char *)UP((uintptr_t)space, HUGE_PAGE);
     madvise(copy, length, MADV_HUGEPAGE);
     memcpy(copy, (void *)from, length);
-    // Other threads may run this code: they find one mapping or the other. They may also map memory of their own where the copy was.
+    // Other threads running this code see either mapping. They may also map memory where the copy was.
     bool moved = mprotect(copy, length, PROT_READ | PROT_EXEC) == 0 &&
                  mremap(copy, length, length, MREMAP_MAYMOVE | MREMAP_FIXED, (void *)from) != MAP_FAILED;
     if (!moved) munmap(copy, length);

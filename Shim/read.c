@@ -3,8 +3,8 @@
 // Reading and mapping. For a file with nothing absent, a `pread` costs a few loads more than the real call.
 #include "exports.h"
 
-// Runs `call` (which assigns `n`) with [at, at + size) present. If the driver evicts blocks of the file meanwhile, it runs again
-// under the range locks, which keep the driver away from these.
+// Runs `call` (which assigns `n`) with [at, at + size) present. If the driver evicts from the file in the meantime, the
+// call is retried under the range locks, which prevent eviction.
 #define BX_GUARDED_READ(fd, file, at, size, n, call)                               \
     do {                                                                           \
         const uint32_t before = bx_evictions(file);                                \
@@ -100,7 +100,7 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset,
     return offset == -1 ? readv_file(fd, file, parts, count) : preadv_file(fd, file, parts, count, offset, flags);
 }
 
-// To programs that the engine runs, such as `cp` for an archive_command, an absent block is data: they would leave a hole out.
+// Reports absent blocks as data. Programs that the engine runs, such as `cp` in an archive_command, would skip a hole.
 static off_t seek(int fd, off_t offset, int whence) {
     struct bx_fd *file = whence == SEEK_DATA || whence == SEEK_HOLE ? bx_file_at(fd) : NULL;
     if (BX_LIKELY(!file)) return bx_real.lseek(fd, offset, whence);
@@ -115,7 +115,7 @@ static off_t seek(int fd, off_t offset, int whence) {
 off_t lseek(int fd, off_t offset, int whence) { return seek(fd, offset, whence); }
 off64_t lseek64(int fd, off64_t offset, int whence) { return seek(fd, offset, whence); }
 
-// That blocks will be needed concerns the driver first; all other advice is about the local cache.
+// POSIX_FADV_WILLNEED goes to the driver first. All other advice concerns only the local cache.
 static int advise(int fd, off_t offset, off_t length, int advice) {
     struct bx_fd *file = bx_file_at(fd);
     if (file && advice == POSIX_FADV_WILLNEED) bx_hint(fd, file, offset, length);
@@ -124,11 +124,11 @@ static int advise(int fd, off_t offset, off_t length, int advice) {
 int posix_fadvise(int fd, off_t offset, off_t length, int advice) { return advise(fd, offset, length, advice); }
 int posix_fadvise64(int fd, off64_t offset, off64_t length, int advice) { return advise(fd, offset, length, advice); }
 
-// Makes [offset, offset + length) present, for good: what is read through a mapping passes nobody who could fetch it. The
-// driver marks an eviction first and looks for the flag then; we do the reverse, so one of the two sees the other.
+// Makes [offset, offset + length) present permanently, because reads through a mapping bypass the shim. The driver
+// marks an eviction and then checks the flag; we do the reverse, so at least one side sees the other.
 static int hold_present(int fd, struct bx_fd *file, off_t offset, size_t length) {
     uint32_t slot;
-    // An unlinked file is never evicted: the driver comes by names.
+    // An unlinked file is never evicted, because the driver opens files by path.
     if (bx_table_find(file->inode, &slot) == file->id) __atomic_fetch_or(&bx.files[slot].flags, BX_FILE_MAPPED, __ATOMIC_SEQ_CST);
     int present;
     BX_GUARDED_READ(fd, file, offset, length, present, 0);

@@ -53,7 +53,7 @@ struct bx_real_calls bx_real = {
 #undef BX_CALL_VARIADIC
 };
 
-// A libc without the call: whoever reaches this could not have been linked against that libc.
+// Stands in for a call that libc lacks. A program linked against that libc cannot reach it.
 static long missing(void) {
     errno = ENOSYS;
     return -1;

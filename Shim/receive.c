@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A client's next request. Both engines look into the socket, find nothing, sleep in epoll_wait or poll, and look again: three system
-// calls for each statement.
+// Waiting for a client's next request. Both engines try a non-blocking recv (a *look*), find nothing, sleep in
+// epoll_wait or poll, and look again: three system calls per statement.
 //
-// A lone client is watched for (watch.c). For a *prompt* one, whose requests follow the answers at once, the thread sleeps in the first
-// look: its socket blocks underneath, with a time limit. To the engine that is a look which took long. What else it would have waited
-// for, it notices at once if that comes as a signal, and otherwise that much later, once: whoever keeps it waiting is not prompt any more.
+// For a single client, the thread spins (watch.c). For a *prompt* client, whose requests immediately follow the
+// responses, it sleeps in the first look: the shim makes the socket blocking, with a timeout. The engine just sees a
+// slow look. It notices signals immediately, and other events up to one timeout late. That happens only once, because a
+// client that times out is no longer prompt.
 //
 //     ordinary ── PROMPT_STREAK times: nothing there, and the request at the next look, in time ──▶ prompt
 //     prompt ── the time limit, a signal, or the engine asks about the socket's mode or relies on it ──▶ ordinary
 //
-// Who looks now and then and has other things to wait for, as a sender of replication does, finds nothing twice in a row. If he is taken
-// for prompt all the same, that ends at once, and takes twice as long a streak the next time.
+// A thread that looks only occasionally and waits for other events, such as a replication sender, finds nothing twice
+// in a row. If its client is still misclassified as prompt, it reverts at once and needs twice as long a streak next
+// time.
 #include "exports.h"
 
 #include <sys/time.h>
@@ -46,7 +48,7 @@ static bool has_limit(int fd, int which) {
     return getsockopt(fd, SOL_SOCKET, which, &limit, &(socklen_t){sizeof limit}) != 0 || timerisset(&limit);
 }
 
-// A socket that never blocked has the limit for sending, too: a full one still answers that it is, and the engine goes on as ever.
+// An originally non-blocking socket gets a send timeout too, so that it still reports a full buffer to the engine.
 static bool set_limits(int fd, const struct bx_client *client, int milliseconds) {
     const struct timeval limit = {0, milliseconds * 1000};
     return setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) == 0 &&
@@ -57,7 +59,7 @@ static bool set_blocking(int fd, bool blocks) { return bx_real.ioctl(fd, FIONBIO
 
 static void make_prompt(int fd, struct bx_client *client) {
     const int mode = bx_real.fcntl(fd, F_GETFL, NULL);
-    // Limits of the engine's own stay as they are.
+    // Leave the engine's own timeouts alone.
     if (mode < 0 || has_limit(fd, SO_RCVTIMEO) || has_limit(fd, SO_SNDTIMEO)) return;
     client->never_blocked = mode & O_NONBLOCK;
     client->is_prompt = true;
@@ -85,7 +87,7 @@ static uint32_t milliseconds(void) {
     return (uint32_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000);
 }
 
-// Learns from a look that the engine is told the result of.
+// Updates the client's state from a look whose result goes to the engine.
 static void note(const struct call *call, struct bx_client *client) {
     const bool was_awaited = client->is_awaited;
     client->is_awaited = call->result < 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Asynchronous I/O whose requests the kernel takes from shared memory, past every symbol. Setting it up fails, so an
-// engine that was not told to keep to synchronous I/O falls back to it instead of writing where nobody looks.
+// Native asynchronous I/O, whose requests the kernel takes from shared memory, cannot be intercepted. Its setup is made
+// to fail, so that an engine falls back to synchronous I/O instead of bypassing the shim.
 #include "exports.h"
 
 int io_setup(int events, void *context) {

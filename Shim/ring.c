@@ -83,8 +83,9 @@ static int wait_for_space(uint64_t total) {
     return status;
 }
 
-// A process that ends within an entry keeps all later ones from being read, so the engine has to start again. Its own processes have handlers.
-// But a program that it runs gets the SIGINT of a query that is cancelled: there signals wait until the entry is finished.
+// A process that dies with an unfinished entry blocks all later entries and forces an engine restart. The engine's own
+// processes have signal handlers, but a program that it runs gets the SIGINT of a cancelled query. Such programs block
+// signals until the entry is finished.
 static BX_THREAD sigset_t former_signals;
 static BX_THREAD unsigned holds;
 
@@ -179,8 +180,8 @@ static bool is_durable(void *target) {
     return false;
 }
 
-// Only for what the consumer has not taken yet: it may sleep again while that is being flushed, and would be made to flush what
-// others have only just begun to gather.
+// Rings only for entries that the consumer has not read yet. It may be asleep while they are being flushed, and waking
+// it would flush the next batch prematurely.
 static void ring_for(uint64_t target) {
     if (bx_load(&bx.ring->head) < target) ring_doorbell_if_asleep();
 }
@@ -190,7 +191,8 @@ static void want(uint64_t target) {
     ring_for(target);
 }
 
-// Among several that wait in turns the processors are busy: the driver would take ours, and wait there for the write that it has interrupted.
+// Only for a single committer. With several, the CPUs are busy: the driver would preempt this thread and then wait for
+// the write that it interrupted.
 void bx_expect_wait(void) {
     const uint32_t last = __atomic_load_n(&bx.ring->flushes.last, __ATOMIC_RELAXED);
     if (last == 0 || last == bx_thread_id()) want(bx_load(&bx.ring->tail));

@@ -31,7 +31,7 @@
 #define bx_store(p, v) __atomic_store_n((p), (v), __ATOMIC_RELEASE)
 #define bx_count(field, n) __atomic_fetch_add(&bx.ring->field, (n), __ATOMIC_RELAXED)
 
-// Between two looks at a word that somebody else is about to change.
+// A CPU hint for spin loops.
 static inline void bx_pause(void) {
 #if defined(__x86_64__)
     __builtin_ia32_pause();
@@ -80,7 +80,7 @@ static inline bool bx_active(void) {
     if (BX_UNLIKELY(__atomic_load_n(&bx.ready, __ATOMIC_ACQUIRE) != 2)) bx_start();
     return bx.active;
 }
-// gettid, without a system call but for the first time.
+// gettid, cached after the first call.
 uint32_t bx_thread_id(void);
 // One line on stderr, without stdio and without touching errno.
 void bx_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -115,12 +115,12 @@ enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4, BX_FD_HOLES = 8 };
 
 #define BX_DESCRIPTORS 65536
 
-// When a thread looks next where its client runs (follow.c), in requests.
+// When a thread next checks its client's CPU (follow.c), counted in requests.
 struct bx_following {
     uint16_t interval, left;
 };
 
-// How a client's requests have come so far (receive.c).
+// A client's request pattern so far (receive.c).
 struct bx_client {
     bool is_prompt;
     bool never_blocked;     // while it is prompt: the engine has the socket with O_NONBLOCK
@@ -161,16 +161,16 @@ static inline struct bx_client *bx_client_at(int fd) {
     return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_CLIENT ? &bx_fds[fd].client : NULL;
 }
 void bx_classify_inherited(void);
-// It is closed, or about to be another file.
+// Stops tracking a descriptor that is being closed or reused.
 void bx_forget_descriptor(int fd);
-// Has stdin, stdout or stderr go through the shim (stream.c).
+// Routes stdin, stdout or stderr through the shim (stream.c).
 void bx_replace_standard_stream(int fd);
 int bx_private_descriptor(int fd, struct bx_fd *file);
 // The file's size, or -1 with errno.
 off_t bx_size(int fd);
 int bx_open_any(int dir, const char *path, int flags, mode_t mode);
 int bx_close_descriptor(int fd);
-// Notes a client's connection. Its `knock`, if it has one and not -1, is ours from now on, and closed with it.
+// Tracks a client's connection. Takes ownership of `knock`, unless it is -1, and closes it with the connection.
 void bx_track_client(int client, int knock);
 
 // ---- The shared file table (table.c).
@@ -193,8 +193,8 @@ void bx_finish(bx_entry *entry, uint32_t state);
 // An entry that names one or two paths, published. `*entry` is NULL when nothing is shipped. -1 with errno on failure.
 int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, const char *path, const char *other);
 int bx_wait_durable(void);
-// Says that the caller is about to wait for all that has been published. If nobody else has waited since he did, the driver wakes up while
-// the last of it is still written.
+// Announces that the caller is about to wait for all published entries. If it was also the last thread to wait, the
+// driver wakes up while the last entry is still being written.
 void bx_expect_wait(void);
 bool bx_driver_is_dead(void);
 void bx_fail_volume(void);
@@ -203,9 +203,9 @@ void bx_futex_rouse(uint32_t *word, int count);
 
 // ---- Staying awake while waiting (watch.c).
 
-// Before a wait that sleeps: asks again and again whether it `came`, for a millisecond at the most, or does not watch for it at all.
-// `gap`: nanoseconds that others may have the processor between two looks before we are in their way. 0: only a thread that was
-// the last one to wait too stays awake. True if it came.
+// Before a blocking wait, may poll `came` for up to a millisecond. Returns true if the event came.
+// `gap`: give up if other threads use the CPU for more than this many nanoseconds between two polls. With 0, the caller
+// spins only if it was also the last thread to wait.
 bool bx_stay_awake(bx_watch *watch, int64_t gap, bool (*came)(void *), void *context);
 
 // ---- Clients' requests (receive.c, follow.c).
@@ -233,15 +233,17 @@ void bx_unlock_span(const struct bx_lock_set *set);
 
 #define BX_HOLE 4096u
 
-// Whether blocks of the file can be absent. The driver may evict at any time, so the answer holds only under a range lock, or
-// for as long as `bx_evictions` stays even and unchanged.
+// Whether blocks of the file can be absent. The driver may evict at any time, so the answer holds only under a range
+// lock, or for as long as `bx_evictions` stays even and unchanged.
 bool bx_may_have_holes(struct bx_fd *file);
 uint32_t bx_evictions(struct bx_fd *file);
-// The first hole in [from, to); all that lies beyond the end of the file is one. False: none. Moves the descriptor's offset.
+// Finds the first hole in [from, to), or returns false. Everything past the end of the file counts as a hole. Moves the
+// descriptor's offset.
 bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);
 // Makes [offset, offset + length) present. `locked`: the caller holds the range locks.
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked);
-// Tells the driver that [offset, offset + length) is about to be read. Nobody waits; a hint may be lost. length 0: to the end.
+// Tells the driver that [offset, offset + length) is about to be read. Does not wait, and the hint may be lost. A
+// length of 0 means to the end of the file.
 void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length);
 
 // ---- Data (diff.c, write.c, read.c).

@@ -93,7 +93,7 @@ void bx_start(void) {
     if (ring && *ring) {
         const char *root = getenv("BOREALIS_ROOT");
         if (!root || root[0] != '/') refuse("no absolute path", "BOREALIS_ROOT");
-        // By the name that the kernel has for it: paths that are compared with it come from there, without symbolic links.
+        // Canonicalize the root: it is compared with paths from the kernel, which contain no symbolic links.
         if (!realpath(root, bx.root)) refuse("cannot find the volume root", root);
         bx.root_length = strlen(bx.root);
         struct stat st;

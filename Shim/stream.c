@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// stdio. The writes of an ordinary stream happen inside libc, where no symbol leads to us. A stream on a volume
+// stdio. The writes of an ordinary stream happen inside libc, where they cannot be intercepted. A stream on a volume
 // file is therefore a cookie stream on top of a descriptor: whenever libc flushes it (fflush, fclose, a full buffer,
 // exit), the bytes arrive at the same code as any other write, in the right order. A cookie stream has no
 // descriptor as far as libc knows, so fileno is intercepted as well.
@@ -70,7 +70,8 @@ static FILE *stream_on(int fd, const char *mode) {
     return cookie->stream;
 }
 
-// As for `zstd < %p` in PostgreSQL's archive_command. It stays when the descriptor becomes another file, which costs little.
+// Standard streams are replaced for cases like `zstd < %p` in PostgreSQL's archive_command. The replacement stays if
+// the descriptor is reused, which costs little.
 static FILE *originals[3];
 static FILE **standard_stream(int fd) { return fd == STDIN_FILENO ? &stdin : fd == STDOUT_FILENO ? &stdout : &stderr; }
 
@@ -82,7 +83,7 @@ void bx_replace_standard_stream(int fd) {
     *standard_stream(fd) = stream;
 }
 
-// libc cannot open a cookie stream anew, so its own takes its place again.
+// libc cannot reopen a cookie stream, so restore the original standard stream.
 static FILE *reopenable(FILE *stream) {
     for (int fd = 0; fd < 3; fd++) {
         if (!originals[fd] || stream != *standard_stream(fd)) continue;

@@ -53,7 +53,7 @@ int bx_table_insert(uint64_t inode, uint64_t id, uint32_t *slot) {
     return 0;
 }
 
-// The caller keeps the inode alive (an O_PATH descriptor), so nobody can be given it while we remove it.
+// The caller keeps the inode alive (an O_PATH descriptor), so it cannot be reused during the removal.
 void bx_table_remove(uint64_t inode, uint64_t id) {
     uint32_t slot = slot_of(inode);
     if (slot == BX_NO_SLOT || id == 0) return;

@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Staying awake for what is about to happen, where that costs nobody anything. To wake a thread whose processor has gone to sleep
-// takes 20 to 50 us on a virtual machine: more than the rest of a quick flush, or than a client takes for its next request.
+// Spinning for an imminent event when the CPU is otherwise idle. Waking a thread whose CPU has gone to sleep takes 20
+// to 50 us on a virtual machine: longer than the rest of a quick flush, or than a client takes to send its next
+// request.
 #include "shim.h"
 
 #include <sched.h>
 #include <time.h>
 
 #define LIMIT_NANOSECONDS 1000000
-// With a single client, what runs on the processor between two looks is at work for this very wait: the driver, or the client.
+// With a single client, whatever runs between two polls is working towards the awaited event: the driver or the client.
 #define GAP_ALONE_NANOSECONDS 250000
 
-// Waits that sleep at once after one that stayed awake in vain: twice as many each time, so a busy machine hardly ever watches.
-// A thread that is alone meets a slow one now and then, and that says nothing of the next.
+// How many waits skip spinning after a failed spin. The number doubles each time, so a busy machine rarely spins. A
+// lone thread has an occasional slow wait, which says nothing about the next.
 #define REST_ALONE 1u
 #define REST 8u
 
@@ -22,7 +23,7 @@ static int64_t nanoseconds(void) {
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-// Whoever else wants the processor gets it at each yield, and we notice by the clock.
+// Each yield gives the CPU to any other runnable thread, which shows up as a gap on the clock.
 static bool look(int64_t gap, bool (*came)(void *), void *context) {
     const int64_t began = nanoseconds();
     int64_t last = began;

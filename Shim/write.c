@@ -8,7 +8,7 @@
 #include <pthread.h>
 #include <string.h>
 
-// ---- Buffers, one set a thread. A signal handler that writes while its thread does gets a set of its own.
+// ---- Buffers, one set per thread. A signal handler that writes during its thread's write gets its own set.
 
 struct buffers {
     char copy[BX_WRITE_MAX];
@@ -83,7 +83,7 @@ static size_t store(const struct piece *piece) {
     return done;
 }
 
-// Puts the old content back after a failed write. False: the local file no longer is what the volume says.
+// Restores the old content after a failed write. False if the local file no longer matches the volume.
 static bool restore(const struct piece *piece, size_t done) {
     int error = errno;
     bool well = true;
@@ -152,7 +152,7 @@ static void compare(struct piece *piece) {
     }
 }
 
-// The entry for the piece, published; NULL with errno if there is none to be had.
+// Reserves and publishes the piece's entry. NULL with errno on failure.
 static bx_entry *describe(const struct piece *piece) {
     const bx_range *ranges = piece->buffers->ranges;
     bool grows = piece->old < piece->length;
@@ -251,7 +251,7 @@ static void gather(char *to, size_t length, const struct iovec **part, size_t *s
     }
 }
 
-// Back-pressure from a disk that is nearly full. The pause is bounded, for the driver may be waiting for storage.
+// Back-pressure from a nearly full disk. The pause is bounded, because the driver may be waiting for storage.
 static void yield_to_eviction(void) {
     for (int round = 0; round < 10; round++) {
         const uint64_t most = bx_load(&bx.ring->write_bytes_max);
@@ -280,7 +280,7 @@ valid:;
     int saved = errno;
     yield_to_eviction();
     if (append) {
-        // Nobody may append between our look at the size and our write.
+        // Prevents other appends between reading the size and writing.
         bx_lock(0);
         offset = bx_size(fd);
     } else if (!positioned) {
@@ -289,7 +289,7 @@ valid:;
     well = offset >= 0 && (uint64_t)offset + total <= BX_FILE_MAX;
     if (BX_UNLIKELY(!well) && offset >= 0) errno = EFBIG;
     size_t skip = 0;
-    // Who syncs a file after a write does so after the next one too: it is a log.
+    // A file that was synced after its last write is treated as a log: expect a sync after this write too.
     const bool is_log = __atomic_exchange_n(&file->synced, false, __ATOMIC_RELAXED) || file->flags & BX_FD_SYNC;
     while (well && done < total) {
         struct piece piece = {.fd = fd, .file = file, .buffers = buffers, .offset = offset + (off_t)done, .positioned = positioned};
@@ -410,7 +410,7 @@ static bool write_zeros(int fd, off_t from, off_t to) {
     return true;
 }
 
-// As ftruncate, without a hole. The caller has the lock of the old end.
+// Extends the file like ftruncate, but without leaving a hole. The caller holds the range lock of the old end.
 static int grow_by_zeros(int fd, struct bx_fd *file, off_t old, off_t size) {
     if (bx_make_present(fd, file, old & ~(off_t)(BX_HOLE - 1), old & (BX_HOLE - 1), true) != 0) return -1;
     if (write_zeros(fd, old, size)) return 0;
@@ -434,7 +434,7 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
     }
     const off_t old = bx_size(fd);
     if (old < 0) return -1;
-    // A fill in a chunk that is cut off would let the file grow again.
+    // Filling a truncated chunk would extend the file again.
     bx_lock_span(&set, file->inode, (uint64_t)(size < old ? size : old), (uint64_t)old);
     if (bx_failed()) {
         errno = EIO;
@@ -446,7 +446,7 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
             entry->offset = (uint64_t)size;
             bx_publish(entry);
         }
-        // A mount's volume does not hear that the file was cut off, and would fill a new hole with what was there before.
+        // A mount's truncations never reach the volume, so a fetch would fill a new hole with stale content.
         bool fills = size > old && !bx_shipping() && bx_may_have_holes(file);
         status = fills ? grow_by_zeros(fd, file, old, size) : bx_real.ftruncate(fd, size);
         int error = errno;

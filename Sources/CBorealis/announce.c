@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gratuitous ARP (RFC 5227, section 3: an ARP announcement): neighbours that knew another machine by an address learn ours.
+// Gratuitous ARP (RFC 5227, section 3: an ARP announcement): tells neighbours that an address has moved to this
+// machine.
 #define _GNU_SOURCE
 #include "include/cborealis.h"
 

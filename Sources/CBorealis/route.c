@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Ranges of addresses that are all this machine's own, without an interface that has them: what `ip route add local RANGE dev lo` does.
+// Makes an address range local without assigning it to an interface, like `ip route add local RANGE dev lo`.
 #define _GNU_SOURCE
 #include "include/cborealis.h"
 

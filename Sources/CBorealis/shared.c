@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Shared mappings that outlive what they map. Whoever may write to a file may truncate it as well, and who touches a page that is gone
-// gets SIGBUS, which ends the process. Here the mapping becomes zeros of this process's own instead, and the access is repeated.
+// Shared mappings that survive truncation. Any process that can write to a file can truncate it, and touching a
+// truncated page raises a fatal SIGBUS. The handler here replaces the mapping with private zero pages, and the access
+// is retried.
 #define _GNU_SOURCE
 #include "include/cborealis.h"
 

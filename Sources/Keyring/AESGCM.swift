@@ -6,12 +6,12 @@ internal import Synchronization
 
 /// AES-256-GCM under one key, with OpenSSL's libcrypto. Thread-safe.
 ///
-/// Every commit waits for a short text to be sealed. That takes a microsecond or two where the key's schedule is at hand and
-/// nothing is allocated, so contexts are kept from call to call.
+/// Every commit waits for a short message to be sealed. That takes a microsecond or two with a ready key schedule and
+/// no allocation, so contexts are reused.
 final class AESGCM: Sendable {
     static let tagBytes = 16
 
-    /// Whoever has taken it out of `idle` is alone with it.
+    /// Used exclusively by the thread that took it from `idle`.
     private struct Context: @unchecked Sendable { let pointer: OpaquePointer }
 
     let key: SymmetricKey
@@ -76,13 +76,13 @@ final class AESGCM: Sendable {
 }
 
 extension OpaquePointer {
-    /// A new text under the key that the context has.
+    /// Starts a new message under the context's key.
     fileprivate func start(_ nonce: UnsafeRawBufferPointer, isSealing: Bool) -> Bool {
         EVP_CipherInit_ex(
             self, nil, nil, nil, nonce.bindMemory(to: UInt8.self).baseAddress, isSealing ? 1 : 0) == 1
     }
 
-    /// - Parameter output: nil for what is authenticated only
+    /// - Parameter output: nil for additional authenticated data
     fileprivate func update(_ input: UnsafeRawBufferPointer, into output: UnsafeMutableRawPointer?) -> Bool {
         guard input.count > 0 else { return true }
         var written: Int32 = 0
@@ -91,7 +91,7 @@ extension OpaquePointer {
             input.bindMemory(to: UInt8.self).baseAddress, Int32(input.count)) == 1
     }
 
-    /// False if a text that is being opened does not have the tag that was set.
+    /// When decrypting, false if the tag does not match.
     fileprivate func finish() -> Bool {
         var (none, written): (UInt8, Int32) = (0, 0)
         return EVP_CipherFinal_ex(self, &none, &written) == 1

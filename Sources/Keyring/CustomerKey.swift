@@ -2,7 +2,7 @@
 
 internal import Foundation
 
-/// A master key that a customer has made. What may be done to it in which state is as at AWS:
+/// A customer-managed master key. The operations allowed in each state follow AWS:
 /// <https://docs.aws.amazon.com/kms/latest/developerguide/key-state.html>.
 struct CustomerKey: Codable, Sendable {
     static let tagsMax = 50
@@ -22,7 +22,7 @@ struct CustomerKey: Codable, Sendable {
 
     func hasName(_ name: String) -> Bool { id == name || terms.aliases.contains { $0.name == name } }
 
-    /// Throws unless something may be sealed under it, or opened.
+    /// Throws unless the key may be used to seal and open.
     func checkUsable() throws {
         try checkStays()
         guard terms.isEnabled else { throw KeyRefusal(.disabled, "\(id) is disabled") }
@@ -49,7 +49,7 @@ struct CustomerKey: Codable, Sendable {
             terms.isEnabled = false
         case .rotate(let days):
             try checkUsable()
-            // Who asks for the same again does not put it off.
+            // Repeating the same setting does not postpone the next rotation.
             guard days != terms.rotationDays else { return }
             terms.rotationDays = days
             terms.nextRotation = days.map { now + Self.seconds($0) }
@@ -77,9 +77,9 @@ struct CustomerKey: Codable, Sendable {
         key.rotate(isOnDemand: true, now: now)
     }
 
-    /// Makes a new version if its time has come: of a disabled key, when it is enabled again.
+    /// Creates a new version if one is due. A disabled key rotates once it is enabled again.
     ///
-    /// - Returns: whether it has
+    /// - Returns: whether the key was rotated
     mutating func rotateIfDue(now: Date) -> Bool {
         guard let days = terms.rotationDays, let next = terms.nextRotation, next <= now, facts.state == .enabled else {
             return false

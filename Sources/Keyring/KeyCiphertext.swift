@@ -3,10 +3,10 @@
 internal import Crypto
 package import Foundation
 
-/// What a customer has had sealed under a master key, and keeps wherever he likes. ARCHITECTURE.md has the format.
+/// Data sealed under a master key for a customer to store. ARCHITECTURE.md has the format.
 ///
-/// Each has a key of its own, HKDF-SHA256 of the master key's version with a random salt: so there may be any number of them, and
-/// nothing that the region seals under the same master key opens in this way.
+/// Each ciphertext has its own key, derived with HKDF-SHA256 from the master key's version and a random salt. Their
+/// number is therefore unlimited, and nothing that the region seals under the same master key can be opened this way.
 package struct KeyCiphertext {
     private static let magic = Data("BXK1".utf8)
     private static let idBytes = 36
@@ -18,7 +18,7 @@ package struct KeyCiphertext {
     private let salt: Data
     private let box: Data
 
-    /// Nil if it is none.
+    /// Nil if the bytes are not in this format.
     package init?(_ bytes: Data) {
         guard bytes.count > Self.headBytes, bytes.prefix(4) == Self.magic else { return nil }
         func part(_ range: Range<Int>) -> Data { Data(bytes.dropFirst(range.lowerBound).prefix(range.count)) }
@@ -41,7 +41,7 @@ package struct KeyCiphertext {
         return sealed + box
     }
 
-    /// Nil if it was sealed with another context, or has changed since.
+    /// Nil if the context differs or the ciphertext has been modified.
     func open(under master: MasterKey, context: [String: String]) -> Data? {
         guard let material = try? master.key(version), let sealed = try? AES.GCM.SealedBox(combined: box) else {
             return nil
@@ -55,7 +55,7 @@ package struct KeyCiphertext {
             inputKeyMaterial: material, salt: salt, info: Data("ciphertext".utf8), outputByteCount: 32)
     }
 
-    /// Names and values in the order of the names' bytes, each after its length.
+    /// Length-prefixed names and values, sorted bytewise by name.
     private static func bytes(of context: [String: String]) -> Data {
         var data = Data()
         for (name, value) in context.sorted(by: { $0.key.utf8.lexicographicallyPrecedes($1.key.utf8) }) {

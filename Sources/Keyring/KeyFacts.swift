@@ -2,30 +2,30 @@
 
 package import Foundation
 
-/// What a customer has decided of a master key.
+/// A customer's settings for a master key.
 package struct KeyTerms: Codable, Sendable {
     package var description: String
     package var isEnabled = true
-    /// When it may go; nil: it stays.
+    /// When the key may be deleted. Nil if no deletion is scheduled.
     package var deletion: Date?
-    /// From one version to the next; nil: there is a new one only on demand.
+    /// The rotation period. Nil if the key rotates only on demand.
     package var rotationDays: Int?
     package var nextRotation: Date?
     package var tags: [String: String]
-    /// Who may do what with it, in IAM's language, which the API goes by; nil: the one that every key has.
+    /// The key policy in IAM's language, which the API enforces. Nil for the default policy.
     package var policy: String?
     package var aliases: [KeyAlias] = []
 }
 
 /// Another name of a master key.
 package struct KeyAlias: Codable, Sendable {
-    /// `alias/` and more.
+    /// Starts with `alias/`.
     package var name: String
     package var created: Date
     package var changed: Date
 }
 
-/// A master key as it is shown: all but its material.
+/// A master key's metadata, without the key material.
 package struct KeyFacts: Codable, Sendable {
     package enum State: String, Sendable {
         case enabled = "Enabled"
@@ -41,7 +41,7 @@ package struct KeyFacts: Codable, Sendable {
     package var id: String
     package var created: Date
     package var rotations: [Rotation]
-    /// Nil: it is the region's own, which nobody manages.
+    /// Nil for the region's own key, which customers cannot manage.
     package var terms: KeyTerms?
 
     init(_ key: MasterKey, _ terms: KeyTerms?) {

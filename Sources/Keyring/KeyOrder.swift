@@ -2,26 +2,26 @@
 
 package import Foundation
 
-/// What somebody wants of the master keys. Each is named by its id or by an alias.
+/// An operation on master keys. A key is named by its id or by an alias.
 ///
 /// The operations are those of <https://docs.aws.amazon.com/kms/latest/APIReference/API_Operations.html>.
 package enum KeyOrder: Codable, Sendable {
-    /// Nil: all of them.
+    /// Nil describes all keys.
     case describe(String?)
-    /// As `describe`, but refused while nothing may be sealed under it.
+    /// Like `describe`, but refused while the key is unusable.
     case use(String)
     case create(description: String, tags: [String: String], policy: String?)
     case change(String, KeyChange)
     /// Makes a new version.
     case rotate(String)
-    /// A new alias of a key, or one that was another's.
+    /// Creates an alias, or moves one from another key.
     case setAlias(String, of: String, isNew: Bool)
     case removeAlias(String)
     case seal(Data, under: String, context: [String: String])
-    /// Refused if it was sealed under another key than the one that is named, if one is.
+    /// If a key is named, refused unless the data was sealed under it.
     case open(Data, under: String?, context: [String: String])
 
-    /// Whether the keys may be others afterwards.
+    /// Whether the operation may modify the keys.
     package var isChange: Bool {
         switch self {
         case .describe, .use, .seal, .open: false
@@ -33,9 +33,9 @@ package enum KeyOrder: Codable, Sendable {
 package enum KeyChange: Codable, Sendable {
     case enable, disable
     case delete(afterDays: Int)
-    /// Calls a deletion off; the key is disabled then.
+    /// Cancels a deletion and leaves the key disabled.
     case keep
-    /// Nil: no more.
+    /// Nil turns automatic rotation off.
     case rotate(everyDays: Int?)
     case describe(String)
     case tag([String: String])
@@ -44,13 +44,13 @@ package enum KeyChange: Codable, Sendable {
 }
 
 package struct KeyAnswer: Codable, Sendable {
-    /// Those that the order was about; none if an alias was removed.
+    /// The keys that the operation concerned. Empty if an alias was removed.
     package var keys: [KeyFacts]
     /// What was sealed or opened.
     package var data: Data?
 }
 
-/// Why an order is not carried out.
+/// Why an operation was refused.
 package struct KeyRefusal: Error, Codable, Sendable, Equatable, CustomStringConvertible {
     /// AWS's names.
     package enum Kind: String, Codable, Sendable {

@@ -5,7 +5,8 @@ package import Foundation
 
 /// A secret sealed under one version of a master key. Safe to store anywhere: only the provider can open it.
 package struct WrappedKey: Codable, Hashable, Sendable {
-    /// The master key's id: `mk-` and sixteen hexadecimal digits if it is the region's own, a UUID if a customer has made it.
+    /// The master key's id: `mk-` and sixteen hexadecimal digits if it is the region's own, a UUID if a customer has
+    /// made it.
     package var masterKey: String
     /// The version of the master key it is sealed under, from 1.
     package var version: Int
@@ -18,7 +19,7 @@ package struct WrappedKey: Codable, Hashable, Sendable {
         self.sealed = sealed
     }
 
-    /// The master key, if a customer has made it; nil: it is the region's own.
+    /// The master key's id if it is customer-managed. Nil for the region's own key.
     package var customerKey: String? { masterKey.hasPrefix(MasterKeys.ownPrefix) ? nil : masterKey }
 }
 
@@ -31,7 +32,7 @@ package struct WrappedKey: Codable, Hashable, Sendable {
 package protocol KeyProvider: Sendable {
     /// Seals a secret under the newest version of a master key.
     ///
-    /// - Parameter masterKey: its id; nil: the region's own
+    /// - Parameter masterKey: the key's id, or nil for the region's own key
     func wrap(_ secret: SymmetricKey, context: String, under masterKey: String?) throws -> WrappedKey
     /// Opens what `wrap` sealed; throws if the context differs or a byte changed.
     func unwrap(_ key: WrappedKey, context: String) throws -> SymmetricKey

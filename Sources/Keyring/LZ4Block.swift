@@ -3,9 +3,10 @@
 internal import CLZ4
 package import NIOCore
 
-/// LZ4 blocks (lz4.org, block format): what is sealed is compressed first, since what is sealed cannot be compressed.
+/// LZ4 blocks (lz4.org, block format). Data is compressed before it is sealed, because ciphertext does not compress.
 package enum LZ4Block {
-    /// Appends the compressed bytes to `output` and says so, if that makes them shorter by a sixteenth; else appends nothing.
+    /// If compression saves at least a sixteenth, appends the result to `output` and returns true. Otherwise appends
+    /// nothing.
     package static func compress(_ plain: ByteBuffer, into output: inout ByteBuffer) -> Bool {
         let length = plain.readableBytes
         let limit = length - length / 16
@@ -21,7 +22,7 @@ package enum LZ4Block {
         return written > 0
     }
 
-    /// Exactly `length` bytes, or nil if the block is not what `compress` made of so many.
+    /// Nil unless the block decompresses to exactly `length` bytes.
     package static func expand(_ block: ByteBuffer, to length: Int) -> ByteBuffer? {
         var output = ByteBuffer()
         let written = output.writeWithUnsafeMutableBytes(minimumWritableBytes: length) { space in

@@ -7,11 +7,11 @@ internal import Synchronization
 
 /// Master keys in one JSON file that only its owner can read.
 ///
-/// Any number of processes read the file, and one writes it: whoever holds the region's data directory. It is replaced as a whole
-/// (new file, fsync, rename, fsync of the directory), so that a crash leaves the old or the new one. A file that group or others
-/// can read is refused: it may have been copied. `MasterKeys` describes the format.
+/// Any number of processes read the file, but only the one that holds the region's data directory writes it. It is
+/// replaced atomically (new file, fsync, rename, fsync of the directory), so a crash leaves the old or the new one. A
+/// file that group or others can read is refused: it may have been copied. `MasterKeys` describes the format.
 package final class LocalKeyring: KeyProvider {
-    /// What every format has.
+    /// The field common to all formats.
     private struct Head: Decodable { var format: Int }
 
     private let path: String
@@ -52,8 +52,8 @@ package final class LocalKeyring: KeyProvider {
     package func unwrap(_ key: WrappedKey, context: String) throws -> SymmetricKey {
         let master = try keys.withLock { keys in
             if let known = try? keys.material(of: key.masterKey, version: key.version) { return known }
-            // Another process may have made it since this one read the file. An older copy that somebody has put there must not take
-            // the place of what only this process has.
+            // Another process may have created the key since this one read the file. But if the file has been replaced
+            // with an older copy, it must not displace keys that only this process still has.
             let stored = try Self.load(path)
             if stored.hasAll(of: keys) { keys = stored }
             return try stored.material(of: key.masterKey, version: key.version)
@@ -68,7 +68,7 @@ package final class LocalKeyring: KeyProvider {
         }
     }
 
-    /// Whether it opens all that another one opens.
+    /// Whether this key ring can open everything that `other` can.
     package func hasAll(of other: LocalKeyring) -> Bool {
         let theirs = other.keys.withLock { $0 }
         return keys.withLock { $0.hasAll(of: theirs) }
@@ -81,15 +81,15 @@ package final class LocalKeyring: KeyProvider {
 
     // MARK: - Master keys
 
-    /// Does what somebody wants of the keys.
+    /// Performs a key operation.
     ///
-    /// - Throws: `KeyRefusal` for what he can do something about
+    /// - Throws: `KeyRefusal` for errors that the requester can correct
     package func answer(_ order: KeyOrder) throws -> KeyAnswer {
         guard order.isChange else { return try keys.withLock { try $0.answer(order, now: Self.now) } }
         return try change { try $0.answer(order, now: Self.now) }
     }
 
-    /// Why nothing may be sealed or started under a master key; nil: it may.
+    /// Why nothing may be sealed or started under a master key, or nil if the key is usable.
     package func obstacle(to masterKey: String) -> KeyringError? {
         do {
             _ = try answer(.use(masterKey))
@@ -108,7 +108,7 @@ package final class LocalKeyring: KeyProvider {
     /// Makes a new version of the region's own master key and returns its number.
     package func rotate() throws -> Int { try change { $0.rotateOwn(now: Self.now) } }
 
-    /// Makes the new versions of customers' keys whose time has come, and gives the ids of these.
+    /// Rotates the customer keys that are due and returns their ids.
     package func rotateDue() throws -> [String] {
         let isDue = keys.withLock { keys in
             var next = keys
@@ -118,18 +118,18 @@ package final class LocalKeyring: KeyProvider {
         return try change { $0.rotateDue(now: Self.now) }
     }
 
-    /// The keys whose waiting period is over: they are there until they are removed.
+    /// The keys whose waiting period for deletion is over. They remain until `remove` is called.
     package var expired: Set<String> { keys.withLock { $0.expired(now: Self.now) } }
 
-    /// Removes some of these for good, with all that is sealed under them.
+    /// Permanently removes expired keys, which makes everything sealed under them unreadable.
     package func remove(_ expired: Set<String>) throws { try change { $0.remove(expired, now: Self.now) } }
 
     /// Changes the keys and the file, or neither.
     private func change<Result: Sendable>(_ body: (inout MasterKeys) throws -> Result) throws -> Result {
         try keys.withLock { keys in
             var next = keys
-            // A change whose end could not be made durable has left its key in the file, where another process may have read it:
-            // the key stays, and no other one gets its number.
+            // A change whose final fsync failed has left its key in the file, where another process may have read it.
+            // Keep that key, so that its version number is not reused.
             if let stored = try? Self.load(path), stored.hasAll(of: keys) { next = stored }
             let result = try body(&next)
             try Self.save(next, to: path)
@@ -140,7 +140,7 @@ package final class LocalKeyring: KeyProvider {
 
     // MARK: - The file
 
-    /// The file has whole seconds.
+    /// Rounded down, because the file stores whole seconds.
     private static var now: Date { Date(timeIntervalSince1970: Date().timeIntervalSince1970.rounded(.down)) }
 
     private static func load(_ path: String) throws -> MasterKeys {

@@ -11,7 +11,7 @@ struct MasterKey: Codable, Sendable {
         var created: Date
         /// 32 bytes.
         var key: Data
-        /// Whether a customer asked for it; nil: nobody did.
+        /// True if a customer requested the rotation, otherwise nil.
         var isOnDemand: Bool?
     }
 

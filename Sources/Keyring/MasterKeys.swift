@@ -5,10 +5,10 @@ package import Foundation
 
 /// The master keys of a region: its own, which is always there, and those that customers have made.
 ///
-/// A value: whoever keeps it changes a copy, and stores that.
+/// A value type: its owner modifies a copy and then stores it.
 package struct MasterKeys: Sendable {
     static let ownPrefix = "mk-"
-    /// AWS's name of the key that RDS uses where nobody names one.
+    /// AWS's name for the default key of RDS.
     static let ownAlias = "alias/aws/rds"
     private static let customersMax = 100
 
@@ -28,7 +28,7 @@ package struct MasterKeys: Sendable {
         return try key.key(version)
     }
 
-    /// Whether it has every version of every key that another one has.
+    /// Whether this set has every version of every key in `other`.
     func hasAll(of other: MasterKeys) -> Bool { Set(versions).isSuperset(of: other.versions) }
 
     private var versions: [Data] { ([own] + customers.map(\.key)).flatMap(\.versions).map(\.key) }
@@ -40,7 +40,7 @@ package struct MasterKeys: Sendable {
         return own.current
     }
 
-    /// Makes the new versions whose time has come; gives the ids of their keys.
+    /// Rotates the keys that are due and returns their ids.
     package mutating func rotateDue(now: Date) -> [String] {
         customers.indices.filter { customers[$0].rotateIfDue(now: now) }.map { customers[$0].id }
     }
@@ -48,14 +48,14 @@ package struct MasterKeys: Sendable {
     /// The keys whose waiting period is over.
     package func expired(now: Date) -> Set<String> { Set(customers.filter { $0.isExpired(now: now) }.map(\.id)) }
 
-    /// Removes some of these for good, unless somebody keeps them after all.
+    /// Permanently removes expired keys, unless their deletion has since been cancelled.
     package mutating func remove(_ ids: Set<String>, now: Date) {
         customers.removeAll { ids.contains($0.id) && $0.isExpired(now: now) }
     }
 
     // MARK: - Orders
 
-    /// - Throws: `KeyRefusal` for what whoever asks can do something about
+    /// - Throws: `KeyRefusal` for errors that the requester can correct
     package mutating func answer(_ order: KeyOrder, now: Date) throws -> KeyAnswer {
         switch order {
         case .describe(let name):
@@ -96,14 +96,14 @@ package struct MasterKeys: Sendable {
 
     private static func unknown(_ name: String) -> KeyRefusal { KeyRefusal(.notFound, "\(name) is not found") }
 
-    /// Where a customer's key is; nil: it is the region's own.
+    /// The index of a customer key. Nil for the region's own key.
     private func place(of name: String) throws -> Int? {
         if [own.id, Self.ownAlias].contains(name) { return nil }
         guard let place = customers.firstIndex(where: { $0.hasName(name) }) else { throw Self.unknown(name) }
         return place
     }
 
-    /// Where a key is that customers manage, and seal under.
+    /// The index of a customer key. Throws for the region's own key, which customers cannot manage or seal under.
     private func managed(_ name: String) throws -> Int {
         guard let place = try place(of: name) else {
             throw KeyRefusal(.denied, "\(name) is the region's own: nobody else manages it, or seals under it")
@@ -128,7 +128,7 @@ package struct MasterKeys: Sendable {
         return KeyAnswer(keys: [customers[place].facts])
     }
 
-    /// Gives it back if there was one.
+    /// Returns the removed alias, if it existed.
     private mutating func removeAlias(_ name: String) -> KeyAlias? {
         for place in customers.indices {
             guard let index = customers[place].terms.aliases.firstIndex(where: { $0.name == name }) else { continue }
@@ -153,8 +153,9 @@ package struct MasterKeys: Sendable {
     }
 }
 
-/// Without customers' keys it is format 1, which older programs read: `{"format", "id", "current", "versions": [{"version", "created",
-/// "key"}]}`, with the region's own key. Format 2 has `customers` besides: a key likewise and its `terms` each.
+/// Without customer keys, the file uses format 1, which older programs can read. It holds the region's own key:
+/// `{"format", "id", "current", "versions": [{"version", "created", "key"}]}`.
+/// Format 2 adds `customers`, each with a key of the same shape and its `terms`.
 extension MasterKeys: Codable {
     static let format = 2
 

@@ -3,15 +3,15 @@
 package import Foundation
 internal import Glibc
 
-/// Files that replace themselves as a whole and that, by default, only their owner can read.
+/// Files that are replaced atomically and that, by default, only their owner can read.
 package enum PrivateFile {
     /// Writes a new file beside `path`, makes it durable, renames it over `path` and makes that durable.
     ///
     /// - Parameter mode: permission bits; the umask does not apply
-    /// - Throws: also if only the last step fails: `path` is the new file then, and may be the old one after a power failure
+    /// - Throws: even if only the last step fails. `path` is then the new file, but may revert after a power failure.
     package static func write(_ data: Data, to path: String, mode: mode_t = 0o600) throws {
         let parent = (path as NSString).deletingLastPathComponent
-        // Before anything is replaced.
+        // Opened first, so that a failure to open it replaces nothing.
         let directory = open(parent.isEmpty ? "." : parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard directory >= 0 else { throw failure("write \(path)") }
         defer { close(directory) }

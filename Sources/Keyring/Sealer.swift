@@ -9,15 +9,15 @@ package typealias DataKey = SymmetricKey
 
 /// AES-256-GCM under keys derived from a volume's data key.
 ///
-/// Every use has a key of its own, so that nonces cannot meet: HKDF-SHA256 of the data key with the purpose as info. A
+/// Each purpose has its own key, so that nonces cannot collide: HKDF-SHA256 of the data key with the purpose as info. A
 /// nonce is twelve bytes, chosen by the caller to be unique for the purpose: a log part uses (volume epoch, end LSN), a
 /// layer chunk (layer number, chunk number).
 ///
-/// Such nonces follow from what is on the disk. Where a data directory is copied and both are run, they are given twice, for
-/// different texts; so whoever seals does it with a salt of his own.
+/// These nonces derive from on-disk state. If a data directory is copied and both copies run, they reuse nonces for
+/// different plaintexts. Each caller therefore seals with its own salt.
 package struct Sealer: Sendable {
     package static let tagBytes = AESGCM.tagBytes
-    /// Bytes of a salt where it is stored, little-endian.
+    /// The size of a stored salt, which is little-endian.
     package static let saltBytes = 8
     private let cipher: AESGCM
 

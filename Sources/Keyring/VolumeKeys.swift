@@ -18,7 +18,7 @@ package final class VolumeKeys: VolumeKeySource {
     private let plain = Mutex<[VolumeID: SymmetricKey]>([:])
     private let later: @Sendable (VolumeID) -> WrappedKey?
 
-    /// - Parameter later: looks for one that has come since, and that nobody has added
+    /// - Parameter later: looks up a key that was created after initialization and not passed to `add`
     package init(
         provider: any KeyProvider, wrapped: [VolumeID: WrappedKey],
         later: @escaping @Sendable (VolumeID) -> WrappedKey? = { _ in nil }
@@ -28,7 +28,7 @@ package final class VolumeKeys: VolumeKeySource {
         self.wrapped = Mutex(wrapped)
     }
 
-    /// Takes the key of a volume that was made since the process started. A key that is known stays.
+    /// Adds the key of a volume created since the process started. Never replaces a known key.
     package func add(_ key: WrappedKey, of volume: VolumeID) {
         wrapped.withLock { if $0[volume] == nil { $0[volume] = key } }
     }

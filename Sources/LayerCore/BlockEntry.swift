@@ -32,7 +32,8 @@ public struct BlockEntry: Sendable {
 
     public var isBase: Bool { flags & Self.base != 0 }
 
-    /// The entry at `offset` of a chunk's readable bytes; nil at the end. Checks all lengths, so that applying cannot trap.
+    /// The entry at `offset` of a chunk's readable bytes; nil at the end. Checks all lengths, so that applying cannot
+    /// trap.
     public static func read(_ chunk: ByteBuffer, at offset: Int) throws(LayerCoreError) -> BlockEntry? {
         let left = chunk.readableBytes - offset
         if left == 0 { return nil }
@@ -47,7 +48,7 @@ public struct BlockEntry: Sendable {
             bytes: bytes)
     }
 
-    /// Calls `body` with the entries whose keys are in the range, in order; the others cost a look at their heads.
+    /// Calls `body` with the entries whose keys are in the range, in order; for the others, only the head is read.
     public static func scan(
         _ chunk: ByteBuffer, _ range: ClosedRange<BlockKey>, _ body: (BlockEntry) -> Void
     ) throws(LayerCoreError) {
@@ -107,7 +108,7 @@ public struct BlockEntry: Sendable {
         write(key, lsn, content, runs: content.nonZeroRuns, flags: base, to: &buffer)
     }
 
-    /// What was touched of the overlay; a base entry if that is all of it.
+    /// Writes the overlay's touched bytes, as a base entry if they cover the block.
     public static func writeTouched(_ key: BlockKey, _ lsn: LSN, _ content: BlockOverlay, to buffer: inout ByteBuffer) {
         if content.isWhollyTouched { return writeBase(key, lsn, content, to: &buffer) }
         write(key, lsn, content, runs: content.touchedRuns, flags: 0, to: &buffer)

@@ -25,7 +25,8 @@ public struct BlockKey: Hashable, Comparable, Sendable, CustomStringConvertible 
         a.file.value != b.file.value ? a.file.value < b.file.value : a.block < b.block
     }
 
-    // Written out: the synthesized ones call into another module for each field, and sorting a layer makes millions.
+    // Hand-written: the synthesized versions call into another module for each field, and sorting a layer makes
+    // millions of calls.
     @inlinable
     public static func == (a: BlockKey, b: BlockKey) -> Bool { a.file.value == b.file.value && a.block == b.block }
 
@@ -35,13 +36,13 @@ public struct BlockKey: Hashable, Comparable, Sendable, CustomStringConvertible 
         hasher.combine(block)
     }
 
-    /// The next key; of the highest, itself.
+    /// The next key, saturating at the highest.
     public var successor: BlockKey {
         if block < .max { return BlockKey(file: file, block: block + 1) }
         return file.value < .max ? BlockKey(file: FileID(file.value + 1), block: 0) : self
     }
 
-    /// The key before; of the lowest, itself.
+    /// The previous key, saturating at the lowest.
     public var predecessor: BlockKey {
         if block > 0 { return BlockKey(file: file, block: block - 1) }
         return file.value > 0 ? BlockKey(file: FileID(file.value - 1), block: .max) : self
@@ -50,7 +51,7 @@ public struct BlockKey: Hashable, Comparable, Sendable, CustomStringConvertible 
     public var description: String { "\(file)/\(block)" }
 }
 
-/// What goes wrong while layers are read, in the words of whoever has to react.
+/// Errors from reading layers, classified by how the caller must react.
 public enum LayerCoreError: Error, Hashable, Sendable {
     /// Log records that do not decode; a batch is authenticated before it gets here, so the driver wrote them so.
     case badRecord(RecordTrouble)

@@ -2,12 +2,12 @@
 
 public import NIOCore
 
-/// One block being put together: its bytes, and which of them anything was applied to.
+/// A block being reconstructed: its bytes, and which of them have been written.
 ///
 /// Starts as zeros that nothing touched. The one place where versions are applied, for reads and compaction alike.
 public struct BlockOverlay {
     private var bytes: [UInt8]
-    /// One bit a byte.
+    /// One bit per byte.
     private var touched: [UInt64]
     /// Whether `touched` is kept; reads do without.
     private let tracks: Bool
@@ -23,7 +23,7 @@ public struct BlockOverlay {
         for i in touched.indices { touched[i] = 0 }
     }
 
-    /// Bytes [`at`, `at + source.count`) become `source`. What lies outside of the block is our own bug.
+    /// Bytes [`at`, `at + source.count`) become `source`. The range must lie within the block.
     public mutating func apply(at: Int, _ source: UnsafeRawBufferPointer) {
         precondition(at >= 0 && at + source.count <= BlockKey.blockBytes)
         bytes.withUnsafeMutableBytes { UnsafeMutableRawBufferPointer(rebasing: $0[at...]).copyMemory(from: source) }

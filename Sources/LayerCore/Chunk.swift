@@ -19,8 +19,8 @@ public enum ChunkKind: UInt8, Sendable, CaseIterable {
 
 /// A chunk before it is sealed, or after it was opened.
 public struct PlainChunk: Sendable {
-    /// Chunks are cut at about this size; one with a single large entry may be longer. With a whole block on top it is still
-    /// under 64 KiB, which matters because a `ByteBuffer` rounds its capacity up to a power of two.
+    /// Chunks are cut at about this size; one with a single large entry may be longer. With a whole block on top it is
+    /// still under 64 KiB, which matters because a `ByteBuffer` rounds its capacity up to a power of two.
     public static let target = 55 << 10
     /// No chunk is longer: the target, and the longest record or entry on top.
     public static let longest = 8 << 20
@@ -81,9 +81,9 @@ public struct Chunker {
 
 /// A wall-clock time and the log position it belongs to: what comes before was written before that moment.
 ///
-/// What comes after, up to the next point, was written within `spacing` of it, and a moment that a batch took to be gathered. A writer
-/// stamps a batch when the last stamp is older than that, and the position is where the batch begins. Where a clock has been put back,
-/// the next point's time is earlier.
+/// Records up to the next point were written within `spacing` of this one, plus the time taken to gather a batch. A
+/// writer stamps a batch when the last stamp is older than `spacing`; the position is the batch's start. If the clock
+/// was set back, the next point has an earlier time.
 ///
 /// In a chunk: u64 microseconds since 1970, u64 LSN, little-endian, ascending by LSN.
 public struct TimelinePoint: Hashable, Sendable {

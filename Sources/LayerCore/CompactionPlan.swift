@@ -10,15 +10,15 @@ public struct CompactionLimits: Hashable, Sendable {
     public var deltaBytes: UInt64 = 32 << 20
     /// An image file is closed at about this length.
     public var imageBytes: UInt64 = 128 << 20
-    /// More deltas than this are put together.
+    /// Deltas are merged when there are more than this.
     public var deltas = 24
-    /// Up to so many, nothing is compacted while the writer is busy.
+    /// With up to this many deltas, nothing is compacted while the writer is busy.
     public var deltasWhileBusy = 48
-    /// How many deltas one step puts together at the most.
+    /// The most deltas that one step merges.
     public var mergeWidth = 12
-    /// This many bytes of deltas, and half as many as there are of images, make a new round of images.
+    /// A round of images is due when the deltas exceed both this many bytes and half the size of the images.
     public var roundBytes: UInt64 = 1 << 30
-    /// This many bytes of records of the namespace make a snapshot of it, and of times a round.
+    /// This many bytes of namespace records trigger a snapshot; this many bytes of timestamps trigger a round.
     public var recordBytes: UInt64 = 8 << 20
 
     public init() {}
@@ -26,20 +26,20 @@ public struct CompactionLimits: Hashable, Sendable {
 
 /// What to compact next: a pure function of the layers, the horizon and the pins.
 ///
-/// Images are made anew in *rounds*. A round has a target, the end of a delta at or below the horizon; each step brings a
-/// run of neighbouring images up to it (those that deltas say nothing new about are just noted to reach it); when all have
-/// arrived, the deltas up to the target are dropped. Between rounds, small deltas are put together so that a read has few
-/// to look through. A round is due when deltas have become many or long, or have said that much is gone, as of a table that was
-/// dropped. One that was interrupted goes on by itself: it is seen from the images' `through`.
+/// Images are rebuilt in *rounds*. A round has a target, the end of a delta at or below the horizon; each step brings a
+/// run of neighbouring images up to it (unchanged images are only marked as reaching it); when all have arrived, the
+/// deltas up to the target are dropped. Between rounds, small deltas are merged so that a read has few to look through.
+/// A round is due when deltas have become numerous or large, or delete much data, as when a table is dropped. An
+/// interrupted round resumes automatically, based on the images' `through`.
 public struct CompactionPlan: Sendable {
     public enum Step: Hashable, Sendable {
         case none
-        /// Make new images of these neighbouring ones (one may be `LayerDescriptor.nothing`), readable at `points`, the last
-        /// of which is the target.
+        /// Make new images of these neighbouring ones (one may be `LayerDescriptor.nothing`), readable at `points`, the
+        /// last of which is the target.
         case image(run: [LayerDescriptor], points: [LSN])
         /// Every image reaches the target: drop the deltas up to it.
         case retire(target: LSN, points: [LSN])
-        /// Put these neighbouring deltas together.
+        /// Merge these neighbouring deltas.
         case merge([LayerDescriptor], points: [LSN])
     }
 
@@ -113,18 +113,19 @@ public struct CompactionPlan: Sendable {
             force || deltaBytes > max(limits.roundBytes, imageBytes / 2)
             || (ready.count > limits.deltas && deltaBytes >= imageBytes / 8)
         if isDue { return target }
-        // An engine removes its log all the time: that alone is not to make rounds more frequent, unless they cost next to nothing.
+        // An engine deletes its log files constantly. That alone should not make rounds more frequent, unless they are
+        // nearly free.
         let gone = try goneBytes(target)
         return gone > max(limits.roundBytes / 2, imageBytes / 4) || gone > (imageBytes + deltaBytes) / 8 * 7
             ? target : nil
     }
 
-    /// The run of neighbouring deltas to put together, if there are too many.
+    /// The run of neighbouring deltas to merge, if there are too many.
     ///
-    /// The one with the fewest bytes for the square of how many layers fewer there are. By bytes alone, a large layer would be written
-    /// again and again together with the few small ones that have come after it. (Simulated over 32 GB of log, what is cut is written 1.3
-    /// to 1.9 times more; by bytes alone it was 4 to 7 times.) A run that ends above the horizon and begins below is the last
-    /// choice: as one layer, it could not be a round's target for longer.
+    /// Picks the run that minimizes bytes / (layers eliminated)². By bytes alone, a large layer would be written again
+    /// and again together with the few small ones that have come after it. (Simulated over 32 GB of log, what is cut is
+    /// written 1.3 to 1.9 times more; by bytes alone it was 4 to 7 times.) A run that ends above the horizon and begins
+    /// below is the last choice: as one layer, it would take longer to become a round's target.
     private static func merge(
         _ deltas: [LayerDescriptor], _ horizon: LSN, _ pins: [LSN], _ limits: CompactionLimits
     ) -> Step {
@@ -133,8 +134,8 @@ public struct CompactionPlan: Sendable {
         for first in deltas.indices {
             var bytes = deltas[first].bytes
             for last in deltas.indices[(first + 1)...].prefix(limits.mergeWidth - 1) {
-                // Together with what was put together for a later horizon, LSNs before that would be lost that can be read now. (After
-                // a restart the horizon is behind for a while.)
+                // Including a delta that was merged for a later horizon would lose earlier LSNs that are still
+                // readable. (After a restart the horizon is behind for a while.)
                 if deltas[last].points.last ?? .zero > horizon { break }
                 bytes += deltas[last].bytes
                 let straddles = deltas[first].end <= horizon && deltas[last].end > horizon

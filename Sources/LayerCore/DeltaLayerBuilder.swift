@@ -6,8 +6,8 @@ public import VolumeModel
 
 /// Turns the payloads of consecutive batches into the chunks of a delta layer.
 ///
-/// What records do to blocks is sorted by key and LSN; tombstones by file and LSN; namespace records and timestamps stay in
-/// log order. Holds references to the payloads and their `BatchScan`, no copies, until it is done.
+/// What records do to blocks is sorted by key and LSN; tombstones by file and LSN; namespace records and timestamps
+/// stay in log order. Holds references to the payloads and their `BatchScan`, no copies, until it is done.
 public struct DeltaLayerBuilder {
     /// An entry with more ranges than this is stored as its disjoint runs.
     private static let rangesMax = 512
@@ -42,7 +42,8 @@ public struct DeltaLayerBuilder {
         timed = scan.others.count
     }
 
-    /// Emits all chunks, in the order in which a layer holds them; none if the batches say nothing. O(n log n).
+    /// Emits all chunks, in the order in which a layer holds them; none if the batches contain nothing to store. O(n
+    /// log n).
     /// - Returns: first and last key of the entries; nil if there are none
     public consuming func build(_ emit: (PlainChunk) throws -> Void) throws -> ClosedRange<BlockKey>? {
         let records = scan.others.filter { $0.kind != .timestamp && $0.kind != .marker }

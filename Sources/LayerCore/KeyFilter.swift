@@ -5,8 +5,8 @@ internal import VolumeModel
 
 /// Which blocks a chunk of entries may have a version of, in two bytes a block.
 ///
-/// Under random updates one chunk of a delta spans thousands of blocks and holds a few hundred of them. Without a filter, a read
-/// decrypts and decompresses a chunk of every delta, mostly to find nothing.
+/// Under random updates one chunk of a delta spans thousands of blocks and holds a few hundred of them. Without a
+/// filter, a read decrypts and decompresses a chunk of every delta, mostly to find nothing.
 ///
 /// A blocked Bloom filter: a key sets four bits of one word. No false negatives; about one false positive in 200 keys.
 public struct KeyFilter: Sendable {

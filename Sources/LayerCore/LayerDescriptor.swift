@@ -19,7 +19,7 @@ public enum LayerKind: UInt8, Sendable {
 /// - every LSN from `end` on, together with the deltas above `through`, and
 /// - the LSNs in `points`, alone.
 ///
-/// A delta that was put together of others, too, answers the LSNs in `points` only, and all from the last of them on.
+/// A merged delta likewise answers only the LSNs in `points`, and every LSN from the last of them on.
 public struct LayerDescriptor: Hashable, Sendable {
     /// Unique in the segment, never reused.
     public var number: UInt32
@@ -28,7 +28,7 @@ public struct LayerDescriptor: Hashable, Sendable {
     public var start: LSN
     /// Image: the LSN it was made at.
     public var end: LSN
-    /// Image: deltas up to here have nothing more to say about its key range; `end` or later. Otherwise equal to `end`.
+    /// Image: deltas up to here have no further changes in its key range; `end` or later. Otherwise equal to `end`.
     public var through: LSN
     /// Image: the keys it is responsible for, both ends included. Delta: first and last key of its entries.
     public var first: BlockKey
@@ -56,20 +56,20 @@ public struct LayerDescriptor: Hashable, Sendable {
     /// The image of everything before the first record: no file behind it.
     public static let nothing = LayerDescriptor(number: 0, kind: .image, start: .zero, end: .zero)
 
-    /// Whether it can be read at an LSN, or (delta) has nothing to say there.
+    /// Whether the layer can be read at an LSN, or is a delta that is irrelevant there.
     public func answers(_ lsn: LSN) -> Bool {
         let isWhole = kind == .delta ? lsn <= start || lsn >= points.last ?? .zero : lsn >= end
         return isWhole || points.contains(lsn)
     }
 
-    /// Whether it answers all that another layer does, of the same group and any node: what a layer holds follows from the log, and from
-    /// where it was cut and merged.
+    /// Whether this layer can serve every read that `other` can, a layer of the same group on any node. A layer's
+    /// content is determined by the log and by where it was cut and merged.
     public func covers(_ other: LayerDescriptor) -> Bool {
         kind == other.kind && start == other.start && end == other.end && first == other.first && last == other.last
             && (kind != .delta || points.last == other.points.last) && other.points.allSatisfy { points.contains($0) }
     }
 
-    /// The points of a delta that neighbouring ones become when versions between two of `points` are put together.
+    /// The points of the delta that results from merging `run`, coalescing the versions between adjacent `points`.
     ///
     /// - Parameter points: ascending; from the last one on, every version is kept
     public static func points(merging run: [LayerDescriptor], at points: [LSN]) -> [LSN] {
@@ -87,7 +87,7 @@ public struct LayerDescriptor: Hashable, Sendable {
 extension [LayerDescriptor] {
     /// Whether a segment that consists of these layers can be read at an LSN.
     ///
-    /// - Parameter retired: deltas up to here are gone, and with them what they said of names
+    /// - Parameter retired: deltas up to here are gone, and with them their namespace records
     public func answer(_ lsn: LSN, in group: GroupID, retired: LSN) -> Bool {
         let isNamed = lsn >= retired || group != .namespace || contains { $0.kind == .namespace && $0.end == lsn }
         return isNamed && allSatisfy { $0.kind == .namespace || $0.answers(lsn) }

@@ -22,7 +22,7 @@ extension LayerMap {
         let keys = head.first...tail.last
         let old = listed(run)
         let deltas = deltas.filter { $0.layer.end > head.through && $0.layer.start < target }
-        // A pin that these cannot be read at any more is lost already.
+        // A pin at which the sources are no longer readable is already lost.
         let sources = run + deltas.map(\.layer)
         let pins = points.dropLast().filter { point in sources.allSatisfy { $0.answers(point) } }
         var merge = LayerMerge(

@@ -10,7 +10,7 @@ extension LayerMap {
     ///   - batches: the group's parts in order; those that the layers have already are skipped
     ///   - upTo: the LSN that the group is complete to
     ///   - finish: ends the delta whose chunks were emitted; the descriptor lacks its number and bytes
-    /// - Returns: where the map stands once it lists them
+    /// - Returns: the map's position once it lists the new deltas
     /// - Throws: `brokenChain`, `badRecord`
     public func writeDeltas(
         of batches: [(BatchHeader, ByteBuffer)], upTo: LSN, deltaBytes: UInt64, emit: (PlainChunk) -> Void,

@@ -25,9 +25,9 @@ private struct BlocksRead<File: AnyObject & Sendable> {
     let range: Range<UInt64>
     let lsn: LSN
     let set: LayerMap<File>
-    /// One a block.
+    /// One per block.
     var histories: [BlockHistory]
-    /// Deltas up to here have nothing to say of the block; nil if the image alone answers.
+    /// Per block, the LSN up to which deltas are irrelevant; nil if the image alone answers.
     var deltasAfter: [LSN?]
 
     init(file: FileID, range: Range<UInt64>, lsn: LSN, set: LayerMap<File>) {
@@ -62,7 +62,7 @@ private struct BlocksRead<File: AnyObject & Sendable> {
 
     var isComplete: Bool { histories.allSatisfy(\.isComplete) }
 
-    /// Whether what a delta says at an LSN matters to a block.
+    /// Whether a delta's version at an LSN matters to a block.
     private func isOpen(_ place: Int, at version: LSN) -> Bool {
         !histories[place].isComplete && deltasAfter[place].map { version > $0 } ?? false
     }
@@ -71,7 +71,7 @@ private struct BlocksRead<File: AnyObject & Sendable> {
         // Most deltas have nothing, and cost no allocation.
         var found = [[BlockVersion]](repeating: [], count: histories.count)
         for live in set.deltas.reversed() where live.layer.start < lsn {
-            // Those that follow end earlier still.
+            // The remaining deltas end even earlier.
             guard histories.indices.contains(where: { isOpen($0, at: live.layer.end) }) else { return }
             guard live.layer.answers(lsn) else { throw LayerCoreError.notRetained(lsn) }
             try reader.scan(live, keys) { entry in

@@ -2,11 +2,12 @@
 
 public import VolumeModel
 
-/// The layers of a segment at one moment. A value: whoever reads keeps the one it began with.
+/// The layers of a segment at one moment. A value type: a reader keeps the map that it began with.
 ///
-/// `File` holds a layer's chunks: on disk in a storage node, in memory in the simulator. Only a `LayerReader` looks into it.
+/// `File` holds a layer's chunks: on disk in a storage node, in memory in the simulator. Only a `LayerReader` looks
+/// into it.
 public struct LayerMap<File: AnyObject & Sendable>: Sendable {
-    /// A layer that counts, and its file.
+    /// A live layer and its file.
     public struct Listed: Sendable {
         public var layer: LayerDescriptor
         public var file: File
@@ -27,7 +28,7 @@ public struct LayerMap<File: AnyObject & Sendable>: Sendable {
     public var previousEnd = LSN.zero
     public var retiredLSN = LSN.zero
     public var timelineBase: TimelinePoint?
-    /// Volumes whose files some of the layers may be.
+    /// Volumes whose layer files this segment may share.
     public var origins: [VolumeID] = []
 
     public init() {}
@@ -52,7 +53,7 @@ public struct LayerMap<File: AnyObject & Sendable>: Sendable {
         namespaces.removeAll { numbers.contains($0.layer.number) }
     }
 
-    /// Images about which the deltas up to an LSN say nothing new.
+    /// Advances `through` for images that the deltas up to `target` do not change.
     public mutating func note(advanced numbers: Set<UInt32>, through target: LSN) {
         for index in images.indices where numbers.contains(images[index].layer.number) {
             images[index].layer.through = target

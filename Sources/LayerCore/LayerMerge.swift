@@ -33,7 +33,7 @@ public struct LayerMerge {
         self.through = through
     }
 
-    /// The next block; nil at the end. A block that only tombstones concern does not come: it is zeros.
+    /// The next block; nil at the end. Blocks with only tombstones are skipped, since they are zeros.
     public mutating func next() throws -> Group? {
         var lowest = image?.entry?.key
         for cursor in cursors {
@@ -67,9 +67,9 @@ public struct LayerMerge {
 /// Makes the chunks of an image from merged blocks.
 ///
 /// The image can be read at its *points*, ascending; the last is the LSN it is made at. Between two neighbouring points
-/// nobody can tell one version of a block from the next, so a block gets one entry at most a point: its content there,
-/// under the LSN of the last version at or below the point. A block that is zeros gets none, unless it was not zero at an
-/// earlier point.
+/// no read can tell one version of a block from the next, so a block gets at most one entry per point: its content
+/// there, under the LSN of the last version at or below the point. A block that is zeros gets none, unless it was not
+/// zero at an earlier point.
 public struct ImageLayerBuilder {
     private let points: [LSN]
     private var chunker = Chunker(.entries)
@@ -108,15 +108,14 @@ public struct ImageLayerBuilder {
         }
     }
 
-    /// Ends the chunk that is being filled: before the file ends.
+    /// Emits the partly filled chunk. Call this before finishing the file.
     public mutating func flush(_ emit: (PlainChunk) throws -> Void) throws { try chunker.flush(emit) }
 }
 
 /// Makes the entry chunks of one delta from those of several.
 ///
-/// Versions of a block are put together where nobody can tell them apart: between neighbouring points, at or below the
-/// last point. Above it every LSN can be asked for, and nothing is touched. A tombstone keeps what lies on its two sides
-/// apart.
+/// Versions of a block are coalesced where no read can tell them apart: between neighbouring points, up to the last
+/// point. Above it any LSN may be read, so all versions are kept. Versions are never coalesced across a tombstone.
 public struct DeltaThinner {
     private let points: [LSN]
     private var chunker = Chunker(.entries)

@@ -2,7 +2,7 @@
 
 public import VolumeModel
 
-/// Looks into the files of a `LayerMap`, on behalf of reads and compaction. What it throws reaches their caller unchanged.
+/// Reads the files of a `LayerMap` for reads and compaction. Its errors propagate unchanged.
 public protocol LayerReader<File> {
     associatedtype File: AnyObject & Sendable
 

@@ -2,10 +2,10 @@
 
 public import VolumeModel
 
-/// Old LSNs that somebody still reads at: what `CompactionPlan` must keep readable besides the recent history.
+/// Old LSNs that are still being read: what `CompactionPlan` must keep readable besides the recent history.
 ///
-/// Each is held under a lease, so that a holder that dies does not hold it for ever; a holder that lives renews in time. Times
-/// are the caller's monotonic nanoseconds.
+/// Each is held under a lease, so that a holder that dies does not hold it for ever; a holder that lives renews in
+/// time. Times are the caller's monotonic nanoseconds.
 public struct ReadPins: Sendable {
     /// The longest lease, nanoseconds, and the most holders. To compare all copies of a volume may take a day.
     public static let leaseMax: Int64 = 86_400_000_000_000

@@ -7,18 +7,18 @@ public import VolumeModel
 
 /// The batches of one protection group that are journaled but not in layers yet, and what they do to blocks.
 ///
-/// Appending only keeps the payload; records are decoded when a lookup first needs them, once for all nodes that share the
-/// index (the payloads that a host's nodes hold are the same). Batches may arrive in any order and twice.
+/// Appending only keeps the payload; records are decoded when a lookup first needs them, once for all nodes that share
+/// the index (the payloads that a host's nodes hold are the same). Batches may arrive in any order and twice.
 ///
-/// A read looks here first and into the layers after, and a batch is dropped only after the layers have it: so no moment
-/// exists at which a batch is in neither.
+/// A read looks here first and into the layers after, and a batch is dropped only after the layers have it: so no
+/// moment exists at which a batch is in neither.
 ///
-/// Thread-safe. Bounded by whoever appends: a storage node cuts a layer before its tail grows too long.
+/// Thread-safe. Bounded by the caller: a storage node cuts a layer before its tail grows too long.
 public final class TailIndex: Sendable {
     fileprivate struct Batch {
         var header: BatchHeader
         var payload: ByteBuffer
-        /// What the batch does, once a lookup has asked; its key in `State.indexed`.
+        /// The batch's key in `State.indexed`, once a lookup has indexed it.
         var number: UInt64?
     }
 
@@ -91,7 +91,7 @@ public final class TailIndex: Sendable {
         }
     }
 
-    /// What was dropped so far: the layers of whoever reads reach at least here.
+    /// The LSN up to which batches were dropped. A reader's layers must reach at least this far.
     public var dropped: LSN { state.withLock { $0.dropped } }
 
     // MARK: - Lookups
@@ -126,7 +126,8 @@ public final class TailIndex: Sendable {
 extension TailIndex.State {
     fileprivate func firstBatch(endingAfter lsn: LSN) -> Int { batches.partitioningIndex { $0.header.end > lsn } }
 
-    /// Takes batches out of the index, which are all that end at or below `lsn`; O(what they and their blocks' lists hold).
+    /// Unindexes `gone`, which must be all the batches that end at or below `lsn`. Linear in their size and in their
+    /// blocks' version lists.
     fileprivate mutating func forget(_ gone: [TailIndex.Batch], upTo lsn: LSN) {
         var keys: Set<BlockKey> = []
         var files: Set<FileID> = []
@@ -187,7 +188,7 @@ extension TailIndex.State {
         unindexed -= 1
     }
 
-    /// At its place by LSN: nearly always the end.
+    /// Inserts in LSN order, nearly always at the end.
     private mutating func insert(_ version: TailIndex.Version, _ key: BlockKey) {
         var at = versions[key]?.count ?? 0
         while at > 0, let lsn = versions[key]?[at - 1].lsn, lsn.value > version.lsn.value { at -= 1 }

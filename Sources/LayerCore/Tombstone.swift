@@ -5,8 +5,8 @@ public import VolumeModel
 
 /// From `lsn` on, bytes [`from`, `to`) of a file are zero until written again.
 ///
-/// A long zero range or the end of a file is one of these rather than a version of every block. `to` = `UInt64.max` means
-/// to the end of time; `drop` is [0, end of time).
+/// A long zero range or the end of a file is one of these rather than a version of every block. `to` = `UInt64.max`
+/// means unbounded; `drop` is [0, `endless`).
 ///
 /// In a layer's chunk: four u64 (file, from, to, lsn), little-endian, ordered by file, then LSN.
 public struct Tombstone: Hashable, Sendable {

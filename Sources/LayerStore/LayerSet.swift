@@ -8,7 +8,7 @@ typealias LayerSet = LayerMap<LayerFile>
 typealias LiveLayer = LayerSet.Listed
 
 extension LayerMap.Listed where File == LayerFile {
-    /// To be called before its index is relied on: that of a layer that could not be opened is empty, as if it held nothing.
+    /// Call this before relying on the index: a layer that failed to open has an empty index, as if it held nothing.
     /// - Throws: `damaged`
     func checkWhole() throws(LayerStoreError) {
         if let what = file.damage { throw .damaged(layer: layer.number, chunk: nil, what: what) }
@@ -16,7 +16,7 @@ extension LayerMap.Listed where File == LayerFile {
 }
 
 extension [LiveLayer] {
-    /// What their chunks of a kind take on disk.
+    /// The size on disk of the layers' chunks of one kind.
     func bytes(of kind: ChunkKind) -> UInt64 {
         reduce(0) { sum, live in live.file.rows[live.file.chunks(of: kind)].reduce(sum) { $0 + UInt64($1.length) } }
     }

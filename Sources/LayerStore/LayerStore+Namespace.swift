@@ -10,7 +10,7 @@ package import VolumeModel
 extension LayerStore {
     /// The namespace as of an LSN; group 0 only (other groups have none).
     ///
-    /// The nearest snapshot at or below, and the records after it. What the layers say at their newest is kept decoded.
+    /// Uses the nearest snapshot at or below, and the records after it. The namespace at the layered LSN is cached.
     /// - Throws: `notRetained`, `damaged`, `badRecord`
     package func namespace(at lsn: LSN, tail: TailIndex) throws -> Namespace {
         let batches = tail.batches(after: .zero, through: LSN(.max))
@@ -79,13 +79,15 @@ extension LayerStore {
 
     /// Wall-clock times and their LSNs, in the order of the log; the first at or below the retired LSN.
     ///
-    /// From the layers; the tail's timestamps follow. O(points), and there is one for each second in which something was written.
+    /// From the layers; the tail's timestamps follow. O(points), and there is one for each second in which something
+    /// was written.
     ///
-    /// - Parameter lsn: only a stretch that has the first point from there on, and the one before it; nil: all
+    /// - Parameter lsn: limits the result to a range that includes the first point at or after it and the point before;
+    ///   nil for all points
     package func timeline(tail: TailIndex, around lsn: LSN? = nil) throws -> [TimelinePoint] {
         let batches = tail.batches(after: .zero, through: LSN(.max))
         let set = self.current
-        // A gap would pass for a time in which nothing was written.
+        // A gap would look like a period without writes.
         for live in set.deltas { try live.checkWhole() }
         let chunks = set.deltas.flatMap { live in live.file.chunks(of: .timeline).map { (live, $0) } }
         var stretch = chunks.indices

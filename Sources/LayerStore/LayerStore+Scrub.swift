@@ -36,16 +36,16 @@ package struct ScrubPosition: Hashable, Sendable {
 package struct ScrubReport: Sendable {
     package var damaged: [DamagedLayer] = []
     package var bytes: UInt64 = 0
-    /// Whether something was passed over, for lack of descriptors or memory.
+    /// Whether something was skipped, for lack of descriptors or memory.
     package var isIncomplete = false
-    /// Where to go on; nil at the end.
+    /// Where to resume; nil at the end.
     package var next: ScrubPosition?
 }
 
 extension LayerStore {
-    /// Reads so many bytes from the disk (not from a cache, as far as the kernel goes along) and authenticates them, in order of
-    /// the layers' numbers. A layer that is damaged as a whole is quarantined; a damaged chunk fails by itself whenever it is
-    /// needed.
+    /// Reads about `bytesMax` bytes from the disk (bypassing caches, as far as the kernel allows) and authenticates
+    /// them, in order of the layers' numbers. A layer that is damaged as a whole is quarantined; a damaged chunk fails
+    /// by itself whenever it is needed.
     package func scrub(from start: ScrubPosition, bytesMax: UInt64) -> ScrubReport {
         var report = ScrubReport()
         let layers = current.all.filter { $0.layer.number >= start.layer }.sorted { $0.layer.number < $1.layer.number }
@@ -84,13 +84,13 @@ extension LayerStore {
         }
     }
 
-    /// - Returns: the chunk to go on with once enough was read; nil at the end of the layer
+    /// - Returns: the chunk to resume from once enough was read; nil at the end of the layer
     private func scrub(_ live: LiveLayer, from first: UInt32, _ bytesMax: UInt64, _ report: inout ScrubReport)
         -> UInt32?
     {
         var damage = DamagedLayer(layer: live.layer, chunks: [], what: "")
         defer {
-            // All that a node has would push out what engines read.
+            // Caching all of a node's data would evict the pages that engines read.
             live.file.forgetPages()
             if !damage.chunks.isEmpty {
                 cache.forget(store: cacheNumber, layer: live.layer.number)

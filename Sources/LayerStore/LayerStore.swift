@@ -10,12 +10,13 @@ package import VolumeModel
 
 /// A segment's layers: one directory, one protection group, one node.
 ///
-/// Everything at or below `layeredLSN` is here, durable and immutable; what is newer is in a `TailIndex` beside it. Layers
-/// are made by `cut` and rearranged by `compact`; the manifest says which ones count, and is replaced atomically, so that a
-/// crash leaves either the old set or the new one. Files that the manifest does not list are removed when the store opens.
+/// Everything at or below `layeredLSN` is here, durable and immutable; what is newer is in a `TailIndex` beside it.
+/// Layers are made by `cut` and rearranged by `compact`; the manifest says which ones count, and is replaced
+/// atomically, so that a crash leaves either the old set or the new one. Files that the manifest does not list are
+/// removed when the store opens.
 ///
-/// Thread-safe. Reads take a lock only to copy the set of layers; a cut or a compaction may run beside them and beside one
-/// another. One compaction runs at a time.
+/// Thread-safe. Reads take a lock only to copy the set of layers; a cut or a compaction may run concurrently with them
+/// and with each other. One compaction runs at a time.
 package final class LayerStore: Sendable {
     package typealias StepHook = @Sendable (StoreStep) throws -> Void
 
@@ -32,12 +33,12 @@ package final class LayerStore: Sendable {
 
     private struct State {
         var set: LayerSet
-        /// What takes its place as soon as the manifest lists it.
+        /// The set that replaces `set` once the manifest is written.
         var coming: LayerSet?
         var nextNumber: UInt32
         var numbersBelow: UInt32
-        /// A manifest was renamed into place and then the directory could not be synced: nobody knows which one a crash
-        /// would leave, so nothing is changed or removed until the store is opened again. Or it was closed.
+        /// A manifest was renamed into place and then the directory could not be synced: it is unknown which manifest a
+        /// crash would leave, so nothing is changed or removed until the store is opened again. Also set by `close`.
         var failure: LayerStoreError?
     }
     private let state: UnfairMutex<State>
@@ -50,8 +51,8 @@ package final class LayerStore: Sendable {
 
     /// Opens the segment in a directory, or makes an empty one.
     ///
-    /// Reads the index of every layer (32 bytes a chunk). A layer that is missing or unreadable does not keep the
-    /// store from opening: what needs it throws `damaged`.
+    /// Reads the index of every layer (32 bytes a chunk). A layer that is missing or unreadable does not keep the store
+    /// from opening: operations that need it throw `damaged`.
     /// - Parameters:
     ///   - sealer: made with `identity.sealingPurpose`
     ///   - cache: shared by the stores of a process
@@ -71,7 +72,7 @@ package final class LayerStore: Sendable {
         self.directory = directory
         let names = try directory.names()
         var manifest = Manifest()
-        // There is a manifest before the first layer. Where it is gone, the layers wait for it to come back.
+        // The manifest is written before the first layer. If it is missing, keep the layers in case it is restored.
         let isNew = !names.contains { $0 == Manifest.name || $0.hasPrefix("layer-") }
         if !isNew {
             let file = try StoreFile(directory.file(Manifest.name))
@@ -91,7 +92,7 @@ package final class LayerStore: Sendable {
         if isNew { try commit { _ in } }
     }
 
-    // MARK: - What there is
+    // MARK: - State
 
     /// The file without which a directory is not a store.
     package static let manifestName = Manifest.name
@@ -104,8 +105,8 @@ package final class LayerStore: Sendable {
     package var previousEnd: LSN { current.previousEnd }
     /// Deltas up to here are gone: below it, only pinned LSNs can be read.
     package var retiredLSN: LSN { current.retiredLSN }
-    /// Whether every block can be read at an LSN, also after a change that is not to be called off any more. Who wants to read
-    /// there pins it first and asks then: so either the change is told of the pin, or the answer is of the change.
+    /// Whether every block is readable at an LSN, both now and after any change that is being committed. A reader pins
+    /// the LSN before calling this, so either the change sees the pin or the result reflects the change.
     package func isReadable(at lsn: LSN) -> Bool {
         let (set, coming) = state.withLock { ($0.set, $0.coming) }
         return set.isReadable(at: lsn, in: identity.group) && (coming?.isReadable(at: lsn, in: identity.group) ?? true)
@@ -115,7 +116,7 @@ package final class LayerStore: Sendable {
 
     // MARK: - Changing the set
 
-    /// Before a compaction or an import, of which there is one at a time. False if one is under way.
+    /// Claims the store for a compaction or import. Returns false if one is already running.
     func becomeBusy() -> Bool {
         isBusy.withLock { isBusy in
             defer { isBusy = true }
@@ -125,17 +126,18 @@ package final class LayerStore: Sendable {
 
     func becomeIdle() { isBusy.withLock { $0 = false } }
 
-    /// Ends all change, so that the directory can be opened again: two stores would give the same layer numbers. A change under
-    /// way is waited for, later ones throw `closed`. Reads go on until the next store removes what they need.
+    /// Stops all changes, so that the directory can be reopened: two stores would assign the same layer numbers. Waits
+    /// for a change in progress; later ones throw `closed`. Reads work until the next store removes their files.
     package func close() {
         manifestLock.withLock { _ in state.withLock { $0.failure = $0.failure ?? .closed } }
     }
 
     /// Changes the set of layers, durably; what the change took out is unlinked.
-    /// - Throws: the manifest could not be written; the set is as it was (a crash may leave the new one, which is as good).
+    /// - Throws: the manifest could not be written; the set is as it was (a crash may leave the new one, which is as
+    ///   good).
     func commit(_ change: (inout LayerSet) throws -> Void) throws { try commit(keeping: { [] }, change) }
 
-    /// - Parameter pins: the LSNs that somebody reads at now
+    /// - Parameter pins: the LSNs that are currently pinned
     /// - Throws: `OvertakenStep` if one of them could not be read any more; nothing changed then
     func commit(keeping pins: () -> [LSN], _ change: (inout LayerSet) throws -> Void) throws {
         let removed = try manifestLock.withLock { _ in
@@ -143,7 +145,7 @@ package final class LayerStore: Sendable {
             if let failure { throw failure }
             var new = old
             try change(&new)
-            // Before the pins are asked for: see `isReadable`.
+            // Set before reading the pins: see `isReadable`.
             state.withLock { $0.coming = new }
             defer { state.withLock { $0.coming = nil } }
             if new.loses(pins(), of: old, in: identity.group) { throw OvertakenStep() }
@@ -159,13 +161,13 @@ package final class LayerStore: Sendable {
         }
         for live in removed {
             cache.forget(store: cacheNumber, layer: live.layer.number)
-            // Else the next start removes it.
+            // A file that cannot be kept open is removed at the next start.
             if live.file.keepOpen() { directory.remove(LayerFormat.name(live.layer.number)) }
         }
         if !removed.isEmpty { try? onStep?(.layerRemoved) }
     }
 
-    /// The layers that count. Their files are there as long as `body` runs.
+    /// Calls `body` with the live layers, whose files are not removed while it runs.
     func withFiles(_ body: (LayerSet) throws -> Void) throws -> LayerSet {
         try manifestLock.withLock { _ in
             let (set, failure) = state.withLock { ($0.set, $0.failure) }
@@ -214,7 +216,7 @@ package final class LayerStore: Sendable {
 
     /// Removes layers that were written and will not be listed.
     func discard(_ made: [LiveLayer]) {
-        // A closed store's numbers are its own still.
+        // A closed store still owns its layer numbers.
         guard [nil, .closed].contains(state.withLock({ $0.failure })) else { return }
         for live in made { directory.remove(LayerFormat.name(live.layer.number)) }
     }

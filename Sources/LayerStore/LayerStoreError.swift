@@ -4,7 +4,7 @@ internal import Glibc
 package import LayerCore
 package import VolumeModel
 
-/// What a layer store throws. Bytes that do not authenticate are never answered.
+/// What a layer store throws. Bytes that do not authenticate are never returned.
 package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// A layer, or one chunk of it, is not what was written: repair from peers.
     case damaged(layer: UInt32, chunk: UInt32?, what: String)
@@ -27,7 +27,7 @@ package enum LayerStoreError: Error, Hashable, Sendable, CustomStringConvertible
     /// The store was closed: its directory may be another store's now.
     case closed
 
-    /// Of a call that has failed for lack of descriptors or memory, its errno.
+    /// The errno, if a call failed for lack of descriptors or memory.
     var shortage: Int32? {
         if case .system(_, _, let errno) = self, [EMFILE, ENFILE, ENOMEM].contains(errno) { errno } else { nil }
     }

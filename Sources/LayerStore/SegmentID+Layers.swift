@@ -3,7 +3,8 @@
 package import VolumeModel
 
 extension SegmentID {
-    /// What a segment's sealer is to be made with. A volume and its clones have one data key, so theirs are the same.
+    /// The purpose string for a segment's sealer. A volume and its clones share a data key, and so have the same
+    /// sealers.
     package var sealingPurpose: String { "layer \(group) \(node)" }
 
     /// The same copy of the same group in another volume.

@@ -9,7 +9,7 @@ struct StoreFile: ~Copyable {
     let path: String
     private let descriptor: CInt
 
-    /// Opens for reading, or creates anew for writing.
+    /// Opens for reading, or creates or truncates for writing.
     init(_ path: String, create: Bool = false) throws(LayerStoreError) {
         let flags = create ? O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC : O_RDONLY | O_CLOEXEC
         var fd: CInt
@@ -29,7 +29,7 @@ struct StoreFile: ~Copyable {
         }
     }
 
-    /// Nil if the file ends before.
+    /// Nil if the file is too short.
     func read(at offset: UInt64, count: Int) throws(LayerStoreError) -> ByteBuffer? {
         var buffer = ByteBuffer()
         buffer.reserveCapacity(count)
@@ -112,7 +112,7 @@ struct StoreDirectory: Sendable {
         }
     }
 
-    /// Gives a file of another directory its name here as well. Both have to be on one file system.
+    /// Hard-links a file from another directory on the same file system.
     func link(_ name: String, of other: StoreDirectory) throws(LayerStoreError) {
         guard Glibc.link(other.file(name), file(name)) == 0 else {
             throw .system(call: "link", path: file(name), errno: errno)

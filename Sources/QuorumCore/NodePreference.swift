@@ -14,8 +14,8 @@ public struct NodePreference: Sendable {
 
     public init() {}
 
-    /// - Parameter stripe: stands for a range of blocks; not negative. Stripes spread the load over the nodes, and each stays with
-    ///   one node, so that what it is read from is cached once and not six times
+    /// - Parameter stripe: stands for a range of blocks; not negative. Stripes spread the load over the nodes, and each
+    ///   stays with one node, so that its data is cached once and not six times
     public mutating func order(
         _ nodes: [NodeID], stripe: Int = 0, now: Int64, isRemote: (NodeID) -> Bool = { _ in false }
     ) -> [NodeID] {
@@ -26,7 +26,7 @@ public struct NodePreference: Sendable {
         func inTurn(_ nodes: [NodeID]) -> [NodeID] { nodes.indices.map { nodes[($0 + stripe) % nodes.count] } }
         let remote = good.filter(isRemote)
         let local = inTurn(good.filter { !remote.contains($0) })
-        // Those of one machine hang together.
+        // Nodes on the same machine tend to hang at the same time.
         return Array(local.prefix(1)) + inTurn(remote) + Array(local.dropFirst()) + bad
     }
 

@@ -4,12 +4,12 @@ public import VolumeModel
 
 /// Which storage node is to take the place of which, in every protection group of the volume.
 ///
-/// The wish outlives a writer and is looked at in each tick, so that a group that comes to exist meanwhile, or one whose change
-/// was interrupted by a takeover, is not missed. ``WriterMachine`` does the steps. A member that has lost its segment gets no other
-/// help than this: it answers `noSegment` until somebody wishes for another node in its place.
+/// The request outlives a writer and is checked on each tick, so that a group created meanwhile, or one whose change
+/// was interrupted by a takeover, is not missed. ``WriterMachine`` does the steps. A member that has lost its segment
+/// gets no other help than this: it answers `noSegment` until its replacement is requested.
 public struct NodeReplacements: Sendable {
-    /// More groups do not change at once. A large volume has thousands, and each new segment asks its peers in every tick, and keeps
-    /// in memory what is written, until it has its layers.
+    /// The most groups that change at once. A large volume has thousands, and until a new segment has its layers, it
+    /// polls its peers on every tick and keeps new writes in memory.
     private static let groupsAtOnce = 16
 
     private var old: [NodeID] = []
@@ -17,9 +17,9 @@ public struct NodeReplacements: Sendable {
 
     public init() {}
 
-    /// Begins to put `new` in the place of `old`, or goes on with it. The wish before ends: groups that are half-way go back.
+    /// Starts or resumes replacing `old` with `new`. Cancels the previous request: groups that are half-way revert.
     ///
-    /// - Parameter old: a node, and those that had begun to take its place. A group has one of them
+    /// - Parameter old: a node and its unfinished replacements. Each group has one of them
     public mutating func replace(_ old: [NodeID], by new: NodeID, in writer: inout WriterMachine?) -> [WriterAction] {
         defer { (self.old, self.new) = (old, new) }
         guard let former = self.new, old.contains(former) else { return [] }
@@ -31,10 +31,10 @@ public struct NodeReplacements: Sendable {
     /// Whether another node is to take the place of `node`.
     public func concerns(_ node: NodeID) -> Bool { old.contains(node) }
 
-    /// Of a node that has left.
+    /// Forgets a node that has left.
     public mutating func forget(_ node: NodeID) { old.removeAll { $0 == node } }
 
-    /// The next steps of what is wished for.
+    /// The next steps of the requested replacement.
     public func pursue(in writer: inout WriterMachine?) -> [WriterAction] {
         guard let new, !old.isEmpty else { return [] }
         var actions: [WriterAction] = []
@@ -43,7 +43,7 @@ public struct NodeReplacements: Sendable {
             guard let sets = writer?.membership(of: group)?.sets, let leaving = sets.last?.first(where: old.contains)
             else { continue }
             if sets.count == 2 {
-                // A takeover carries a change on that has been given up since.
+                // A takeover has resumed a change that was since abandoned.
                 actions += writer?.reverse(group: group) ?? []
             } else if room > 0 {
                 let begun = writer?.replace(group: group, leaving, by: new) ?? []

@@ -6,11 +6,12 @@ internal import VolumeModel
 /// The end of the log, as the reports of a write quorum of every group show it.
 ///
 /// Each report has a point `complete` up to which its segment holds all history; the group's walk begins at the highest
-/// such point. History is the same for all who know it, so nothing at or below a `complete` depends on who reports. Above
-/// it the newest truncations reported say which headers are alive, and among those the chain by `previous` is unique:
-/// a writer chains on all the history before it, and later writers' LSNs lie above everything annulled. Where the chain
-/// ends, nothing can have been durable beyond, unless copies have been lost: so a part that some report as lost, and that
-/// they and those who have not reported can have had on a write quorum, ends nothing but the service.
+/// such point. History is the same on every segment, so nothing at or below a `complete` depends on which segments
+/// report. Above it the newest truncations reported say which headers are alive, and among those the chain by
+/// `previous` is unique: a writer chains on all the history before it, and later writers' LSNs lie above everything
+/// annulled. Where the chain ends, nothing can have been durable beyond, unless copies have been lost: so if the
+/// segments that report a part as lost, plus those that have not reported, could form a write quorum, recovery blocks
+/// instead of ending the log there.
 struct RecoveredEnd: Sendable {
     var vdl: LSN
     /// By group: the end of its last part at or below `vdl`, and the parts above the highest VDL reported, ascending.
@@ -35,7 +36,7 @@ struct RecoveredEnd: Sendable {
             for (_, report) in group.reports {
                 for header in report.headers
                 where header.end > tail.lsn && !tenure.annuls(epoch: header.epoch, end: header.end) {
-                    // Two live headers at one place would be two histories; the later writer's is the one that was told.
+                    // Two live headers at one position would be two histories. The later writer's wins.
                     if let other = next[header.previous], other.epoch >= header.epoch { continue }
                     next[header.previous] = header
                     parts[header.end] = header
@@ -46,7 +47,7 @@ struct RecoveredEnd: Sendable {
         func holds(_ end: LSN, of epoch: VolumeEpoch) -> Bool { end <= tail.lsn || parts[end]?.epoch == epoch }
     }
 
-    /// - Parameter known: an LSN that is history, whoever reports now
+    /// - Parameter known: an LSN known to be history, regardless of the current reports
     static func find(in groups: [RecoveringGroup], known: LSN, _ rules: SafetyRules) -> Result<RecoveredEnd, Blocked> {
         // Truncations are the same for all groups of one epoch, so any group's newest tenure will do.
         guard let newest = groups.compactMap(\.tenure).max(by: { $0.epoch < $1.epoch }) else {
@@ -91,7 +92,7 @@ struct RecoveredEnd: Sendable {
 }
 
 extension [RecoveringGroup] {
-    /// The highest VDL that anybody has reported.
+    /// The highest VDL in any report.
     var highestVDL: LSN { flatMap(\.reports).map(\.report.knownVDL).max() ?? .zero }
 }
 

@@ -3,7 +3,7 @@
 public import SegmentCore
 public import VolumeModel
 
-/// What a takeover leaves: all that a ``WriterMachine`` needs to go on.
+/// The result of a takeover: everything that a ``WriterMachine`` needs to start.
 public struct RecoveredVolume: Hashable, Sendable {
     public var volume: VolumeID
     public var epoch: VolumeEpoch
@@ -38,7 +38,7 @@ public struct RecoveredVolume: Hashable, Sendable {
 }
 
 extension Membership {
-    /// Whether as many as the rules call a write quorum hold the predicate, in every set (or, with the rule off, in one).
+    /// Whether a write quorum satisfies the predicate in every set (in any set, if `bothSetsDuringChange` is off).
     public func hasWriteQuorum(_ rules: SafetyRules, _ holds: (NodeID) -> Bool) -> Bool {
         if !rules.bothSetsDuringChange, sets.count == 2 {
             return sets.contains { Membership(epoch: epoch, sets: [$0]).hasQuorum(rules.writeQuorum, holds) }

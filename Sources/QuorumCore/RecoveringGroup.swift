@@ -7,9 +7,9 @@ internal import VolumeModel
 struct RecoveringGroup: Sendable {
     let group: GroupID
     var asked: [NodeID]
-    /// Of the nodes that have promised, in order of arrival.
+    /// Reports of the nodes that have promised, in order of arrival.
     var reports: [(node: NodeID, report: SegmentReport)] = []
-    /// Nodes that say they have promised the epoch to somebody else, and the round of asking in which they said so first.
+    /// Nodes that have promised the epoch to another claimant, and the round in which each first refused.
     var refusals: [(node: NodeID, round: Int)] = []
     /// The newest tenure reported.
     var tenure: Tenure?
@@ -34,7 +34,7 @@ struct RecoveringGroup: Sendable {
 
     func report(of node: NodeID) -> SegmentReport? { reports.first { $0.node == node }?.report }
 
-    /// - Parameter isDecided: the end of the log has been found: a tenure that turns up only now was decided by nobody
+    /// - Parameter isDecided: the end of the log has been found, so a tenure first reported now was never decided
     mutating func note(_ report: SegmentReport, of node: NodeID, isDecided: Bool) {
         guard self.report(of: node) == nil else { return }
         reports.append((node, report))
@@ -55,8 +55,8 @@ struct RecoveringGroup: Sendable {
         tenure?.membership.hasWriteQuorum(rules) { part.holders.contains($0) } ?? false
     }
 
-    /// Notes that a node has promised the epoch to somebody else.
-    /// - Returns: whether that is certain: it said so again when it was asked again, or no write quorum is left
+    /// Notes that a node has promised the epoch to another claimant.
+    /// - Returns: whether the claim is lost: the node refused again in a later round, or no write quorum remains
     mutating func refused(by node: NodeID, round: Int, _ rules: SafetyRules) -> Bool {
         guard report(of: node) == nil else { return false }
         if let earlier = refusals.first(where: { $0.node == node }) { return earlier.round < round }
@@ -65,8 +65,8 @@ struct RecoveringGroup: Sendable {
         return !membership.hasWriteQuorum(rules) { node in !refusals.contains { $0.node == node } }
     }
 
-    /// Whether a live part that fits, and that nobody has, may have been on a write quorum: counting those that had it and
-    /// lost it, and those that have not reported.
+    /// Whether a live part that matches `fits`, and that no report holds, may have been on a write quorum. Counts the
+    /// nodes that lost it and those that have not reported.
     func mayHaveBeenDurable(_ newest: Tenure, _ rules: SafetyRules, _ fits: (BatchHeader) -> Bool) -> Bool {
         let had = reports.filter { _, report in
             report.lost.contains { fits($0) && !newest.annuls(epoch: $0.epoch, end: $0.end) }
@@ -79,7 +79,7 @@ struct RecoveringGroup: Sendable {
         report.complete >= header.end || report.headers.contains { $0.end == header.end && $0.epoch == header.epoch }
     }
 
-    /// Takes up a part that has to be on a write quorum.
+    /// Starts tracking a part that has to be on a write quorum.
     func part(_ header: BatchHeader) -> Part {
         Part(header: header, holders: reports.filter { Self.holds(header, $0.report) }.map(\.node))
     }
@@ -89,8 +89,8 @@ struct RecoveringGroup: Sendable {
         wanted[index].hasPayload = true
     }
 
-    /// The node cannot show a part that it reported: it has lost it since.
-    /// - Returns: whether nobody is left who has it
+    /// Notes that a node has lost a part since reporting it.
+    /// - Returns: whether no copy of the part remains
     mutating func missing(_ end: LSN, at node: NodeID) -> Bool {
         guard let index = wanted.firstIndex(where: { $0.header.end == end }) else { return false }
         let header = wanted[index].header
@@ -105,7 +105,7 @@ struct RecoveringGroup: Sendable {
         return wanted[index].holders.isEmpty && !wanted[index].hasPayload
     }
 
-    /// Whatever was asked and not answered may be asked again.
+    /// Allows unanswered requests to be retried.
     mutating func forgetRequests() {
         for index in wanted.indices {
             wanted[index].askedFrom = nil
@@ -115,10 +115,10 @@ struct RecoveringGroup: Sendable {
 }
 
 extension [RecoveringGroup] {
-    /// The first place whose group is not below `group`: they are sorted.
+    /// The first index whose group is not below `group`. The array is sorted.
     func position(of group: GroupID) -> Int { partitioningIndex { $0.group >= group } }
 
-    /// Where a group is, if it is among them.
+    /// The index of a group, if present.
     func place(of group: GroupID) -> Int? {
         let place = position(of: group)
         return place < count && self[place].group == group ? place : nil

@@ -40,8 +40,8 @@ extension RecoveryMachine {
         }
     }
 
-    /// A node cannot show a part any more. If nobody can, the end of the log, which was found behind it, is looked for again:
-    /// nothing has been annulled yet.
+    /// A node has lost a part. If no copy remains, the end of the log, which depended on that part, is determined
+    /// again. Nothing has been annulled yet.
     mutating func missing(_ place: Int, _ node: NodeID, _ end: LSN, into actions: inout [RecoveryAction]) {
         guard phase == .repairing else { return }
         guard groups[place].missing(end, at: node) else { return repair(place, into: &actions) }
@@ -49,10 +49,10 @@ extension RecoveryMachine {
         findEnd(into: &actions)
     }
 
-    /// The repair has not got on for long. Those who reported a part, or were to get it, may be gone for good; and one who reported
-    /// late may have the truncation of a takeover that died, and refuse the part. Everybody is asked anew, and what those have who
-    /// answer decides; the promises stand, and so does what is known to be history. Each time it waits longer, for a network may be
-    /// slow.
+    /// Restarts the claim after the repair has stalled. A part's holders or recipients may be gone for good, or a node
+    /// that reported late may refuse the part because of a failed takeover's truncation. All nodes are asked again, and
+    /// the new reports decide; promises and known history remain valid. The timeout doubles each time, in case the
+    /// network is slow.
     mutating func claimAgain(into actions: inout [RecoveryAction]) {
         patience *= 2
         knownVDL = max(knownVDL, groups.highestVDL)
@@ -99,7 +99,7 @@ extension RecoveryMachine {
         phase = .installing
         settled = 0
         let truncation = Truncation(epoch: epoch, from: end.vdl, bound: bound(end))
-        // One from the same LSN on annuls what its predecessors there did: the list grows only with the log.
+        // A truncation subsumes earlier ones from the same LSN, so the list grows only when the log does.
         let truncations = Array(end.truncations.prefix { $0.from < end.vdl }) + [truncation]
         for place in groups.indices {
             guard let old = groups[place].tenure else { continue }

@@ -13,14 +13,14 @@ public enum RecoveryAction: Hashable, Sendable {
     case push(GroupID, NodeID, BatchHeader)
     /// The part is on a write quorum: forget its payload.
     case release(GroupID, BatchHeader)
-    /// No answer so far has something that was durable, as far as can be told. Service is refused until one has.
+    /// Data that may have been durable is missing from all reports so far. Service is refused until a report has it.
     case blocked(RecoveryObstacle)
     case ready(RecoveredVolume)
-    /// Another driver has claimed this epoch or a higher one: begin again above it, or leave it the volume.
+    /// Another driver has claimed this epoch or a higher one: retry with a higher epoch, or yield the volume.
     case lost(VolumeEpoch)
 }
 
-/// Durable history that nobody who has answered can show.
+/// Durable history that no responding node has.
 public enum RecoveryObstacle: Hashable, Sendable {
     /// A part of the group that follows the one ending at `after`.
     case missing(GroupID, after: LSN)
@@ -31,18 +31,19 @@ public enum RecoveryObstacle: Hashable, Sendable {
 /// A takeover: claim, find the log's end, repair, truncate.
 ///
 /// 1. *Claim* the epoch at every segment of group 0 and of the groups in its map, until a write quorum of each group's
-///    newest membership has promised and reported. From then on no older writer can get anything acknowledged, and all
-///    that one did get is in the reports: a write quorum and a write quorum share a segment, even if one copy was lost.
+///    newest membership has promised and reported. From then on no older writer can get anything acknowledged, and
+///    everything already acknowledged is in the reports: a write quorum and a write quorum share a segment, even if one
+///    copy was lost.
 /// 2. *Find the end.* What is at or below the highest VDL reported is history; from there the log goes on as long as
 ///    the next batch, by group 0's chain and the newest truncations reported, has every part on some segment.
 /// 3. *Repair.* Each part above the highest VDL reported goes onto a write quorum.
-/// 4. *Truncate.* The tenure with the truncation goes onto a write quorum of every group. Only now is the end decided: the
-///    segments are told of it, and the writer starts above all that an older one can have assigned.
+/// 4. *Truncate.* The tenure with the truncation goes onto a write quorum of every group. Only now is the end decided:
+///    the segments are told of it, and the writer starts above all that an older one can have assigned.
 ///
-/// Whoever claims after step 4 finds this end, and whoever claims earlier may find another one, which is as good: nothing beyond
-/// the highest VDL was ever acknowledged unless it is in every write quorum's reports. An earlier end is found where one of
-/// them shows the tenure of a takeover that died in step 4 and that this one has not seen. So the machine may die at any
-/// point and any number of them may run at once. Messages may be lost, late or doubled; `tick` repeats them.
+/// A claim after step 4 finds this end. An earlier claim may find another, which is equally valid: nothing beyond the
+/// highest VDL was ever acknowledged unless it is in every write quorum's reports. An earlier end is found where a
+/// report shows the tenure of a takeover that died in step 4 and that this one has not seen. So the machine may die at
+/// any point and any number of them may run at once. Messages may be lost, late or duplicated; `tick` resends them.
 public struct RecoveryMachine: Sendable {
     public let volume: VolumeID
     public let epoch: VolumeEpoch
@@ -53,24 +54,25 @@ public struct RecoveryMachine: Sendable {
     var phase = Phase.claiming
     /// Group 0 first, then those of its map, sorted.
     var groups: [RecoveringGroup]
-    /// All groups before this place have the quorum that the phase waits for. A large volume has thousands, and an answer has only
-    /// its own group looked at again.
+    /// All groups before this index have the quorum that the phase waits for. A large volume has thousands, and an
+    /// answer rechecks only its own group.
     var settled = 0
     var hints: [GroupPlacement]
     var obstacle: RecoveryObstacle?
     /// Counts the ticks.
     var round = 0
-    /// The round in which the repair got on last, by a payload or by a copy that is on disk, and how many may pass without either.
+    /// The last round in which the repair made progress (a payload pulled or a copy flushed), and how many rounds may
+    /// pass without any.
     var repairedRound = 0
     var patience = 5
-    /// The highest VDL reported before all were asked anew.
+    /// The highest VDL reported before the claim was restarted.
     var knownVDL = LSN.zero
     var end: RecoveredEnd?
 
     enum Phase: Hashable, Sendable {
         /// Exits: `repairing` when the log's end is found, `lost`.
         case claiming
-        /// Exits: `installing` when all parts are on a write quorum, `claiming` when that does not get on, `lost`.
+        /// Exits: `installing` when all parts are on a write quorum, `claiming` when the repair stalls, `lost`.
         case repairing
         /// Exits: `done` when the tenure is on a write quorum of each group, `lost`.
         case installing
@@ -81,8 +83,8 @@ public struct RecoveryMachine: Sendable {
     /// - Parameters:
     ///   - claimant: a fresh random number
     ///   - lal: the log allocation limit, at least that of every writer before
-    ///   - hints: where the groups are thought to be; group 0 must be among them. Only addresses: nodes that have nothing
-    ///     of a group, and groups that group 0 does not know, have no influence.
+    ///   - hints: where the groups are thought to be; group 0 must be among them. Only addresses: nodes that have
+    ///     nothing of a group, and groups that group 0 does not know, have no influence.
     public init(
         volume: VolumeID, epoch: VolumeEpoch, claimant: UInt64, lal: Int, hints: [GroupPlacement],
         rules: SafetyRules = .all
@@ -132,7 +134,8 @@ public struct RecoveryMachine: Sendable {
                 phase = .lost
                 return actions.append(.lost(promised))
             }
-            // Our own epoch comes back from a rival's segment, or late, in answer to an earlier claim of ours.
+            // A refusal with our own epoch comes from a segment promised to a rival, or is a late reply to an earlier
+            // claim of ours.
             guard promised == epoch, phase == .claiming, groups[place].refused(by: node, round: round, rules)
             else { return }
             phase = .lost
@@ -142,7 +145,7 @@ public struct RecoveryMachine: Sendable {
         }
     }
 
-    /// Called every now and then: repeats what has not been answered.
+    /// Called periodically to retry unanswered requests.
     public mutating func tick() -> [RecoveryAction] {
         var actions: [RecoveryAction] = []
         round += 1
@@ -194,7 +197,7 @@ public struct RecoveryMachine: Sendable {
         groups[place].note(report, of: node, isDecided: phase != .claiming)
         switch phase {
         case .claiming:
-            // A newer membership than the one the hint was made of leads on to its nodes.
+            // The membership may be newer than the hint, so ask its nodes too.
             ask(place, groups[place].tenure?.membership.nodes ?? [], into: &actions)
             if place == 0 { discover(into: &actions) }
             guard isSettled(after: place, { [rules] group in group.hasQuorum(rules) { _ in true } }) else { return }
@@ -212,8 +215,8 @@ public struct RecoveryMachine: Sendable {
         return settled == groups.count
     }
 
-    /// Group 0's newest map says which groups there are: a group is entered there before any batch names it. One that only an
-    /// older map has was never opened: the takeover that left it out would have seen it.
+    /// Group 0's newest map says which groups there are: a group is entered there before any batch names it. A group
+    /// that appears only in an older map was never opened: the takeover that left it out would have seen it.
     private mutating func discover(into actions: inout [RecoveryAction]) {
         guard groups[0].hasQuorum(rules, { _ in true }) else { return }
         let map = groups[0].tenure?.groups ?? []

@@ -17,8 +17,8 @@ struct WriterGroup: Sendable {
     var end: LSN
     var durableEnd: LSN
     var pgcl: LSN
-    /// Who has all up to here has caught up: the PGCL as it was at the last tick, or when the newest members were proposed. What came
-    /// later has needed a quorum of those as well.
+    /// A member complete to this LSN has caught up. It is the PGCL at the last tick, or when the newest members were
+    /// proposed. Later parts already required a quorum of those members.
     var goal: LSN
     /// Parts that are not durable yet.
     var parts = Window<BatchHeader>()
@@ -26,9 +26,9 @@ struct WriterGroup: Sendable {
     var pending: [(revision: UInt32, outcome: Outcome)] = []
     /// Steps of a change of members still to come.
     var plan: [Step] = []
-    /// Batches may name it.
+    /// Whether batches may name the group.
     var isOpen: Bool
-    /// More is durable than its members have been told.
+    /// The group has durable parts that its members have not been told are durable.
     var hasNews = true
 
     struct Member: Sendable {
@@ -38,7 +38,7 @@ struct WriterGroup: Sendable {
         var revision: UInt32 = 0
         /// It has answered this writer, so it exists and has the writer's tenure.
         var isKnown = false
-        /// Made by this writer and not heard of yet: the only segments that may be created.
+        /// Added by this writer and not yet heard from. Only such segments may be created.
         var isFresh = false
     }
 
@@ -55,7 +55,7 @@ struct WriterGroup: Sendable {
         var sets: [[NodeID]]
         /// A segment to make first.
         var creates: NodeID?
-        /// A segment whose catching up the step waits for.
+        /// A segment that must catch up before this step.
         var after: NodeID?
         var outcome: Outcome
     }
@@ -75,7 +75,7 @@ struct WriterGroup: Sendable {
     /// All its parts are durable, and none of its members is changing.
     var isIdle: Bool { durableEnd == end && pending.isEmpty && plan.isEmpty }
 
-    /// The members that count: those of the last membership decided, and of every newer one, which whoever takes over may find.
+    /// The members that count: those of the last membership decided, and of every newer one, which a takeover may find.
     var membershipInForce: Membership {
         var seen: [[NodeID]] = []
         for set in memberships.flatMap(\.sets) where !seen.contains(set) { seen.append(set) }
@@ -96,8 +96,8 @@ struct WriterGroup: Sendable {
         return scl > pgcl
     }
 
-    /// Looks what a write quorum has now.
-    /// - Returns: whether that is more than before
+    /// Recomputes the PGCL.
+    /// - Returns: whether it advanced
     mutating func raiseQuorumLSN(_ rules: SafetyRules) -> Bool {
         let reached = quorumLSN(rules)
         guard reached > pgcl else { return false }
@@ -129,15 +129,16 @@ struct WriterGroup: Sendable {
         return best
     }
 
-    /// Whether a change waits for what the member has to say: that it has the newest tenure, or, for the next step, how far it is.
-    /// No batch may come for long that would bring an answer.
+    /// Whether a change is waiting for the member to confirm the newest tenure or, for the next step, to report its
+    /// SCL. It may be long before a batch prompts a reply.
     func awaits(_ member: Member) -> Bool {
         guard pending.isEmpty else { return member.revision < tenure.revision }
         return !plan.isEmpty && !hasCaughtUp(member)
     }
 
-    /// Whether a write quorum of its own membership has the oldest pending revision. The first one of a new group all have to have:
-    /// only the writer that makes a group may make its segments, so whoever was away then would lack its own for good.
+    /// Whether a write quorum of its own membership has the oldest pending revision. A new group's first revision needs
+    /// all members: only the writer that creates a group may create its segments, so a node that was down then would
+    /// never get one.
     func isFirstDecided(_ rules: SafetyRules) -> Bool {
         guard let first = pending.first else { return false }
         func has(_ node: NodeID) -> Bool { index(of: node).map { nodes[$0].revision >= first.revision } ?? false }
@@ -145,7 +146,7 @@ struct WriterGroup: Sendable {
         return first.outcome == .populated ? membership.nodes.allSatisfy(has) : membership.hasWriteQuorum(rules, has)
     }
 
-    /// Not whether it has all that is durable now: under a load the slowest member is always some batches behind the others.
+    /// Compares with `goal` instead of the current PGCL: under load, the slowest member always lags by a few batches.
     private func hasCaughtUp(_ member: Member) -> Bool { member.isKnown && member.scl >= goal }
 
     /// Whether `node` and a write quorum of the sets to come have caught up.
@@ -154,7 +155,7 @@ struct WriterGroup: Sendable {
         return has(node) && Membership(epoch: tenure.membership.epoch, sets: sets).hasQuorum(rules.writeQuorum, has)
     }
 
-    /// Whether a write quorum of each set has been heard of.
+    /// Whether a write quorum of each set has been heard from.
     func canDecide(_ sets: [[NodeID]], _ rules: SafetyRules) -> Bool {
         Membership(epoch: tenure.membership.epoch, sets: sets).hasQuorum(rules.writeQuorum) { node in
             index(of: node).map { nodes[$0].isKnown } ?? false

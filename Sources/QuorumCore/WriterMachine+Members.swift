@@ -5,10 +5,11 @@ public import VolumeModel
 
 /// New groups and changed members, while writing goes on.
 ///
-/// Each change is a new revision of a group's tenure. It is decided once a write quorum of its own membership has it on disk.
-/// A membership of two sets leads from one to the other, and its quorum is one of each, so whoever claims the volume later under
-/// any of the three meets the newest. Until a change is decided, batches need the quorums of both memberships. Sources: Verbitski
-/// et al., SIGMOD 2018, section 4; Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", section 6.
+/// Each change is a new revision of a group's tenure. It is decided once a write quorum of its own membership has it on
+/// disk. A membership of two sets leads from one to the other, and its quorum is one of each, so a later claim under
+/// any of the three memberships finds the newest. Until a change is decided, batches need the quorums of both
+/// memberships. Sources: Verbitski et al., SIGMOD 2018, section 4; Ongaro and Ousterhout, "In Search of an
+/// Understandable Consensus Algorithm", section 6.
 extension WriterMachine {
     /// Groups with steps of a change of members still to come.
     var changingGroups: Int { groups.count { !$0.plan.isEmpty } }
@@ -30,7 +31,7 @@ extension WriterMachine {
         return actions
     }
 
-    /// Gives a change of members up and goes back to the old set. Possible until the last step is proposed.
+    /// Abandons a membership change and reverts to the old set. Possible until the last step is proposed.
     public mutating func reverse(group: GroupID) -> [WriterAction] {
         guard !isFenced, let place = place(of: group) else { return [] }
         guard groups[place].tenure.membership.sets.count == 2 else {
@@ -52,8 +53,8 @@ extension WriterMachine {
         groups[place].plan = [.init(sets: [sets[1]], after: new, outcome: .replaced)]
     }
 
-    /// Makes the next group, on the nodes of group 0, unless one is being made. `opened` follows when all six have their segment
-    /// and batches may name the group; until then the last one is filled further.
+    /// Creates the next group, on the nodes of group 0, unless one is being created. `opened` follows when all six have
+    /// their segment and batches may name the group; until then the last group keeps filling.
     public mutating func grow() -> [WriterAction] {
         guard !isFenced, let last = groups.last, last.isOpen else { return [] }
         return make(GroupID(last.group.value + 1))
@@ -84,11 +85,11 @@ extension WriterMachine {
         let acknowledged = acknowledged(group: group, node: node, epoch: stamp.epoch, scl: scl)
         var actions: [WriterAction] = []
         conclude(place, into: &actions)
-        // Other members may make another quorum of what has been acknowledged already.
+        // With a new membership, existing acknowledgements may form a different quorum.
         return (advance(place) ?? acknowledged, actions)
     }
 
-    /// Draws the consequences of the revisions that have been decided.
+    /// Applies the outcomes of the revisions that have been decided.
     private mutating func conclude(_ place: Int, into actions: inout [WriterAction]) {
         while let first = groups[place].pending.first, groups[place].isFirstDecided(rules) {
             groups[place].pending.removeFirst()
@@ -112,7 +113,7 @@ extension WriterMachine {
         if groups[place].pending.isEmpty { step(place, into: &actions) }
     }
 
-    /// The newest membership stands alone: those who left do not count any more.
+    /// Keeps only the newest membership, so that nodes that have left no longer count.
     private mutating func settle(_ place: Int) {
         let membership = groups[place].tenure.membership
         groups[place].memberships = [membership]
@@ -140,18 +141,18 @@ extension WriterMachine {
         {
             return
         }
-        // A proposal binds whoever takes over, decided or not: one that its members cannot decide would end the service.
+        // A proposal binds the next writer even if undecided, so one that cannot reach a quorum would cause an outage.
         guard groups[place].canDecide(next.sets, rules) else { return }
         groups[place].plan.removeFirst()
         var tenure = groups[place].tenure
         tenure.membership = Membership(epoch: tenure.membership.epoch.next, sets: next.sets)
         propose(tenure, at: place, next.outcome, into: &actions)
         groups[place].goal = groups[place].pgcl
-        // A group that is being made follows group 0 to its new members: an old one may be away for good.
+        // A group that is being created follows group 0 to its new members: an old one may be gone for good.
         if place == 0, let last = groups.last, !last.isOpen { actions += make(last.group) }
     }
 
-    /// Has a segment made, outside the membership, and says whether it is there.
+    /// Requests the creation of a segment outside the membership. Returns whether it exists yet.
     private mutating func prepare(_ node: NodeID, at place: Int, into actions: inout [WriterAction]) -> Bool {
         if let index = groups[place].index(of: node) { return groups[place].nodes[index].isKnown }
         let member = WriterGroup.Member(node: node, isFresh: true)

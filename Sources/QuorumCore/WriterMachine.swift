@@ -36,9 +36,9 @@ public struct BatchPart: Hashable, Sendable {
 /// The writer's bookkeeping: cuts no batch itself, but gives each its place in the log and says when it is durable.
 ///
 /// A batch is durable when each group it has a part in has all its parts up to there on a write quorum, and all batches
-/// before it are durable; the VDL is the end of the last such batch. Only positive knowledge moves it (an SCL acknowledged
-/// by a segment that had promised this epoch), so acknowledgements may be late, doubled or reordered.
-/// `append` and `acknowledged` are amortised O(1) in the batches under way.
+/// before it are durable; the VDL is the end of the last such batch. Only positive knowledge moves it (an SCL
+/// acknowledged by a segment that had promised this epoch), so acknowledgements may be late, duplicated or reordered.
+/// `append` and `acknowledged` are amortised O(1) in the batches in flight.
 public struct WriterMachine: Sendable {
     public let volume: VolumeID
     public let epoch: VolumeEpoch
@@ -58,7 +58,7 @@ public struct WriterMachine: Sendable {
     /// Counts the calls of `heartbeats`, up to the end of a round.
     private var turn = 0
 
-    /// - Parameter lal: at most what the recovery was told
+    /// - Parameter lal: at most the limit that the recovery used
     public init(_ recovered: RecoveredVolume, lal: Int, rules: SafetyRules = .all) {
         volume = recovered.volume
         epoch = recovered.epoch
@@ -87,7 +87,8 @@ public struct WriterMachine: Sendable {
     /// - Parameters:
     ///   - parts: one for each open group that has records in it, each group once
     ///   - end: above the last batch's end, and within what `canAppend` allows
-    /// - Returns: a header for each part, in order; and, if no part is group 0's, then last a header for it, without payload
+    /// - Returns: a header for each part, in order; and, if no part is group 0's, then last a header for it, without
+    ///   payload
     public mutating func append(parts: [BatchPart], end: LSN) -> [BatchHeader] {
         precondition(end > self.end, "a batch ends above the one before")
         var headers: [BatchHeader] = []
@@ -152,11 +153,11 @@ public struct WriterMachine: Sendable {
         return vdl > before ? vdl : nil
     }
 
-    /// The connection to a segment is gone: what it said may not be so any more (it may come back without its disk).
+    /// The connection to a segment was lost. Its acknowledgements may be stale, since it may return without its disk.
     public mutating func disconnected(group: GroupID, node: NodeID) {
         guard let place = places[group], let index = groups[place].index(of: node) else { return }
         guard groups[place].sets.contains(where: { $0.contains(index) }) else {
-            // Nobody counts on one that is no member yet: it is made again.
+            // No quorum depends on a segment that is not yet a member, so it can be created again.
             groups[place].nodes.remove(at: index)
             return groups[place].indexSets()
         }
@@ -164,11 +165,11 @@ public struct WriterMachine: Sendable {
         groups[place].nodes[index].isKnown = false
     }
 
-    // MARK: - What it knows
+    // MARK: - State
 
     /// The newest membership proposed, which batches are sent under.
     public func membership(of group: GroupID) -> Membership? { places[group].map { groups[$0].tenure.membership } }
-    /// The last membership decided; as long as a change of it is not, with the sets before and after it.
+    /// The last decided membership. While a change is undecided, it includes both the old and the new sets.
     public func membershipInForce(of group: GroupID) -> Membership? {
         places[group].map { groups[$0].membershipInForce }
     }
@@ -177,7 +178,8 @@ public struct WriterMachine: Sendable {
     /// The highest LSN that a write quorum of the group has.
     public func pgcl(of group: GroupID) -> LSN? { places[group].map { groups[$0].pgcl } }
 
-    /// Parts that are not durable and that the segment has not acknowledged, oldest first: what to send it on reconnecting.
+    /// Parts that are not durable and that the segment has not acknowledged, oldest first: what to send it on
+    /// reconnecting.
     public func undurable(group: GroupID, node: NodeID) -> [BatchHeader] {
         guard let place = places[group], let index = groups[place].index(of: node) else { return [] }
         let scl = groups[place].nodes[index].scl
@@ -199,7 +201,7 @@ public struct WriterMachine: Sendable {
         let tenure = groups[place].tenure
         switch refusal {
         case .staleEpoch(let promised):
-            // Our own epoch comes back if a claim of ours was doubled on its way.
+            // A duplicate of our own claim can be refused with our own epoch.
             guard promised > epoch else { return [] }
             isFenced = true
             return [.fenced(by: promised)]
@@ -208,14 +210,15 @@ public struct WriterMachine: Sendable {
         case .staleMembership: return [.resend(group, node)]
         case .notMember: return []
         case .noSegment:
-            // Only a segment that has never answered may be made: one that has lost its disk has forgotten its promises.
+            // Only a segment that has never answered may be made: one that has lost its disk has forgotten its
+            // promises.
             let mayCreate = groups[place].nodes[index].isFresh || !rules.forgetfulNodesStayOut
             return mayCreate ? [.create(group, node, tenure)] : []
         case .missing, .malformed: return []
         }
     }
 
-    /// Called every now and then: repeats what may have been lost on the way, and takes the next step of a change.
+    /// Called periodically: resends what may have been lost on the way, and takes the next step of a change.
     public mutating func tick() -> [WriterAction] {
         guard !isFenced else { return [] }
         var actions: [WriterAction] = []
@@ -233,10 +236,10 @@ public struct WriterMachine: Sendable {
         return actions
     }
 
-    /// Segments to tell the VDL, which they answer with their SCL. Called after each `tick`.
+    /// Segments to send the VDL to, which they answer with their SCL. Called after each `tick`.
     ///
-    /// A group's members are told when more of its parts are durable. Else it would be no news; so that nothing stays unnoticed,
-    /// each group has its turn once in `round` calls all the same.
+    /// A group's members get a heartbeat when more of its parts are durable. Every group also gets one every `round`
+    /// calls, so that no change goes unnoticed.
     public mutating func heartbeats(round: Int) -> [(group: GroupID, node: NodeID)] {
         guard !isFenced else { return [] }
         turn = (turn + 1) % round

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// How far each storage directory of a region is known to have got: a version vector (Parker et al., "Detection of Mutual
-/// Inconsistency in Distributed Systems", IEEE TSE 1983).
+/// The latest known generation of each storage directory in a region: a version vector (Parker et al., "Detection of
+/// Mutual Inconsistency in Distributed Systems", IEEE TSE 1983).
 ///
-/// A directory that is restored from an older copy looks sound from the inside, but its nodes have forgotten promises and
-/// acknowledged records. Only others can tell. So each directory counts generations, and storage processes remember each other's.
+/// A directory that is restored from an older copy looks sound from the inside, but its nodes have forgotten promises
+/// and acknowledged records. Only others can tell. So each directory counts generations, and storage processes remember
+/// each other's.
 ///
-/// A generation is on its owner's disk before anyone hears of it. If a peer knows a later one than the owner, the owner's
-/// directory has therefore been rolled back. No clock is involved, and no crash has that effect.
+/// A generation is on its owner's disk before anyone hears of it. If a peer knows a later one than the owner, the
+/// owner's directory has therefore been rolled back. No clock is involved, and no crash has that effect.
 public struct Lineage: Hashable, Sendable {
     /// Chosen at random when a directory is first used.
     public typealias DirectoryID = UInt64

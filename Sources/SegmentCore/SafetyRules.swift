@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The rules that safety rests on, each with a switch, so that the simulator can prove that it notices when one is missing.
+/// The protocol's safety rules. Each can be switched off, to prove that the simulator detects its absence.
 ///
 /// Production code always uses ``all``. A simulator that finds nothing when a rule is off is blind, not lucky.
 public struct SafetyRules: Hashable, Sendable {
@@ -10,7 +10,7 @@ public struct SafetyRules: Hashable, Sendable {
     public var acknowledgeAfterFlush = true
     /// An SCL stops at the first hole.
     public var stopAtHoles = true
-    /// Segments of a write quorum, for acknowledging as well as for claiming, repairing and installing.
+    /// The number of segments in a write quorum, for acknowledgements, claims, repairs and installs alike.
     public var writeQuorum = 4
     /// A batch annulled by a tenure's truncations is dropped and never taken again.
     public var truncateOnTakeover = true
@@ -20,7 +20,7 @@ public struct SafetyRules: Hashable, Sendable {
     public var jumpOverAllocations = true
     /// A segment takes a gossiped tenure only if its promise allows the tenure's epoch.
     public var tenureHonoursPromise = true
-    /// A VDL counts only at a segment whose truncations are as new as the teller's.
+    /// A VDL counts only at a segment whose truncations are as new as the sender's.
     public var vdlNeedsTenure = true
     /// A recovering driver's repairs are refused once a newer driver has claimed.
     public var fenceRepairs = true

@@ -3,8 +3,8 @@
 internal import VolumeModel
 
 extension SegmentMachine {
-    /// Records that stand for all that the journal says of this segment but its parts: a journal that starts with them
-    /// needs no older record than the parts above the floor.
+    /// The segment's journaled state, excluding its parts. A journal that starts with these records needs no older ones
+    /// except the parts above the floor.
     public var checkpoint: [Durable] {
         var records: [Durable] = []
         if tenure.revision > 0 { records.append(.tenure(tenure)) }

@@ -4,8 +4,8 @@ public import VolumeModel
 
 /// The journal's side of a segment: start-up, flushes, floors and lost parts.
 extension SegmentMachine {
-    /// Start-up: the journal's records in order. Records that the host cannot read are left out, except that a segment
-    /// whose promises, tenures or floor cannot be read is a segment lost: those the host must keep twice.
+    /// Replays the journal's records in order at start-up. The host skips unreadable records. Losing a promise, tenure
+    /// or floor means losing the segment, so the host must store those twice.
     public mutating func replay(_ record: Durable) {
         var ignored: [SegmentAction] = []
         switch record {
@@ -48,7 +48,7 @@ extension SegmentMachine {
         acknowledge(into: &actions)
     }
 
-    /// One acknowledgement a flush, whatever number of parts it covers; also when gossip has closed a hole.
+    /// Sends one acknowledgement per flush, however many parts it covers, and also when gossip has closed a hole.
     private mutating func acknowledge(into actions: inout [SegmentAction]) {
         var isDue = scl > toldSCL
         if let range = unacknowledged, range.lowerBound <= flushedToken {
@@ -62,7 +62,7 @@ extension SegmentMachine {
 
     // MARK: - Floors
 
-    /// Layers hold all history up to `lsn`, or as much of that as is history here: the parts up to there are dropped.
+    /// Records that the layers reach `lsn`, and drops the parts up to there that this segment knows to be history.
     ///
     /// The host may recycle their journal space once the `.floor` record that this persists is on disk.
     /// - Parameter last: the end of the last part in the layers, if the host knows it
@@ -84,10 +84,11 @@ extension SegmentMachine {
         return dropped
     }
 
-    /// Up to where layers that reach to `lsn` and end with the part `last` hold what is history here.
+    /// How far the floor may advance, given layers that reach `lsn` and end with the part `last`.
     ///
-    /// That there is no part between the two may have been known from a later one, which a takeover has annulled since: the layers
-    /// still say so. Where there is one, they are a peer's, and the segment has not been told yet that it is annulled.
+    /// The absence of parts between the two may have been inferred from a later part that a takeover has since
+    /// annulled; the layers still prove it. If the segment does hold a part there, the layers came from a peer, and the
+    /// segment has not yet learned that the part is annulled.
     private func reach(of lsn: LSN, last: LSN?) -> LSN {
         let complete = complete
         guard let last, last <= complete else { return complete }
@@ -95,11 +96,12 @@ extension SegmentMachine {
         return next.map { $0.header.end > lsn } ?? true ? lsn : complete
     }
 
-    /// The journal need not keep the parts that end up to here. Good while no floor is on its way to the disk.
+    /// The journal need not keep the parts that end up to here. Valid only while no floor is waiting to be flushed.
     ///
-    /// Beyond the floor those are annulled parts: it reaches them only when the group is written to again, which may be never.
+    /// Any such parts above the floor are annulled. The floor passes them only when the group is written to again,
+    /// which may never happen.
     public var released: LSN {
-        // What has annulled them may be on its way as well.
+        // The tenure that annulled them may not be flushed yet either.
         guard lastToken <= flushedToken else { return floor.lsn }
         let last = LSN(.max)
         let needed = min(firstRetained ?? last, lost.map(\.end).min() ?? last)
@@ -118,8 +120,9 @@ extension SegmentMachine {
     private mutating func apply(_ floor: Floor, into actions: inout [SegmentAction]) {
         guard floor.lsn > self.floor.lsn else { return }
         let rest = chain.cut(after: 0) + loose
-        // A floor is history, but it does not raise `knownVDL`: a snapshot may come from a peer with newer truncations, and
-        // whoever heard of its LSN from us, at our older tenure, would take annulled parts of its own for history.
+        // A floor is history, but it does not raise `knownVDL`: a snapshot may come from a peer with newer truncations,
+        // and a segment that learned its LSN from us, under our older tenure, would mistake its own annulled parts for
+        // history.
         self.floor = floor
         lost.removeAll { $0.end <= floor.lsn }
         durableCount = 0
@@ -128,8 +131,8 @@ extension SegmentMachine {
         absorb(into: &actions)
     }
 
-    /// The payload of the part that ends at `end` cannot be read: the part is a hole until gossip brings it again. The host
-    /// keeps its journal record until then, for ``replayUnreadable(_:)``. O(parts behind it).
+    /// The payload of the part that ends at `end` cannot be read: the part is a hole until gossip brings it again. The
+    /// host keeps its journal record until then, for ``replayUnreadable(_:)``. O(parts after it).
     public mutating func corrupted(end: LSN, into actions: inout [SegmentAction]) {
         guard let bad = entry(endingAt: end) else { return }
         rearrange(into: &actions) { $0 != bad.header }

@@ -4,7 +4,8 @@ internal import VolumeModel
 
 /// Promises and tenures: who may write here, and under which truncations and members.
 extension SegmentMachine {
-    /// Promises `epoch` to a claimant unless as much was promised before; the report follows once that is on disk.
+    /// Promises `epoch` to a claimant unless that epoch or a higher one is already promised; the report follows once
+    /// that is on disk.
     mutating func claim(
         _ epoch: VolumeEpoch, by claimant: UInt64, from peer: Peer, into actions: inout [SegmentAction]
     ) {
@@ -16,15 +17,15 @@ extension SegmentMachine {
             promisee = peer
             persist(.epoch(epoch, claimant: claimant), into: &actions)
         } else if epoch < promised || claimant != self.claimant {
-            // The same driver has tried again above this: a refusal would look like an answer to that.
+            // The same driver has retried with a higher epoch, and would take a refusal for the reply to that claim.
             if epoch < promised, peer == promisee { return }
             return actions.append(.reply(peer, .refused(.staleEpoch(promised))))
         }
-        // Everything taken before the promise must be in the report, so it waits for all of it.
+        // The report must include everything accepted before the promise, so it waits until all of that is flushed.
         answer(.report(epoch), to: peer, into: &actions)
     }
 
-    /// Takes a tenure that is newer than ours and that our promise allows, whoever brings it.
+    /// Accepts a tenure from any sender, if it is newer than ours and our promise allows it.
     mutating func install(_ offered: Tenure, from peer: Peer, into actions: inout [SegmentAction]) {
         let fromDriver = if case .driver = peer { true } else { false }
         guard offered.isWellFormed else {
@@ -43,20 +44,20 @@ extension SegmentMachine {
         if fromDriver { answer(.installed, to: peer, into: &actions) }
     }
 
-    /// Makes a tenure ours, but for the parts that it annuls.
+    /// Adopts a tenure, without yet dropping the parts that it annuls.
     mutating func adopt(_ offered: Tenure) {
         if offered.epoch > promised {
             promised = offered.epoch
-            // The rightful claimant is through with claiming; nobody else may claim this epoch.
+            // The winning claimant has finished claiming, and no other driver may claim this epoch.
             claimant = 0
             promisee = nil
         }
-        // What lies below its last truncation is not yet history for that: until a write quorum has the tenure, another takeover
-        // may go on from an older one that this driver did not see, and end the log earlier.
+        // This does not yet make the log below its last truncation history: until a write quorum has the tenure,
+        // another takeover may continue from an older one that this driver did not see, and end the log earlier.
         tenure = offered
     }
 
-    /// Queues an answer until all that has been handed to the disk so far is there; at once if it is.
+    /// Answers once every record persisted so far is flushed, which may be immediately.
     private mutating func answer(_ answer: Waiting.Answer, to peer: Peer, into actions: inout [SegmentAction]) {
         if lastToken <= flushedToken {
             deliver(Waiting(token: lastToken, answer: answer, peer: peer), into: &actions)
@@ -78,7 +79,7 @@ extension SegmentMachine {
         }
     }
 
-    /// Where the history that is complete here ends. Cost: the parts above the floor.
+    /// The end of this segment's complete history. O(parts above the floor).
     public var tail: Floor {
         let complete = complete
         let parts = chain.suffix(from: 0).prefix { $0.header.end <= complete }

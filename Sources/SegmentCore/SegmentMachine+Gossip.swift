@@ -2,10 +2,10 @@
 
 internal import VolumeModel
 
-/// Two segments of a group that are equal in this have nothing to tell each other.
+/// Two segments of a group with equal states have nothing to exchange.
 struct GossipState: Hashable, Sendable {
     var scl: LSN
-    /// Up to where the parts are known to be history: a VDL beyond the SCL says nothing of them.
+    /// The LSN up to which the parts are known to be history. A VDL beyond the SCL adds nothing.
     var history: LSN
     var stamp: Tenure.Stamp
 
@@ -18,14 +18,14 @@ struct GossipState: Hashable, Sendable {
 
 /// Peers tell each other what they have and send what the other lacks.
 ///
-/// In a group that nobody writes to this comes to an end: a segment without news asks the other members, one a tick, until each
-/// has shown the same state. Then it is settled. One that changes or starts again has been shown its new state by nobody, and
-/// asks until everybody has it, also those that are away now.
+/// Gossip stops in an idle group: a segment without news polls the other members, one per tick, until each has reported
+/// the same state. It is then *settled*. After a change or a restart, it polls again until all members have confirmed
+/// the new state, including those that are currently unreachable.
 extension SegmentMachine {
-    /// A segment whose chain the writer has made longer within so many ticks, two seconds' worth, copies no peer's layers.
+    /// A segment does not copy a peer's layers if the writer has extended its chain within this many ticks (2 s).
     static let fedTicks = 20
 
-    /// Time to gossip: a summary to one other member, and first to those that may have another state.
+    /// Sends a summary to one other member, preferring those whose state may differ.
     public mutating func tick(random: inout some RandomNumberGenerator, into actions: inout [SegmentAction]) {
         tickTokens = (flushedToken, tickTokens.last)
         ticksFed = max(0, ticksFed - 1)
@@ -38,14 +38,14 @@ extension SegmentMachine {
         actions.append(.send(peer, .summary(summary)))
     }
 
-    /// Whether ticks have nothing to do here. Then the host makes them rare, but does not leave them out: messages that
-    /// overtake each other can make two segments believe of each other what is past.
+    /// Whether ticks have nothing to do. The host then ticks rarely but never stops, because reordered messages can
+    /// leave two segments with stale views of each other.
     public var isSettled: Bool {
         guard isMember else { return lastToken <= tickTokens.previous }
         return isQuiet && tenure.membership.nodes.allSatisfy { $0 == node || agrees($0) }
     }
 
-    /// Whether there is no hole, and all that there is was on disk a tick ago.
+    /// Whether there are no holes and every record was already on disk a tick ago.
     private var isQuiet: Bool { loose.isEmpty && lastToken <= tickTokens.previous }
 
     private func agrees(_ peer: NodeID) -> Bool {
@@ -69,7 +69,7 @@ extension SegmentMachine {
         guard case .node(let node) = peer, tenure.revision > 0 else { return }
         if summary.stamp < tenure.stamp { actions.append(.send(node, .install(tenure))) }
         learn(vdl: summary.knownVDL, under: summary.stamp.epoch)
-        // One with a newer tenure will send that, and what we lack, in answer to ours.
+        // A peer with a newer tenure answers our summary with that tenure and the parts that we lack.
         if summary.isQuestion || summary.stamp > tenure.stamp {
             actions.append(.send(node, .summary(self.summary())))
         }
@@ -89,9 +89,9 @@ extension SegmentMachine {
         for entry in [chain.suffix(from: start), beyond].joined() where entry.header.end > summary.scl {
             guard count < Self.gossipBatches, bytes < Self.gossipBytes else { return }
             while let first = held.first, first < entry.header.end { held.removeFirst() }
-            // Beyond the end of a full list it has much, if not all.
+            // A full list may be truncated: the peer has many of the later parts, if not all.
             if held.isEmpty, summary.held.count == Self.heldMax, count > 0 { return }
-            // What it has is not sent, nor what may still be lost here, nor what is so new that it may be on its way to it.
+            // Skip parts that the peer has, that are not durable here, or that may still be in flight to the peer.
             guard held.first != entry.header.end, entry.token <= tickTokens.previous else { continue }
             actions.append(.sendBatch(.node(node), entry.header))
             count += 1

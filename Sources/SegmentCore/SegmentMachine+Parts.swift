@@ -66,7 +66,7 @@ extension SegmentMachine {
         }
         switch store(header, into: &actions) {
         case .underWay(let token):
-            // Behind what is queued already: answers leave in token order.
+            // Queue after the existing answers, which are sent in token order.
             let due = max(token, waiting.last?.token ?? 0)
             waiting.append(Waiting(token: due, answer: .pushed(epoch, end: header.end), peer: peer))
         case .durable: actions.append(.reply(peer, .pushed(epoch: epoch, end: header.end)))
@@ -83,14 +83,14 @@ extension SegmentMachine {
         }
     }
 
-    /// A VDL told by somebody who works under the truncations of `epoch`.
+    /// Learns a VDL from a sender that works under the truncations of `epoch`.
     mutating func learn(vdl: LSN, under epoch: VolumeEpoch) {
         if vdl > knownVDL, epoch <= tenure.epoch || !rules.vdlNeedsTenure { knownVDL = vdl }
     }
 
     // MARK: - The store
 
-    /// Takes a part into the chain or beside it. In order: O(1).
+    /// Stores a part in the chain or in `loose`. O(1) if parts arrive in order.
     /// - Parameter isOnDisk: at start-up, when the part comes from the journal and is not written again
     mutating func store(
         _ header: BatchHeader, isOnDisk: Bool = false, into actions: inout [SegmentAction]
@@ -139,21 +139,21 @@ extension SegmentMachine {
                 chain.append(entry)
                 end = entry.header.end
             } else if entry.header.end <= end {
-                // The same part may have come once more while this one waited behind a hole: then it is not to be dropped.
+                // A duplicate may have joined the chain while this entry waited beyond a hole. Keep its payload then.
                 if !isInChain(entry.header) { actions.append(.discard(entry.header)) }
             } else {
-                // Sorted by end: what begins beyond a hole is followed only by what lies further on.
+                // Entries are sorted by end, so all the remaining ones lie beyond the hole too.
                 if entry.header.previous > end { break }
                 kept.append(entry)
             }
             index += 1
         }
-        // In place: while a long hole is filled, all that has come since waits here.
+        // In place, because every new part accumulates here while a long hole is being filled.
         if kept.count < index { loose.replaceSubrange(..<index, with: kept) }
         settle()
     }
 
-    /// Cuts out of the chain and of the loose parts whatever the tenure annuls; what stood behind a cut becomes loose.
+    /// Removes the parts that the tenure annuls. Parts that followed them in the chain become loose.
     mutating func annul(into actions: inout [SegmentAction]) {
         lost.removeAll(where: isAnnulled)
         rearrange(into: &actions) { [tenure, rules] in
@@ -161,7 +161,7 @@ extension SegmentMachine {
         }
     }
 
-    /// Builds chain and loose parts again from those that `keep` keeps. O(parts behind the first one dropped).
+    /// Rebuilds `chain` and `loose` from the parts that satisfy `keep`. O(parts after the first one dropped).
     mutating func rearrange(into actions: inout [SegmentAction], keeping keep: (BatchHeader) -> Bool) {
         let first = chain.suffix(from: 0).firstIndex { !keep($0.header) }
         let position = first.map { $0 - chain.suffix(from: 0).startIndex } ?? chain.count
@@ -182,7 +182,7 @@ extension SegmentMachine {
     }
 
     func loosePosition(of end: LSN) -> Int {
-        // The usual case is the newest part, behind all others.
+        // The usual case is the newest part, after all others.
         if let last = loose.last, last.header.end < end { return loose.count }
         return loose.partitioningIndex { $0.header.end >= end }
     }

@@ -4,17 +4,17 @@ public import VolumeModel
 
 /// One segment: a protection group's copy on one storage node, without its disk and its network.
 ///
-/// What must stay true:
-/// 1. *Promise.* Once a claim of epoch e is on disk, nothing of an older driver is acknowledged here, and a tenure of an
-///    older epoch is not taken.
+/// Invariants:
+/// 1. *Promise.* Once a claim of epoch e is on disk, nothing of an older driver is acknowledged here, and a tenure of
+///    an older epoch is not taken.
 /// 2. *Chain.* `chain` holds the parts that follow the floor without a hole, by `previous`; the SCL is the end of its
-///    durable beginning. Parts beyond a hole wait in `loose`, sorted by end.
+///    durable prefix. Parts beyond a hole wait in `loose`, sorted by end.
 /// 3. *Annulment.* Neither holds a part that the tenure's truncations annul.
 /// 4. *History.* What ends at or below min(SCL, `knownVDL`) is the volume's history for ever. `knownVDL` is taken only
-///    from a teller whose tenure is not newer than ours, because under older truncations an annulled part looks alive.
+///    from a sender whose tenure is not newer than ours, because under older truncations an annulled part looks alive.
 ///
-/// Everything that answers "it is on disk" waits in a queue for `flushed`; records reach the disk in token order.
-/// The host calls one method at a time and performs the actions in order. Sources: Verbitski et al., SIGMOD 2017 section 3
+/// Everything that answers "it is on disk" waits in a queue for `flushed`; records reach the disk in token order. The
+/// host calls one method at a time and performs the actions in order. Sources: Verbitski et al., SIGMOD 2017 section 3
 /// (SCL, gossip) and SIGMOD 2018 sections 2 to 4 (epochs, truncation, membership).
 public struct SegmentMachine: Sendable {
     public let volume: VolumeID
@@ -22,7 +22,7 @@ public struct SegmentMachine: Sendable {
     public let node: NodeID
     public let rules: SafetyRules
 
-    /// The most batches, and the most payload bytes, that one summary is answered with. At ten summaries a second a segment
+    /// Limits on the batches and payload bytes sent in reply to one summary. At ten summaries a second a segment
     /// catches up on small commits faster than they were made.
     public static let gossipBatches = 1024
     public static let gossipBytes = 1 << 20
@@ -31,7 +31,7 @@ public struct SegmentMachine: Sendable {
 
     public internal(set) var promised = VolumeEpoch.none
     var claimant: UInt64 = 0
-    /// Who was promised it, as long as we remember.
+    /// The peer that received the promise, if still known.
     var promisee: Peer?
     public internal(set) var tenure = Tenure(membership: Membership(epoch: MembershipEpoch(0), sets: []), revision: 0)
     public internal(set) var knownVDL = LSN.zero
@@ -42,16 +42,17 @@ public struct SegmentMachine: Sendable {
     var durableCount = 0
     var loose: [Entry] = []
     /// Parts that were on this disk and cannot be read any more. They may have been acknowledged, so their place is not
-    /// simply empty: a takeover is told (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018).
+    /// simply empty: a takeover is told (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
+    /// 2018).
     public internal(set) var lost: [BatchHeader] = []
 
     var lastToken: UInt64 = 0
     var flushedToken: UInt64 = 0
     /// What `flushedToken` was at the last tick and at the one before.
     var tickTokens: (last: UInt64, previous: UInt64) = (0, 0)
-    /// For so many more ticks the writer is taken to be feeding it.
+    /// For how many more ticks the writer is assumed to be appending to this segment.
     var ticksFed = 0
-    /// What this segment had when it heard from a peer last, and the peers that had the same.
+    /// This segment's state when it last heard from a peer, and the peers that reported the same state.
     var agreement: (state: GossipState?, peers: [NodeID]) = (nil, [])
     var waiting = Window<Waiting>()
     /// The connection that the writer of the promised epoch last used, and what it has not been told.
@@ -88,7 +89,7 @@ public struct SegmentMachine: Sendable {
         self.rules = rules
     }
 
-    // MARK: - What it has
+    // MARK: - State
 
     public var membership: Membership { tenure.membership }
     public var isMember: Bool { tenure.membership.sets.contains { $0.contains(node) } }
@@ -112,8 +113,9 @@ public struct SegmentMachine: Sendable {
             \.header)
     }
 
-    /// Headers of the durable parts above the floor and ending after `after` that a read as of `at` has to see, ascending: the
-    /// last one may end after `at`, for an LSN lies within a batch more often than at its end. Cost: their number.
+    /// Headers of the durable parts above the floor and ending after `after` that a read as of `at` has to see,
+    /// ascending: the last one may end after `at`, because an LSN lies within a batch more often than at its end. Cost:
+    /// their number.
     public func history(after: LSN, asOf at: LSN) -> [BatchHeader] {
         let start = chain.partition { $0.header.end <= after }
         return chain.suffix(from: min(start, durableCount)).prefix { $0.header.start < at && isDurable($0) }
@@ -123,10 +125,10 @@ public struct SegmentMachine: Sendable {
     /// Every part held above the floor, on disk or on its way there: the chain, then those beyond holes.
     public var retained: [BatchHeader] { chain.suffix(from: 0).map(\.header) + loose.map(\.header) }
 
-    /// Whether a part is among them. O(log of their number).
+    /// Whether a part is in `retained`. O(log n).
     public func retains(_ header: BatchHeader) -> Bool { entry(endingAt: header.end)?.header == header }
 
-    /// Where the first of them ends; nil if there is none.
+    /// The end of the first retained part; nil if there is none.
     public var firstRetained: LSN? { chain.first?.header.end ?? loose.first?.header.end }
 
     /// Whether it holds parts beyond a hole.
@@ -134,7 +136,7 @@ public struct SegmentMachine: Sendable {
 
     func isDurable(_ entry: Entry) -> Bool { entry.token <= flushedToken }
 
-    // MARK: - What it is told
+    // MARK: - Messages
 
     /// - Parameter actions: what the host has to do, appended in order.
     public mutating func receive(_ message: SegmentMessage, from peer: Peer, into actions: inout [SegmentAction]) {
@@ -149,7 +151,7 @@ public struct SegmentMachine: Sendable {
         case .pull(let end, let epoch): pull(end, epoch: epoch, from: peer, into: &actions)
         case .summary(let summary): answer(summary, from: peer, into: &actions)
         case .tooOld(let floor):
-            // What a slow link has yet to bring is less than all of a peer's layers.
+            // The backlog of a slow link is smaller than a full copy of a peer's layers.
             if ticksFed > 0, loose.isEmpty { return }
             if case .node(let node) = peer, floor > complete { actions.append(.needSnapshot(from: node, after: scl)) }
         }

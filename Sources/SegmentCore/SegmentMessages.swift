@@ -14,17 +14,18 @@ public enum Durable: Hashable, Sendable {
     case floor(Floor)
 
     public var isFloor: Bool { if case .floor = self { true } else { false } }
-    /// Whether a segment that has lost the record is lost: the host keeps it twice.
+    /// Whether losing the record means losing the segment. The host stores such records twice.
     public var isVital: Bool { if case .batch = self { false } else { true } }
 }
 
-/// Up to where a segment's history is in layers, and how the log goes on from there.
+/// How far a segment's history is in layers, and where the log continues.
 public struct Floor: Hashable, Sendable {
     /// All the group's parts that end at or below this are in layers.
     public var lsn: LSN
     /// The end of the last of them: the next part's `previous`.
     public var previous: LSN
-    /// Group 0 only: the end of each other group's last part at or below `lsn`, sorted by group; a group without is left out.
+    /// Group 0 only: the end of each other group's last part at or below `lsn`, sorted by group; groups with no such
+    /// part are omitted.
     public var ends: [GroupEnd]
 
     public init(lsn: LSN = .zero, previous: LSN = .zero, ends: [GroupEnd] = []) {
@@ -46,7 +47,7 @@ public struct GroupEnd: Hashable, Sendable {
 }
 
 extension [GroupEnd] {
-    /// Enters the parts that group 0's header of a batch lists.
+    /// Records the parts that group 0's header of a batch lists.
     public mutating func note(_ header: BatchHeader) {
         for group in header.participants {
             let index = position(of: group)
@@ -64,7 +65,7 @@ extension [GroupEnd] {
         return index < count && self[index].group == group ? self[index].end : .zero
     }
 
-    /// The first place whose group is not below `group`: a large volume has thousands, and every batch's are entered.
+    /// The first index whose group is not below `group`. A large volume has thousands, and this runs for every batch.
     private func position(of group: GroupID) -> Int { partitioningIndex { $0.group >= group } }
 }
 
@@ -76,7 +77,7 @@ public enum Peer: Hashable, Sendable {
     case node(NodeID)
 }
 
-/// What a segment is told. `append`, `push` and `repair` have the part's payload beside them.
+/// A message to a segment. `append`, `push` and `repair` are accompanied by the part's payload.
 public enum SegmentMessage: Hashable, Sendable {
     /// The writer's next part, its VDL, and the group's membership it works under.
     case append(BatchHeader, vdl: LSN, membership: MembershipEpoch)
@@ -86,7 +87,8 @@ public enum SegmentMessage: Hashable, Sendable {
     case repair(BatchHeader)
     /// A driver wants to be the writer of `epoch`. `claimant` is a random number that tells rivals for one epoch apart.
     case claim(VolumeEpoch, claimant: UInt64)
-    /// A driver, or gossip, brings a tenure. A host that has no such segment makes one first if the *driver* says "create".
+    /// A driver, or gossip, brings a tenure. A host that has no such segment makes one first if the *driver* says
+    /// "create".
     case install(Tenure)
     /// The writer is alive and its VDL is this; answered with the SCL.
     case vdl(LSN, epoch: VolumeEpoch)
@@ -117,7 +119,7 @@ public struct SegmentSummary: Hashable, Sendable {
     }
 }
 
-/// A segment's answer to a driver. What is large and rare is kept apart, for each commit passes six small ones on.
+/// A segment's reply to a driver. Large, rare cases are indirect, because each commit passes on six small ones.
 public enum SegmentReply: Hashable, Sendable {
     /// Everything of this group up to `scl` is on disk. Counts only for the driver of `epoch`.
     case acknowledged(epoch: VolumeEpoch, scl: LSN)
@@ -134,22 +136,22 @@ public enum SegmentReply: Hashable, Sendable {
 
 /// Why a segment does not do what a driver asks.
 public enum Refusal: Hashable, Sendable {
-    /// A newer driver has claimed: the asker is fenced.
+    /// A newer driver has claimed: the sender is fenced.
     case staleEpoch(VolumeEpoch)
-    /// The segment has not got the asker's tenure yet: install it and send again.
+    /// The segment lacks the sender's tenure: install it and resend.
     case needsTenure(Tenure.Stamp)
-    /// The asker's own newer membership came first: send again under it.
+    /// The sender's own newer membership arrived first: resend under it.
     case staleMembership(Membership)
     /// The segment is not in its group's membership any more.
     case notMember(Membership)
-    /// The node has no such segment; said by the host. Never a promise.
+    /// The node has no such segment; sent by the host. Never a promise.
     case noSegment
     /// The part that was asked for is not here, or not readable.
     case missing(LSN)
     case malformed
 }
 
-/// What a segment has, told to the claimant it has promised to.
+/// A segment's state, as reported to the claimant that holds its promise.
 public struct SegmentReport: Hashable, Sendable {
     public var promised: VolumeEpoch
     public var claimant: UInt64
@@ -181,15 +183,15 @@ public struct SegmentReport: Hashable, Sendable {
 
 /// What a segment's host is to do, in order.
 public enum SegmentAction: Hashable, Sendable {
-    /// Append the record to the journal (for `.batch`: with the payload at hand); once it and all before it are on disk,
-    /// call ``SegmentMachine/flushed(upTo:into:)``.
+    /// Append the record to the journal (for `.batch`: with the payload at hand); once it and all before it are on
+    /// disk, call ``SegmentMachine/flushed(upTo:into:)``.
     case persist(Durable, token: UInt64)
     case reply(Peer, SegmentReply)
     case send(NodeID, SegmentMessage)
     /// Load the payload and send the part: as `.repair` to a node, as `.batch` to a driver. If it cannot be read, call
     /// ``SegmentMachine/corrupted(end:into:)``.
     case sendBatch(Peer, BatchHeader)
-    /// The part does not count any more: forget its payload. Its journal space goes with the floor.
+    /// The part is no longer held: forget its payload. Its journal space is freed as the floor advances.
     case discard(BatchHeader)
     /// Copy the layers of that node's segment, then call ``SegmentMachine/installSnapshot(_:into:)`` with their floor.
     case needSnapshot(from: NodeID, after: LSN)

@@ -13,14 +13,15 @@ public struct GroupPlacement: Hashable, Sendable {
     }
 }
 
-/// What a writer's term of office fixes for one protection group: the log's annulled ranges, the group's members and,
-/// in group 0, the map of all groups.
+/// The configuration of one protection group during a writer's term: the log's annulled ranges, the group's members
+/// and, in group 0, the map of all groups.
 ///
 /// A tenure is one register that is replaced as a whole, as an accepted value is in Paxos: a segment takes a tenure iff
-/// its epoch is not below what the segment has promised and its (`epoch`, `revision`) is above the one it has; so does a
-/// segment that hears of it by gossip. A claim of a write quorum sees every tenure that a write quorum has taken, and a
-/// tenure that fewer took is either seen and carried on, or overwritten. That is why the list of truncations is replaced
-/// and never merged: the truncation of a takeover that died half-way may be one that its successor did not see.
+/// its epoch is not below what the segment has promised and its (`epoch`, `revision`) is above the one it has; so does
+/// a segment that hears of it by gossip. A claim of a write quorum sees every tenure that a write quorum has taken, and
+/// a tenure that fewer took is either seen and carried on, or overwritten. That is why the list of truncations is
+/// replaced and never merged: the truncation of a takeover that died half-way may be one that its successor did not
+/// see.
 public struct Tenure: Hashable, Sendable {
     /// Oldest first; the last one is of the tenure's own epoch. Empty only before the first writer.
     public var truncations: [Truncation]
@@ -59,15 +60,16 @@ public struct Tenure: Hashable, Sendable {
 
     /// Whether a batch of `epoch` that ends at `end` is annulled.
     ///
-    /// Stricter than ``Truncation/annuls(epoch:end:)``: the upper bound is not looked at, because a writer never assigns
-    /// an LSN beyond the bound of the truncation that ended its term. So a wrong allocation limit cannot resurrect a batch.
+    /// Stricter than ``Truncation/annuls(epoch:end:)``: the upper bound is not looked at, because a writer never
+    /// assigns an LSN beyond the bound of the truncation that ended its term. So a wrong allocation limit cannot
+    /// resurrect a batch.
     public func annuls(epoch: VolumeEpoch, end: LSN) -> Bool {
         // The newest truncation comes last, and `from` never decreases: the first one above the batch's epoch decides.
         let first = truncations.partitioningIndex { $0.epoch > epoch }
         return first < truncations.count && end > truncations[first].from
     }
 
-    /// Whether bytes from the network make a tenure at all.
+    /// Whether a tenure received from the network is valid.
     public var isWellFormed: Bool {
         guard (1...2).contains(membership.sets.count), membership.sets.allSatisfy({ !$0.isEmpty }) else { return false }
         var last = VolumeEpoch.none

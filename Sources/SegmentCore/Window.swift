@@ -4,8 +4,8 @@ internal import VolumeModel
 
 /// A queue over one array: appended at the back, dropped from the front, indexed from the front.
 ///
-/// Dropping moves a head index; the dead prefix is cut off once it is as long as what lives, so that appending and dropping
-/// are O(1) amortised.
+/// Dropping moves a head index; the dead prefix is cut off once it is as long as the live part, so that appending and
+/// dropping are O(1) amortised.
 public struct Window<Element> {
     private var items: [Element] = []
     private var head = 0

@@ -7,35 +7,35 @@ package import VolumeModel
 
 /// A segment with its disk: the machine, the layers, and the group's shared tail.
 ///
-/// A class, so that looking a segment up copies no machine. `layers` and `tail` are thread-safe by themselves; the variables
-/// are read and written under the host's state lock only, which is what makes it sendable.
+/// A class, so that looking a segment up copies no machine. `layers` and `tail` are thread-safe by themselves; the
+/// variables are read and written under the host's state lock only, which is what makes it sendable.
 final class HostedSegment: @unchecked Sendable {
     let id: SegmentID
     var machine: SegmentMachine
     let layers: LayerStore
     let tail: GroupTail
-    /// A peer's layers are to take the place of its own: they are being copied, or it waits for its turn. Nobody reads here, and
-    /// the group's tail is not kept for it.
+    /// A copy of a peer's layers, which will replace this segment's, is running or queued. The segment serves no reads,
+    /// and the group's tail is not retained for it.
     var isCopying = false
-    /// It is too far behind, and waits for its turn, which may take hours. Parts beyond its hole would count for no commit, and fill
-    /// the journal: it passes them over, for the layers will have them.
+    /// The segment is too far behind and is queued for a copy, which may take hours. It skips parts beyond its hole:
+    /// they would count toward no commit and fill the journal, and the copied layers will contain them.
     var awaitsCopy = false
-    /// Where the last of these ends.
+    /// The end of the last part skipped.
     var passedOver = LSN.zero
-    /// The host has let go of it; another may have taken its place.
+    /// The host has dropped this segment, and may have replaced it with another instance.
     var isReleased = false
-    /// The newest record of the machine's that has been queued for the journal, and the newest that the flush under way writes.
+    /// Tokens of the newest record queued for the journal and of the newest record in the current flush.
     var queued: UInt64 = 0
     var flushing: UInt64 = 0
-    /// It is among those that gossip at every tick.
+    /// Whether the segment gossips at every tick.
     var isRestless = false
 
-    /// Layers that the journal counts on are not there. Read and change nothing before they are copied.
+    /// Layers that the journal relies on are missing. Do not read or change the segment until they are copied.
     var lacksLayers: Bool { layers.layeredLSN < machine.floor.lsn }
 
-    /// The tail may have dropped parts that it has in no layer: they are in its journal only.
+    /// The tail may have dropped parts that are not in this segment's layers, leaving them only in the journal.
     var mayLackPayloads: Bool { machine.firstRetained.map { $0 <= tail.dropped } ?? false }
-    /// Whether the tail has. What its node read in the journal after that is there again.
+    /// Whether the tail actually lacks such parts. A later replay of the node's journal may have restored them.
     var lacksPayloads: Bool {
         mayLackPayloads && machine.retained.contains { $0.end <= tail.dropped && tail.payload($0) == nil }
     }
@@ -50,7 +50,7 @@ final class HostedSegment: @unchecked Sendable {
 
 /// What a segment says to a driver.
 package struct SegmentAnswer: Sendable {
-    /// The host's number for the driver; nobody else looks at it.
+    /// The driver's connection number, used only by the host.
     var driver: UInt64 = 0
     package var id: SegmentID
     package var reply: SegmentReply
@@ -58,7 +58,7 @@ package struct SegmentAnswer: Sendable {
     package var payload: ByteBuffer?
 }
 
-/// What the host owes other nodes once the lock is released.
+/// Work involving other nodes, deferred until the state lock is released.
 enum Outgoing {
     case message(from: SegmentID, to: NodeID, SegmentMessage, payload: ByteBuffer?)
     case copy(SegmentID, from: NodeID)

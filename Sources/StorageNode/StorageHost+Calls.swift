@@ -12,7 +12,7 @@ internal import VolumeModel
 
 /// Answering calls: reads as of an LSN, and inspection.
 extension StorageHost {
-    /// Thrown answers travel to the asker as text.
+    /// Thrown errors are sent to the caller as text.
     package func answer(_ call: ServiceCall) throws -> ByteBuffer {
         switch call {
         case .blocks(let volume, let group, let node, let file, let first, let count, let at, let complete):
@@ -82,7 +82,7 @@ extension StorageHost {
         let index = try tail.index { known in
             try state.withLock { state throws(CallFailure) in
                 let machine = try readable(id, complete: complete, in: state).machine
-                // What comes later may be annulled, which a node that was away does not know.
+                // Later parts may be annulled without the knowledge of a node that was down.
                 let limit = max(complete, machine.complete)
                 return (machine.floor.lsn, machine.history(after: known, asOf: at).filter { $0.end <= limit })
             }

@@ -8,7 +8,7 @@ internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel
 
-/// Start, stop, and what happens every now and then.
+/// Start-up, shutdown and periodic work.
 extension StorageHost {
     /// Replays the journal, opens the port, starts the background work.
     package func start() throws {
@@ -47,10 +47,10 @@ extension StorageHost {
         }
     }
 
-    /// A disk that hangs is not waited for longer.
+    /// How long `stop` waits for a hung disk.
     private static let stopLimit = Duration.seconds(3)
 
-    /// Returns when nobody is at work in the host's directory any more, so that it can be opened anew.
+    /// Waits up to `stopLimit` for the background loops to exit, so that the directory can be reopened.
     package func stop() {
         isStopping.store(true, ordering: .releasing)
         layering.signal()
@@ -74,7 +74,7 @@ extension StorageHost {
     func replay(_ entry: JournalEntry) {
         let id = entry.segment
         let isNew = state.withLock { $0.replays(id) && $0.segments[id] == nil && !$0.locked.contains(id.volume) }
-        // Others commit while the disk is read: nobody else makes a segment of a node that reads its journal.
+        // Opened outside the lock, so that commits continue. No other thread creates segments for a replaying node.
         let layers: Result<LayerStore, any Error>? = isNew ? Result { try openLayers(id) } : nil
         state.withLock { state in
             guard state.replays(id) else { return }
@@ -95,7 +95,7 @@ extension StorageHost {
             guard let segment = state.segments[id] else { return }
             if case .batch(let header, _) = entry.record {
                 guard header.end > segment.machine.floor.lsn else { return }
-                // The nodes of a host share one.
+                // The nodes of a host share one copy of the payload.
                 if segment.tail.payload(header) == nil, let payload = entry.detached.payload {
                     state.keep(payload, of: header, in: segment.tail)
                 }
@@ -104,7 +104,7 @@ extension StorageHost {
         }
     }
 
-    /// Forgets payloads that the journal has brought and that no segment holds: their parts are in layers by now, or annulled.
+    /// Forgets replayed payloads that no segment holds: their parts are in layers by now, or annulled.
     private func forgetReplayed(in state: inout State) {
         for key in state.unlayered {
             let held = state.nodes.flatMap { node in
@@ -124,11 +124,10 @@ extension StorageHost {
         }
     }
 
-    /// Lets a segment know what its layers hold: after each cut, and when the journal has been read, for a crash may have come
-    /// between.
+    /// Tells a segment what its layers hold. Called after each cut, and after replay in case a crash followed a cut.
     func noteLayers(of id: SegmentID, in state: inout State) {
         guard let layers = state.segments[id]?.layers else { return }
-        // In this order: they may be cut meanwhile, and then the last part is taken for one that the segment has yet to know.
+        // Read in this order: after a concurrent cut, `last` then looks like a part that the segment does not know yet.
         let lsn = layers.layeredLSN
         let last = layers.previousEnd
         withMachine(id, in: &state) { machine, actions in _ = machine.layered(upTo: lsn, last: last, into: &actions) }
@@ -142,11 +141,11 @@ extension StorageHost {
         while !isStopping.load(ordering: .acquiring) {
             Thread.sleep(forTimeInterval: 0.1)
             ticks += 1
-            // Making a new journal file takes a full disk some work, in vain.
+            // Not on every tick: creating a journal file on a full disk is wasted work.
             if ticks % 10 == 0 {
                 retryDevice()
                 endIdleCopies()
-                // If it cannot be made, the next rotation says so.
+                // If this fails, the next rotation reports the error.
                 try? device.withLock { $0.failure == nil ? $0.journal.preparation : nil }?()
             }
             let turn = ticks % roundTicks
@@ -164,7 +163,7 @@ extension StorageHost {
         }
     }
 
-    /// Lets the restless segments gossip; those that are settled now come to rest.
+    /// Ticks the restless segments, and drops those that are now settled from the list.
     private func gossip(in state: inout State) {
         let segments = state.restless
         state.restless = []
@@ -176,7 +175,7 @@ extension StorageHost {
                     machine.tick(random: &random, into: &actions)
                 }
             }
-            // One that reads its journal still may look settled.
+            // A segment that is still replaying may look settled.
             segment.isRestless = !isHeard || !segment.machine.isSettled
             if segment.isRestless { state.restless.append(segment) }
         }

@@ -15,12 +15,12 @@ package import VolumeModel
 
 /// The storage nodes of one process: their segments, the journal they share, and who they talk to.
 ///
-/// A message goes through three steps: under the state lock the segment's machine says what is to be done and what has to
-/// be on disk first; under the device lock everything queued is written and flushed at once, whoever queued it; then the
-/// machines learn what is on disk and the answers go out. A thread that finds its records flushed by another one just goes
-/// on: that is the group commit. Nothing sends while a lock is held.
+/// A message goes through three steps: under the state lock the segment's machine says what is to be done and what has
+/// to be on disk first; under the device lock everything queued is written and flushed at once, whichever thread queued
+/// it; then the machines learn what is on disk and the answers go out. A thread that finds its records flushed by
+/// another one just goes on: that is the group commit. Nothing sends while a lock is held.
 package final class StorageHost: Sendable {
-    /// Gets what became due for one driver together.
+    /// Receives a batch of replies for one driver.
     package typealias ReplySink = @Sendable ([SegmentAnswer]) -> Void
 
     struct GroupKey: Hashable {
@@ -33,21 +33,21 @@ package final class StorageHost: Sendable {
         var nodes: [NodeID] = []
         var directories: [NodeID: String] = [:]
         var segments: [SegmentID: HostedSegment] = [:]
-        /// Those that gossip at every tick: all that are not settled, and some more.
+        /// Segments that gossip at every tick: a superset of those that are not settled.
         var restless: [HostedSegment] = []
         var tails: [GroupKey: GroupTail] = [:]
         /// The groups whose tails hold something, and maybe some whose tails do not any more.
         var unlayered: Set<GroupKey> = []
-        /// Groups that have got layers since they were last compacted.
+        /// Groups that have gained layers since they were last compacted.
         var uncompacted: Set<GroupKey> = []
-        /// One of them with so many layers that its next one waits.
+        /// A group with so many layers that its next cut waits for merging.
         var overgrown: GroupKey?
-        /// Volumes that the journal has something of, and whose data key did not open, as with an older key ring. That is kept for the next
-        /// start, and other volumes go on.
+        /// Volumes in the journal whose data key could not be opened, as with an older key ring. Their entries are kept
+        /// for the next start, and other volumes are unaffected.
         var locked: Set<VolumeID> = []
         /// Segments that threads are making for drivers.
         var making: Set<SegmentID> = []
-        /// What is to be written to the journal next, and whose it is.
+        /// The entries of the next journal write, and the segments that they belong to.
         var queue: [JournalEntry] = []
         var writing: [HostedSegment] = []
         var answers: [SegmentAnswer] = []
@@ -58,7 +58,7 @@ package final class StorageHost: Sendable {
         var down: Set<NodeID> = []
         /// Nodes that a fault has cut off: nothing reaches them.
         var isolated: Set<NodeID> = []
-        /// Nodes that read their journal again: nothing reaches them before they know all of it.
+        /// Nodes that are replaying their journal. They receive no messages until they finish.
         var starting: Set<NodeID> = []
         /// Nodes that a failure of their disk has taken out, and the failure.
         var failed: [NodeID: StorageFailure] = [:]
@@ -66,15 +66,15 @@ package final class StorageHost: Sendable {
         var rolledBack: Set<NodeID> = []
         /// The directories of the peers that lineages have been compared with since the start.
         var witnesses: Set<Lineage.DirectoryID> = []
-        /// Layers of nodes that were let go: somebody may be at work on them still.
+        /// Layers of forgotten nodes, which other threads may still be using.
         var abandoned: [NodeID: [LayerStore]] = [:]
-        /// Why the log device failed: nothing that arrives could be kept.
+        /// Why the log device failed. While this is set, nothing can be persisted.
         var deviceFailure: StorageFailure?
         var damaged: [NodeID: Int] = [:]
         var repaired: [NodeID: Int] = [:]
         /// Segments to copy from peers.
         var copies = CopyQueue()
-        /// Segments that peers are copying, and when they asked for something last, monotonic nanoseconds.
+        /// Segments that peers are copying, and the time of the last request in monotonic nanoseconds.
         var exports: [UInt64: (id: SegmentID, layers: LayerStore, content: SegmentExport, used: Int64)] = [:]
         /// Where mounts read.
         var pins = ReadPins()
@@ -86,18 +86,18 @@ package final class StorageHost: Sendable {
         /// Whether messages reach the node.
         func hears(_ node: NodeID) -> Bool { isReady(node) && !isolated.contains(node) && deviceFailure == nil }
 
-        /// Whether the node's segments are in memory, and as its journal says.
+        /// Whether the node's segments are in memory and fully replayed.
         func isReady(_ node: NodeID) -> Bool { !isOut(node) && !starting.contains(node) }
 
         /// Whether the node's segments are not in memory.
         func isOut(_ node: NodeID) -> Bool { down.contains(node) || failed[node] != nil || rolledBack.contains(node) }
 
-        /// Whether what the journal has of a segment counts.
+        /// Whether the segment's journal entries should be replayed.
         func replays(_ id: SegmentID) -> Bool {
             nodes.contains(id.node) && !isOut(id.node) && !removed.contains(id.volume)
         }
 
-        /// Whether a segment is missing that can be made for a driver.
+        /// Whether the segment is missing and may be created for a driver.
         func lacks(_ id: SegmentID) -> Bool { segments[id] == nil && replays(id) && hears(id.node) }
 
         /// Keeps a part's payload until it is in layers.
@@ -105,14 +105,14 @@ package final class StorageHost: Sendable {
             if tail.add(header, payload) { unlayered.insert(GroupKey(volume: tail.volume, group: tail.group)) }
         }
 
-        /// Has a segment gossip at the next tick, and from then on until it is settled.
+        /// Makes a segment gossip at the next tick, and from then on until it is settled.
         mutating func rouse(_ segment: HostedSegment) {
             guard !segment.isRestless else { return }
             segment.isRestless = true
             restless.append(segment)
         }
 
-        /// Takes a segment out; what is under way for it finds it released.
+        /// Removes a segment and marks it released, for operations still in progress.
         @discardableResult
         mutating func release(_ id: SegmentID) -> HostedSegment? {
             let segment = segments.removeValue(forKey: id)
@@ -134,15 +134,15 @@ package final class StorageHost: Sendable {
     /// Monotonic nanoseconds.
     let created = bx_monotonic_ns()
     let device: Mutex<Device>
-    /// Held while a driver has a segment made, and while it is decided that a volume or a node goes. So whoever removes what they
-    /// have on disk finds all of it, and nothing is added.
+    /// Held while creating a segment for a driver, and while marking a volume or node as removed. The deletion that
+    /// follows therefore finds all their files, and none are added.
     let creating = Mutex<Void>(())
     /// Held while a node reads its journal again: one at a time.
     let rejoining = Mutex<Void>(())
-    /// Held while journal files are given back. Of each absentee, the first file that it needs: what it has in those before is
-    /// repeated in later ones.
+    /// Held while journal files are recycled. Maps each absentee to the first file that it needs; its earlier entries
+    /// have been copied forward.
     let recycling = Mutex<[Absentee: UInt64]>([:])
-    /// Held during each step of merging, for who has to wait for one.
+    /// Held during each merge step, so that other threads can wait for the step to end.
     let mergeStep = Mutex<Void>(())
     /// As on disk. Held while it is written, and taken before the state lock.
     let lineageFile = Mutex(LineageFile())
@@ -158,11 +158,12 @@ package final class StorageHost: Sendable {
     let links: PeerLinks
     let server = Mutex<StorageServer?>(nil)
     let isStopping = Atomic<Bool>(false)
-    /// Weight of what is outside layers, all groups, bytes; a hint for back-pressure.
+    /// Estimated bytes not yet in layers, across all groups; a hint for back-pressure.
     let tailBytes = Atomic<Int>(0)
-    /// The memory is crowded and no layer can be cut: waiting for one would be for ever. The writer's allocation limit bounds it.
+    /// The tails are nearly full but no layer can be cut, so appenders would wait forever. The writer's allocation
+    /// limit bounds the memory instead.
     let isLayeringStuck = Atomic<Bool>(false)
-    /// Since the journal was last recycled; a start cannot tell.
+    /// Whether layers were cut since the journal was last recycled. Unknown at start-up, so initially true.
     let hasNewLayers = Atomic<Bool>(true)
 
     /// Opens the host's directory; `start` replays it.
@@ -188,7 +189,7 @@ package final class StorageHost: Sendable {
 
     // MARK: - Segments
 
-    /// What a segment has in layers, or room for some. Takes as long as the node's disk does.
+    /// Opens or creates a segment's layer store. Blocks on the node's disk.
     func openLayers(_ id: SegmentID) throws -> LayerStore {
         let dataKey = try keys.dataKey(volume: id.volume)
         let directory = segmentDirectory(id, nodeDirectory(id.node))
@@ -213,10 +214,11 @@ package final class StorageHost: Sendable {
         return segment
     }
 
-    /// Makes the segment that a driver brings a tenure for, unless there is one. Others commit while the node's disk is waited for.
+    /// Creates the segment for a driver's tenure, unless it exists. Commits continue while this waits for the node's
+    /// disk.
     /// - Returns: false if it could not be made
     private func createSegment(_ id: SegmentID) -> Bool {
-        // Nobody waits for another segment's disk to find that.
+        // Check first, to avoid waiting for another segment's disk.
         guard state.withLock({ $0.lacks(id) }) else { return true }
         return creating.withLock { _ in
             guard state.withLock({ $0.lacks(id) }) else { return true }
@@ -296,10 +298,10 @@ package final class StorageHost: Sendable {
         settle()
     }
 
-    /// The same without flushing and answering, for who has more: `settle` does both.
+    /// Like `deliver`, but for callers with several messages: flushing and answering are left to `settle`.
     ///
-    /// Waits for no node's disk: whoever brings a tenure may be who commits, for any volume. A segment that has yet to be made answers
-    /// later.
+    /// Never waits for a node's disk, because the calling thread may also carry commits, for any volume. A segment that
+    /// must first be created answers later.
     package func take(
         _ message: SegmentMessage, to id: SegmentID, from peer: Peer, payload: ByteBuffer?, create: Bool
     ) {
@@ -308,7 +310,7 @@ package final class StorageHost: Sendable {
                 accept(message, to: id, from: peer, payload: payload, in: &state)
                 return false
             }
-            // Drivers repeat themselves until they have their answer.
+            // Drivers retry until they get an answer.
             return state.making.insert(id).inserted
         }
         guard isMissing else { return }
@@ -341,7 +343,7 @@ package final class StorageHost: Sendable {
         withMachine(segment, in: &state) { machine, actions in machine.receive(message, from: peer, into: &actions) }
     }
 
-    /// Lets a segment's machine decide and files what it wants done.
+    /// Runs `body` on a segment's machine and queues the resulting actions.
     func withMachine(
         _ id: SegmentID, in state: inout State, _ body: (inout SegmentMachine, inout [SegmentAction]) -> Void
     ) {
@@ -349,7 +351,7 @@ package final class StorageHost: Sendable {
         withMachine(segment, in: &state, body)
     }
 
-    /// - Parameter payload: of the one part that the machine is told of, if it is at hand
+    /// - Parameter payload: the payload of the part passed to the machine, if available
     private func withMachine(
         _ segment: HostedSegment, payload: ByteBuffer? = nil, in state: inout State,
         _ body: (inout SegmentMachine, inout [SegmentAction]) -> Void
@@ -363,7 +365,7 @@ package final class StorageHost: Sendable {
         if !segment.isRestless, !segment.machine.isSettled { state.rouse(segment) }
     }
 
-    /// What a segment's machine would have to read to know all but its parts.
+    /// The journal entries that restore the segments' state, excluding their parts.
     private func checkpoint(of ids: some Sequence<SegmentID>, in state: borrowing State) -> [JournalEntry] {
         var entries: [JournalEntry] = []
         for id in ids {
@@ -401,7 +403,7 @@ package final class StorageHost: Sendable {
                     state.answers.append(
                         SegmentAnswer(driver: connection, id: id, reply: .refused(.missing(header.end))))
                 }
-                // Of a segment that is being copied the journal has it still.
+                // For a segment that is being copied, the payload is still in the journal.
                 guard header.end > segment.tail.dropped else { return }
                 withMachine(id, in: &state) { machine, actions in machine.corrupted(end: header.end, into: &actions) }
                 return
@@ -435,12 +437,12 @@ package final class StorageHost: Sendable {
             let (answers, outbox) = state.withLock { state in (state.answers.takeAll(), state.outbox.takeAll()) }
             answer(answers)
             for outgoing in outbox { send(outgoing) }
-            // An answer makes nothing new, but others may have queued something meanwhile.
+            // Answers create no new work, but other threads may have queued some meanwhile.
             if outbox.isEmpty, !isWritten || state.withLock({ $0.queue.isEmpty && $0.answers.isEmpty }) { return }
         }
     }
 
-    /// Brings to the disk what is queued; false if the device has failed.
+    /// Writes the queued entries to disk. Returns false if the device has failed.
     private func flush() -> Bool {
         guard state.withLock({ !$0.queue.isEmpty }) else { return true }
         return device.withLock { device in
@@ -459,7 +461,7 @@ package final class StorageHost: Sendable {
         }
     }
 
-    /// Lets the machines know that all of theirs that was queued when the flush began is on the disk.
+    /// Tells the machines that the records queued before the flush began are on disk.
     private func acknowledge(_ segments: [HostedSegment], in state: inout State) {
         for segment in segments where !segment.isReleased {
             withMachine(segment, in: &state) { machine, actions in
@@ -502,7 +504,7 @@ package final class StorageHost: Sendable {
         try device.journal.rotate(checkpoint: entries)
     }
 
-    /// Writes down again what a node's segments are, for the files that were begun while it was out do not say it.
+    /// Writes a checkpoint of a node's segments, which the files started while it was out lack.
     func repeatCheckpoint(of node: NodeID, _ device: inout Device) {
         let entries = state.withLock { state in
             checkpoint(of: state.segments.keys.filter { $0.node == node }.sorted(), in: state)
@@ -512,7 +514,7 @@ package final class StorageHost: Sendable {
         _ = write(entries, to: &device)
     }
 
-    /// After a device failure: a new file, since nothing is known of the tail of the old one, and what waited again.
+    /// After a device failure, starts a new file, since the old one's tail is unknown, and retries the queued entries.
     func retryDevice() {
         let recovered = device.withLock { device -> Bool in
             guard device.failure != nil else { return false }
@@ -563,7 +565,7 @@ package final class StorageHost: Sendable {
 
     // MARK: - Connections
 
-    /// A driver in this process, or one behind a socket: where its answers go.
+    /// Registers the reply callback of a driver, in this process or behind a socket.
     package func connect(_ sink: @escaping ReplySink) -> UInt64 {
         state.withLock { state in
             state.lastConnection += 1
@@ -588,7 +590,8 @@ package final class StorageHost: Sendable {
 }
 
 extension Array {
-    /// Empties it and makes room for as many again: commits are alike, and growing by and by would allocate several times.
+    /// Empties the array and reserves the same capacity: commits are similar, and gradual growth would allocate
+    /// repeatedly.
     fileprivate mutating func takeAll() -> Self {
         guard !isEmpty else { return [] }
         let all = self

@@ -7,7 +7,7 @@ package import VolumeModel
 package enum TransportSecurity: Sendable, Hashable {
     /// No TLS: for tests over loopback only.
     case plain
-    /// Both sides show a certificate of the authority that is good for clients. Paths of PEM files.
+    /// Both sides present a client certificate issued by the authority. The values are paths of PEM files.
     case mutual(certificateFile: String, keyFile: String, authorityFile: String)
 }
 
@@ -65,13 +65,14 @@ package struct StorageHostConfiguration: Sendable {
     package var historyBytes: UInt64 = 1 << 30
     /// Collect from the start on, without waiting for mounts of an earlier run: for tests.
     package var startsWithoutPins = false
-    /// Tenths of a second in which each segment gossips at least once, and is looked at for what can be collected.
+    /// Ticks (100 ms) per round. In a round, each segment gossips at least once and is checked for garbage.
     package var roundTicks = 3000
-    /// How often a directory that is written to begins a generation of its `Lineage`. A shorter rollback may go unnoticed.
+    /// How often a directory that is written to begins a generation of its `Lineage`. A shorter rollback may go
+    /// unnoticed.
     package var generationMilliseconds: Int32 = 10_000
     /// Size of one journal file.
     package var journalFileBytes = Journal.fileBytes
-    /// More journal files than this are not kept for nodes that are out, nor for groups at rest.
+    /// The most journal files retained for nodes that are out or for idle groups.
     package var journalFilesMax = 16
     /// For tests.
     package var onLayerStep: LayerStore.StepHook?

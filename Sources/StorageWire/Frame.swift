@@ -6,8 +6,8 @@ public import VolumeModel
 
 /// What travels between processes.
 ///
-/// A frame is a u32 length of what follows, a u8 type, and the type's values; little-endian. A payload is the rest of the
-/// frame.
+/// A frame is a u32 length of what follows, a u8 type, and the type's values; little-endian. A payload is the rest of
+/// the frame.
 ///
 /// | type | from | values |
 /// | --- | --- | --- |
@@ -33,16 +33,16 @@ public enum Frame: Sendable {
     case result(UInt64, isError: Bool, ByteBuffer)
     case piece(UInt64, ByteBuffer)
 
-    /// What a client says hello with. A driver's payloads begin with a salt since 2: an older host would acknowledge them, and then
-    /// take each for damage.
+    /// The version in a client's hello. Since version 2, a driver's payloads begin with a salt: an older host would
+    /// acknowledge them and later treat them as corrupt.
     public static func version(of role: Role) -> UInt32 { role == .driver ? 2 : 1 }
     /// A longer frame is refused before it is read.
     public static let longest = 96 << 20
-    /// A client that is answered with more ends the connection.
+    /// A client closes the connection if an answer is longer.
     public static let longestAnswer = 1 << 30
 
-    /// What a call is answered with: a result, after as many pieces as it takes. The namespace of a volume of 128 TiB is longer than
-    /// a frame: its map of chunks alone has 96 MiB.
+    /// What a call is answered with: a result, after as many pieces as it takes. The namespace of a volume of 128 TiB
+    /// is longer than a frame: its map of chunks alone has 96 MiB.
     public static func answer(to request: UInt64, _ body: ByteBuffer) -> [Frame] {
         // A result begins with its type, the request and the status.
         let room = longest - 10

@@ -5,8 +5,8 @@ public import NIOCore
 public import SegmentCore
 internal import VolumeModel
 
-/// Codes: 1 append, 2 push, 3 repair, 4 claim, 5 install, 6 vdl, 7 pull, 8 summary, 9 too old. Payloads travel beside the
-/// message, in the frame.
+/// Codes: 1 append, 2 push, 3 repair, 4 claim, 5 install, 6 vdl, 7 pull, 8 summary, 9 too old. Payloads travel beside
+/// the message, in the frame.
 extension SegmentMessage: WireValue {
     public func write(to buffer: inout ByteBuffer) {
         switch self {

@@ -5,7 +5,7 @@ public import NIOCore
 public import SegmentCore
 public import VolumeModel
 
-/// A question to a storage process that is answered once: reads, inspection, copying of layers. Not on the commit path.
+/// A request to a storage process that is answered once: reads, inspection, copying of layers. Not on the commit path.
 public enum ServiceCall: Hashable, Sendable {
     /// Blocks of a file as of an LSN, from a node whose chain is complete to `complete`.
     case blocks(
@@ -21,28 +21,28 @@ public enum ServiceCall: Hashable, Sendable {
     case log(volume: VolumeID, group: GroupID, node: NodeID, after: LSN, limit: UInt32)
     /// JSON about the process's nodes and segments.
     case inventory
-    /// Begins to copy a segment's layers, which must hold everything up to `atLeast`: answered with a u64 number for the
-    /// copy, the segment's floor, and the description of its layers.
+    /// Begins to copy a segment's layers, which must hold everything up to `atLeast`: answered with a u64 number for
+    /// the copy, the segment's floor, and the description of its layers.
     case layers(volume: VolumeID, group: GroupID, node: NodeID, atLeast: LSN)
     /// Opened content of a layer of a copy that was begun.
     case layerContent(copy: UInt64, layer: UInt32, offset: UInt64, count: UInt32)
     /// (microseconds, LSN) pairs of the volume's timestamps, u64s: all, or some on both sides of an LSN.
     case timeline(volume: VolumeID, node: NodeID, around: LSN? = nil)
-    /// A mount's lease on an LSN that it reads at; 0 seconds give it up. Answered with nothing.
+    /// Leases an LSN that a mount reads at; 0 seconds releases the lease. The answer is empty.
     case pin(volume: VolumeID, node: NodeID, holder: UInt64, at: LSN, seconds: UInt32)
-    /// Reads what the node's journal has to have of a volume because no layer has it yet: answered with a u32 number of parts
+    /// Checks the node's journal for a volume's parts that are not yet in layers: answered with a u32 number of parts
     /// that are there and sound, and a u32 number of those that are not.
     case audit(volume: VolumeID, node: NodeID)
-    /// Authenticates some of a segment's layers as they are on disk, from a chunk of a layer on: answered with a u64 number of
-    /// bytes, a u32 number of damaged layers, a u8 (1: there is more), and the u32 layer and u32 chunk to go on with.
+    /// Authenticates some of a segment's layers as they are on disk, from a chunk of a layer on: answered with a u64
+    /// number of bytes, a u32 number of damaged layers, a u8 (1: there is more), and the u32 layer and u32 chunk to
+    /// resume from.
     case scrub(volume: VolumeID, group: GroupID, node: NodeID, layer: UInt32, chunk: UInt32)
-    /// Up to where the node has the volume's history, and where each group's last part ends there: answered with a `Floor`.
+    /// How far the node has the volume's history, and where each group's last part ends there: answered with a `Floor`.
     case tail(volume: VolumeID, node: NodeID)
-    /// Has the node begin its copy of a group of `clone`, a new volume with the same data key, with what it has of the
-    /// group at an LSN. The group's last part ends at `end`. Answered with nothing once it is on disk, also if it was
-    /// before.
+    /// Creates the node's segment of `clone`, a new volume with the same data key, from its segment of the group as of
+    /// an LSN. The group's last part ends at `end`. The empty answer follows once the segment is on disk. Idempotent.
     case clone(volume: VolumeID, group: GroupID, node: NodeID, end: LSN, at: LSN, clone: VolumeID, tenure: Tenure)
-    /// What a storage process knows of all directories, its own included: answered with the same.
+    /// The caller's lineage: answered with the callee's.
     case lineage(Lineage)
 
     private var code: UInt8 {
@@ -64,8 +64,8 @@ public enum ServiceCall: Hashable, Sendable {
         }
     }
 
-    /// Layout: u8 code, then the case's values in order, little-endian: u64 for volumes, files, LSNs and block numbers, u32
-    /// for groups and counts, u16 for nodes; a tenure as in messages.
+    /// Layout: u8 code, then the case's values in order, little-endian: u64 for volumes, files, LSNs and block numbers,
+    /// u32 for groups and counts, u16 for nodes; a tenure as in messages.
     public func write(to buffer: inout ByteBuffer) {
         buffer.writeInteger(code)
         switch self {

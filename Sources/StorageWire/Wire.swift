@@ -5,8 +5,8 @@ public import NIOCore
 public import SegmentCore
 public import VolumeModel
 
-/// Bytes of the values that segments exchange and keep in their journals. Little-endian; a list is a u32 count and its
-/// elements; a case is a u8 code and its values. Bytes that make no value give nil.
+/// The encoding of the values that segments exchange and keep in their journals. Little-endian; a list is a u32 count
+/// and its elements; a case is a u8 code and its values. Malformed bytes give nil.
 public protocol WireValue {
     func write(to buffer: inout ByteBuffer)
     init?(readingFrom buffer: inout ByteBuffer)
@@ -142,7 +142,7 @@ extension SegmentSummary: WireValue {
         guard let scl = buffer.readLSN(), let vdl = buffer.readLSN(), let stamp = Tenure.Stamp(readingFrom: &buffer),
             let held = buffer.readList({ $0.readLSN() })
         else { return nil }
-        // Whoever does not know of the last byte leaves it out, and takes it for a payload that nobody looks at.
+        // Older versions omit the last byte when sending, and ignore it as an unused payload when receiving.
         let isQuestion = buffer.readLittle(UInt8.self) == 1
         self.init(scl: scl, knownVDL: vdl, stamp: stamp, held: held, isQuestion: isQuestion)
     }

@@ -29,8 +29,9 @@ package struct DriverConfiguration: Sendable {
     package var owner: (uid: Int32, gid: Int32) = (-1, -1)
     /// fnmatch patterns of paths whose blocks are not evicted.
     package var unevicted: [String] = []
-    /// For a mount whose read point moves: fnmatch patterns of the files that its engine changes only by replaying the writer's log.
-    /// Each of their blocks begins with the 8-byte LSN of its last change. No other file is evicted from (`Counterparts`).
+    /// For a mount whose read point moves: fnmatch patterns of the files that its engine changes only by replaying the
+    /// writer's log. Each of their blocks begins with the 8-byte LSN of its last change. No other file is evicted from
+    /// (`Counterparts`).
     package var replayed: [String]?
     /// Nodes of a new volume's first protection group: six, two in each zone.
     package var nodes: [NodeID] = []
@@ -38,7 +39,7 @@ package struct DriverConfiguration: Sendable {
     package var ringBytes = 16 << 20
     /// Log allocation limit: how far the writer may run ahead of the VDL, bytes.
     package var allocationLimit = 64 << 20
-    /// A fault to be injected, if the instance is one that faults are for.
+    /// The fault injection switch, if the instance allows faults.
     package var networkFault: NetworkFault?
 
     package init(volume: VolumeID, instance: String, directory: String, mode: AttachMode) {
@@ -70,9 +71,9 @@ package struct DriverStatus: Sendable, Codable {
     package var groups: Int
     package var records: UInt64
     package var batches: UInt64
-    /// Record bytes a copy.
+    /// Record bytes per copy.
     package var logBytes: UInt64
-    /// Sealed bytes shipped a copy, headers included.
+    /// Sealed bytes shipped per copy, headers included.
     package var shippedBytes: UInt64
     package var syncs: UInt64
     package var engineWrites: UInt64
@@ -84,11 +85,11 @@ package struct DriverStatus: Sendable, Codable {
     package var prefetchedBytes: UInt64
     /// Fetched because the engine said that it would read them.
     package var hintedBytes: UInt64
-    /// Who has each protection group; nil without a writer, and in brief.
+    /// The members of each protection group. Nil without a writer, and in a brief status.
     package var members: [GroupMembers]?
 }
 
-/// The members of a protection group that are in force, for status and the metadata.
+/// A protection group's effective membership, for status and the metadata.
 package struct GroupMembers: Sendable, Codable, Hashable {
     package var group: UInt32
     /// The membership epoch.
@@ -103,7 +104,7 @@ package struct GroupMembers: Sendable, Codable, Hashable {
     }
 }
 
-/// An attach or a driver that cannot go on, in words for an operator.
+/// An attach or driver failure, worded for an operator.
 package struct DriverError: Error, CustomStringConvertible, Sendable {
     package var description: String
     package init(_ description: String) { self.description = description }

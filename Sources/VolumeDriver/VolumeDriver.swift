@@ -15,13 +15,13 @@ internal import VolumeModel
 
 /// Carries one engine's file operations to the volume, and the volume's blocks to the engine's local cache.
 ///
-/// One thread pumps: it reads the ring, builds batches, sends them, and sleeps on the doorbell. Acknowledgements arrive on
-/// whatever thread the transport uses; under the one lock they move the VDL, publish it in the ring, and wake who waits.
-/// Block reads run on threads of their own.
+/// The pump thread reads the ring, builds batches, sends them, and sleeps on the doorbell. Acknowledgements arrive on
+/// whatever thread the transport uses. Under the driver's lock, they advance the VDL, publish it in the ring, and wake
+/// the waiters. Block reads run on their own threads.
 package final class VolumeDriver: Sendable {
     /// A batch is cut at this many record bytes even if more is waiting.
     static let batchBytesMax = 1 << 20
-    /// They wait for storage nodes most of their time.
+    /// Fetch threads spend most of their time waiting for storage nodes.
     static let fetchThreads = 12
 
     struct Core {
@@ -39,13 +39,14 @@ package final class VolumeDriver: Sendable {
         var required: [GroupID: LSN] = [:]
         var vdl = LSN.zero
         var epoch = VolumeEpoch.none
-        /// Whether it has had the volume, and has found another's claim when it came for it again.
+        /// Whether this driver held the volume and found another writer's claim when it tried to reclaim it.
         var isOutbid = false
         var failure: String?
         var namespace: Namespace?
         var counters = Counters()
         var isGroupPending = false
-        /// The `Counters.intake` above which fetches yield to eviction: by the free space, and by the limit during a sweep.
+        /// The `Counters.intake` above which fetches yield to eviction: by the free space, and by the limit during a
+        /// sweep.
         var intakeMax = (disk: Int64.max, sweep: Int64.max)
         var counterparts = Counterparts()
         var prefetch = PrefetchPlan()
@@ -104,13 +105,13 @@ package final class VolumeDriver: Sendable {
     let core = UnfairMutex(Core())
     let transport: any StorageTransport
     let sealers: Sealers
-    /// Moves whenever something happened that an attaching or waiting thread may care about.
+    /// Signalled on every event that an attaching or waiting thread may care about.
     let changes = EventCount()
-    /// Moves when the driver has failed or has let go of the volume. Apart from `changes`, which moves at every commit.
+    /// Signalled when the driver fails or detaches. Separate from `changes`, which is signalled on every commit.
     let ended = EventCount()
     let pump = StoppableThread()
     let keeper = StoppableThread()
-    /// Ends the keeper's rest.
+    /// Wakes the keeper.
     let keeperBell = EventCount()
     let reclaimer = StoppableThread()
     let reclaimerBell = EventCount()
@@ -150,7 +151,7 @@ package final class VolumeDriver: Sendable {
                 for answer in answers where answer.id.volume == configuration.volume {
                     actions += handle(answer.id, answer.reply, &durable, &core)
                 }
-                // Once for all of them: who waits is woken once.
+                // Advance once for all answers, so that waiters are woken only once.
                 if let durable { advance(to: durable, &core) }
                 return actions
             case .detached, .failed: return []
@@ -181,7 +182,7 @@ package final class VolumeDriver: Sendable {
         }
     }
 
-    /// The VDL moved: whoever waits for an entry at or below it may go on.
+    /// Advances the VDL and releases the waiters for entries at or below it.
     private func advance(to vdl: LSN, _ core: inout Core) {
         core.vdl = vdl
         var position: UInt64?
@@ -192,7 +193,7 @@ package final class VolumeDriver: Sendable {
         }
         // Entries that made no record lie after the last batch.
         if done == core.inFlight.count { position = core.consumed }
-        // Who waits goes on before anything is tidied up.
+        // Wake the waiters before cleaning up.
         if let position { core.ring?.publish(durable: position) }
         core.inFlight.removeFirst(done)
     }
@@ -224,7 +225,7 @@ package final class VolumeDriver: Sendable {
         SegmentID(volume: configuration.volume, group: group, node: node)
     }
 
-    /// At most this much is sent again at a time: a node that is slow does not get quicker by getting everything twice.
+    /// The most that is resent at a time: duplicates do not help a slow node.
     private static let resendBytesMax = 2 << 20
 
     private func resend(_ group: GroupID, _ node: NodeID) {
@@ -246,8 +247,8 @@ package final class VolumeDriver: Sendable {
                     payload: part.payload)
             }
         }
-        // `append` waits for layers where the nodes are in this process, and this may be the thread that makes them: it flushes the
-        // journal too, and tells drivers what their nodes answer.
+        // Not `append`: with in-process nodes it waits for layers, and this may be the thread that writes them, which
+        // also flushes the journal and delivers replies to drivers.
         transport.send(orders)
     }
 
@@ -263,7 +264,7 @@ package final class VolumeDriver: Sendable {
         if isUp {
             for group in groups { for node in nodes { resend(group, node) } }
         } else {
-            // Commits need whoever has not heard of them.
+            // Commits now need the late process.
             transport.catchUp(awaitedSince: nil)
         }
         changes.signal()
@@ -287,11 +288,11 @@ package final class VolumeDriver: Sendable {
     /// Whether another writer has taken the volume.
     package var isFenced: Bool { core.withLock { $0.isOutbid || $0.writer?.isFenced == true } }
 
-    /// A process that has died within a write: nothing after that becomes durable until the engine has ended. Nil: there is none;
-    /// 0: it is not known which.
+    /// The process that died during a write: nothing later becomes durable until the engine has exited. Nil if there is
+    /// none, 0 if its pid is unknown.
     package var deadProducer: Int32? { core.withLock { $0.ring?.deadProducer() } }
 
-    /// Blocks until the driver has failed; the reason.
+    /// Blocks until the driver has failed, and returns the reason.
     package func waitUntilFailed() -> String {
         while true {
             let seen = ended.value

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a client's connection gets from an endpoint into an engine, so that nobody stands between the two afterwards.
+// How an endpoint hands a client's connection to an engine, so that the two then communicate directly.
 //
-// An engine has a *mailbox*: a datagram socket in its run directory. An endpoint puts the client's connection there, and then
-// *knocks*: it connects to the engine from the engine's own address, at a port that the datagram names. The engine polls its
-// listening sockets as ever; where it would accept the knock, the shim gives it the client's connection instead, and answers
-// the knock with BX_TAKEN. Until then nobody has read from the client, and the endpoint may lead it elsewhere. The engine's side
-// of the knock is closed together with the client's connection, which tells the endpoint that the client is served.
+// An engine has a *mailbox*: a datagram socket in its run directory. An endpoint sends the client's connection there
+// and then *knocks*: it connects to the engine from the engine's own address and a port that the datagram names. The
+// engine polls its listening sockets as usual. When it accepts the knock, the shim returns the client's connection
+// instead and answers the knock with BX_TAKEN. Until then nothing has been read from the client, so the endpoint can
+// still route it elsewhere. The engine's side of the knock is closed with the client's connection, which tells the
+// endpoint that the session is over.
 #ifndef BOREALIS_CLIENT_H
 #define BOREALIS_CLIENT_H
 

@@ -22,8 +22,8 @@
 // (atomic max), rings the doorbell, and sleeps on `durable_seq` until `durable` passes the target or
 // `state` is BX_FAILED (then EIO).
 //
-// The doorbell is the word `consumer_asleep`, on which the consumer sleeps. Only who changes it from non-zero to 0 makes
-// the system call that wakes it, so a busy consumer costs producers nothing.
+// The doorbell is the word `consumer_asleep`, on which the consumer sleeps. Only the thread that changes it from
+// non-zero to 0 makes the wake-up system call, so a busy consumer costs producers nothing.
 //
 // Fetching. A write makes its blocks present, so no write that is still in the ring concerns an absent block. Other
 // operations may (a truncation, a new file), and so may a failed write that is undone by punching holes. These raise
@@ -121,14 +121,14 @@ static inline uint64_t bx_file_hash(uint64_t inode) {
 }
 
 // The range lock of the BX_FETCH_BYTES-aligned chunk that holds `offset`. Lock 0 is the append lock, which no chunk
-// maps to. Whoever takes several locks takes them in ascending order.
+// maps to. Multiple locks must be taken in ascending order.
 static inline uint32_t bx_lock_index(uint64_t inode, uint64_t offset) {
     return 1 + (uint32_t)(bx_file_hash(inode * 31 + offset / BX_FETCH_BYTES) % (BX_LOCKS - 1));
 }
 
 /* bx_fetch.state */
-// A hint asks for nothing back: the driver frees the slot when it has read it, and fills the chunk into the local file by
-// itself, or does not. The thread that changes a slot to BX_FETCH_TAKEN owns its request or hint.
+// A hint gets no reply: the driver frees the slot after reading it, and may then write the chunk into the local file
+// itself. The thread that changes a slot to BX_FETCH_TAKEN owns its request or hint.
 enum {
     BX_FETCH_FREE = 0,
     BX_FETCH_CLAIMED = 1,

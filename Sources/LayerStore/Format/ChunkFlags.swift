@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What the index of a layer, and the stream of an export, say of a chunk besides its kind. Bits are on disk: never reuse one.
+/// A chunk's flags, in a layer's index and in an export stream. Bits are on disk: never reuse one.
 struct ChunkFlags: OptionSet, Hashable, Sendable {
     let rawValue: UInt8
 
@@ -17,7 +17,7 @@ struct ChunkFlags: OptionSet, Hashable, Sendable {
         if isCompressed { insert(.compressed) }
     }
 
-    /// Nil for bits that nobody writes.
+    /// Nil if unknown bits are set.
     init?(decoding bits: UInt8) {
         guard bits <= 3 else { return nil }
         rawValue = bits

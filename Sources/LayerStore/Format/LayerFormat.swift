@@ -31,15 +31,16 @@ internal import VolumeModel
 /// | 92 | 32 | zero |
 /// | 124 | 4 | CRC32C of the 124 bytes before |
 ///
-/// A sealed chunk is AES-256-GCM ciphertext and its 16-byte tag; nonce (layer number, chunk number); authenticated with it
-/// are volume u64, group u32, node u16, layer number u32, chunk number u32. The index counts as chunk n, and the header's
-/// 128 bytes are authenticated with it too. The key is the segment's with the salt (`Sealer.salted`); without one, the segment's.
+/// A sealed chunk is AES-256-GCM ciphertext and its 16-byte tag; nonce (layer number, chunk number); authenticated with
+/// it are volume u64, group u32, node u16, layer number u32, chunk number u32. The index counts as chunk n, and the
+/// header's 128 bytes are authenticated with it too. The key is the segment's with the salt (`Sealer.salted`); without
+/// one, the segment's.
 ///
-/// Index, opened: one row of 32 bytes a chunk: u64 file and u64 block of the first key, u64 offset in the file, u32 sealed
-/// length, u8 kind (`ChunkKind`), u8 `ChunkFlags`, u16 zero.
+/// Index, opened: one row of 32 bytes a chunk: u64 file and u64 block of the first key, u64 offset in the file, u32
+/// sealed length, u8 kind (`ChunkKind`), u8 `ChunkFlags`, u16 zero.
 ///
-/// Footer, 32 bytes: u64 magic `BXLAYEND`, u64 offset of the index, u32 its sealed length, u32 number of chunks, u32 layer
-/// number, u32 CRC32C of the 28 bytes before.
+/// Footer, 32 bytes: u64 magic `BXLAYEND`, u64 offset of the index, u32 its sealed length, u32 number of chunks, u32
+/// layer number, u32 CRC32C of the 28 bytes before.
 enum LayerFormat {
     static let magic: UInt64 = 0x3152_4559_414c_5842
     static let endMagic: UInt64 = 0x444e_4559_414c_5842

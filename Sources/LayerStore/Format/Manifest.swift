@@ -5,7 +5,7 @@ internal import LogWire
 internal import NIOCore
 internal import VolumeModel
 
-/// What a segment's directory holds: written anew to `MANIFEST.tmp`, synced, renamed to `MANIFEST`, directory synced.
+/// What a segment's directory holds: written to `MANIFEST.tmp`, synced, renamed to `MANIFEST`, directory synced.
 ///
 /// | offset | size | field |
 /// | --- | --- | --- |
@@ -24,13 +24,13 @@ internal import VolumeModel
 /// | 72 | 4 | number of layers |
 ///
 /// Then per layer: u32 number, u8 kind, 3 zero bytes, u64 start, end, through, first file, first block, last file, last
-/// block, bytes, u32 number of points, u64 each point. In version 2 then u32 number of volumes, u64 each: some of the
-/// layer files are theirs. Last, the u32 CRC32C of everything before. Little-endian.
+/// block, bytes, u32 number of points, u64 each point. In version 2 then u32 number of volumes, u64 each: the volumes
+/// whose layer files the segment shares. Last, the u32 CRC32C of everything before. Little-endian.
 struct Manifest: Hashable, Sendable {
     static let name = "MANIFEST"
     static let temporaryName = "MANIFEST.tmp"
     private static let magic: UInt64 = 0x3146_494e_414d_5842
-    /// With volumes: the segments of volumes that are no clones can be read by whoever does not know of clones.
+    /// Used only if there are `origins`, so that versions that predate clones can still read all other segments.
     private static let version: UInt32 = 2
 
     var numbersBelow: UInt32 = 1
@@ -59,7 +59,7 @@ struct Manifest: Hashable, Sendable {
         return bytes
     }
 
-    /// Puts it in the place of the one that a directory has. Durable once the directory is synced.
+    /// Replaces the directory's manifest. Durable once the directory is synced.
     func write(to directory: StoreDirectory, _ identity: SegmentID, onStep: LayerStore.StepHook? = nil) throws {
         do {
             let file = try StoreFile(directory.file(Self.temporaryName), create: true)

@@ -8,10 +8,11 @@ internal import VolumeModel
 
 /// A layer in use: its sparse index in memory (32 bytes a chunk), its chunks on disk.
 ///
-/// The file is opened for each chunk, which costs little beside authenticating it: a node has some 10,000 layers a TiB, and a
-/// process cannot have descriptors for all. Only one that is to lose its name stays open, for those who still read it.
+/// The file is opened for each chunk, which costs little beside authenticating it: a node has some 10,000 layers a TiB,
+/// and a process cannot have descriptors for all. Only a file about to be unlinked stays open, for its remaining
+/// readers.
 final class LayerFile: Sendable {
-    /// Of the segment that it was written for: a clone begins with links to files of its source.
+    /// The segment that the layer was written for: a clone begins with links to files of its source.
     let identity: SegmentID
     let number: UInt32
     /// All chunks, in file order: grouped by kind, and within a kind by key.
@@ -23,7 +24,7 @@ final class LayerFile: Sendable {
     /// Nil if the file could not be opened.
     private let path: String?
     private let keptOpen = Mutex<Holder?>(nil)
-    /// The layer's own.
+    /// The sealer for this layer's key.
     private let sealer: Sealer?
     private let trouble: Mutex<String?>
 
@@ -66,7 +67,7 @@ final class LayerFile: Sendable {
     /// - Parameters:
     ///   - origins: volumes whose files the segment may have besides its own
     ///   - sealer: the segment's
-    /// - Throws: `system`, if it cannot be told now whether it is sound
+    /// - Throws: `system`, if a lack of descriptors or memory prevents the check
     static func open(
         _ layer: LayerDescriptor, _ directory: StoreDirectory, _ identity: SegmentID, origins: [VolumeID],
         _ sealer: Sealer
@@ -84,8 +85,8 @@ final class LayerFile: Sendable {
         }
     }
 
-    /// The index as it is on disk now, once header and footer are found sound, which of some segments the layer was
-    /// written for, and its own sealer.
+    /// Validates the header and footer and reads the index from disk. Also returns which of `identities` the layer was
+    /// written for, and its sealer.
     static func readIndex(
         _ path: String, _ layer: LayerDescriptor, _ identities: [SegmentID], _ sealer: Sealer
     ) throws(LayerStoreError) -> (rows: [LayerFormat.Row], writer: SegmentID, sealer: Sealer) {
@@ -130,7 +131,7 @@ final class LayerFile: Sendable {
         return plain
     }
 
-    /// The same, compressed if it is stored so.
+    /// Like `chunk`, but without decompressing.
     func storedChunk(_ index: Int) throws(LayerStoreError) -> StoredChunk {
         if let what = damage { throw .damaged(layer: number, chunk: nil, what: what) }
         guard let path, let sealer else { throw .damaged(layer: number, chunk: nil, what: "not open") }
@@ -153,7 +154,7 @@ final class LayerFile: Sendable {
     func forgetPages() { if let path { try? open(path).file.forgetPages() } }
 
     /// To be called before the file is unlinked.
-    /// - Returns: false if there is no descriptor for it now: whoever still reads it would find it missing
+    /// - Returns: false if no descriptor is available, in which case unlinking would break remaining readers
     func keepOpen() -> Bool {
         guard let path else { return true }
         do {
@@ -164,7 +165,7 @@ final class LayerFile: Sendable {
     }
 
     private func open(_ path: String) throws(LayerStoreError) -> Holder {
-        // In this order, for it may be unlinked in between. No other layer ever gets its name.
+        // Try the path before `keptOpen`, because the file may be unlinked in between. Names are never reused.
         do { return Holder(try StoreFile(path)) } catch {
             if let kept = keptOpen.withLock({ $0 }) { return kept }
             if let errno = error.shortage { throw .shortage(errno: errno) }

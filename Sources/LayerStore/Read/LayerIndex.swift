@@ -8,7 +8,7 @@ internal import Synchronization
 final class LayerIndex: Sendable {
     private struct Entry { weak var index: LayerIndex? }
 
-    /// Those in use, by the hash of their rows.
+    /// The indexes in use, by the hash of their rows.
     private static let interned = Mutex<[Int: Entry]>([:])
 
     let rows: [LayerFormat.Row]
@@ -29,6 +29,6 @@ final class LayerIndex: Sendable {
         self.hash = hash
     }
 
-    /// If the entry is a successor's by now, that one is merely not shared.
+    /// This may remove a newer index's entry, which only prevents that index from being shared.
     deinit { Self.interned.withLock { $0[hash] = nil } }
 }

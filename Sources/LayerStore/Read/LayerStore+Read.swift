@@ -7,8 +7,8 @@ package import VolumeModel
 extension LayerStore {
     /// A block as of an LSN: 8192 bytes; nil if it is all zeros (or was never written).
     ///
-    /// The node must be complete to the LSN. Costs one chunk of each layer that may know the block, from the newest to the
-    /// first that holds all of it.
+    /// The node must be complete to the LSN. Costs one chunk of each layer that may contain the block, from the newest
+    /// to the first that holds all of it.
     /// - Throws: `damaged`, `notRetained`, `badRecord`
     package func block(_ key: BlockKey, at lsn: LSN, tail: TailIndex) throws -> ByteBuffer? {
         let (next, overflow) = key.block.addingReportingOverflow(1)
@@ -22,11 +22,11 @@ extension LayerStore {
     ) throws -> [ByteBuffer?] {
         guard !range.isEmpty else { return [] }
         do {
-            // The tail first: what is dropped from it is in the set that is copied after.
+            // Read the tail first: anything dropped from it is in the layer set copied afterwards.
             let newest = try tail.versions(file: file, blocks: range, at: lsn)
             let dropped = tail.dropped
             let set = current
-            // A node that was taken out in this moment does not keep the shared tail from being dropped.
+            // A node that was taken out just now does not keep the shared tail from being dropped.
             guard set.layeredLSN >= dropped else { throw LayerStoreError.closed }
             return try set.blocks(file: file, range: range, at: lsn, tail: newest, reader: reader)
         } catch LayerCoreError.notRetained {

@@ -4,7 +4,7 @@ internal import LayerCore
 internal import NIOCore
 internal import VolumeModel
 
-/// Looks into a store's layer files: reads go through the chunk cache, compaction goes past it.
+/// Reads a store's layer files: reads go through the chunk cache, compaction bypasses it.
 struct StoreReader: LayerReader {
     typealias File = LayerFile
 
@@ -23,7 +23,7 @@ struct StoreReader: LayerReader {
                     isFound = true
                     body(entry)
                 }
-                // Only a chunk that was opened in vain gets a filter. That of an image or a bulk load hardly ever is.
+                // Build a filter only for a chunk that had no match, which is rare for images and bulk loads.
                 guard filter == nil, !isFound else { return }
                 let made = try KeyFilter(ofChunk: chunk)
                 store.cache.filters.insert(made, for: key, bytes: made.bytes)

@@ -5,12 +5,13 @@ package import LayerCore
 package import NIOCore
 package import VolumeModel
 
-/// A segment's layers at one moment as a backup keeps them: a manifest, and layer files that it shares with the moments before.
+/// A segment's layers at one moment as a backup keeps them: a manifest, and layer files that it shares with earlier
+/// backups.
 ///
-/// Manifest and files are those of a storage node, sealed for one that there is not. So they are read by putting them into a
-/// directory and opening a `LayerStore` there.
+/// The manifest and files have a storage node's format, and are sealed for a node that does not exist. So they are read
+/// by putting them into a directory and opening a `LayerStore` there.
 package struct ArchivedSegment: Sendable {
-    /// No storage node is called so: `-0`.
+    /// `-0`, which is never a real node's name.
     private static let node = NodeID(zone: UInt8(ascii: "-"), number: 0)
     package static let manifestName = Manifest.name
     package static func fileName(_ number: UInt32) -> String { LayerFormat.name(number) }
@@ -22,7 +23,7 @@ package struct ArchivedSegment: Sendable {
     private let identity: SegmentID
     private var manifest = Manifest()
 
-    /// Of a group that has not been archived yet.
+    /// An empty archive for a group that has not been archived yet.
     package init(_ volume: VolumeID, _ group: GroupID) { identity = Self.identity(volume, group) }
 
     /// - Throws: `badManifest`
@@ -33,7 +34,7 @@ package struct ArchivedSegment: Sendable {
 
     package var encoded: ByteBuffer { manifest.encode(identity) }
     package var layers: [LayerDescriptor] { manifest.layers }
-    /// Of the layer files, bytes.
+    /// The total size of the layer files.
     package var bytes: UInt64 { manifest.layers.reduce(0) { $0 + $1.bytes } }
 
     /// From here on every LSN can be read: what is older was merged away by then.
@@ -52,12 +53,12 @@ package struct ArchivedSegment: Sendable {
         manifest.layers.answer(lsn, in: identity.group, retired: manifest.retiredLSN)
     }
 
-    /// Makes it the segment at a later moment. If that fails, what was copied until then need not be copied again.
+    /// Advances the archive to a later state of the segment. After a failure, finished layers need not be copied again.
     ///
     /// - Parameters:
     ///   - description: of the segment that is copied now, from whichever node
     ///   - lsn: stays readable if it is, also where everything around it has been merged away
-    ///   - copy: makes a file of a layer that is not archived yet, which gets the number; returns its length
+    ///   - copy: writes a layer that is not archived yet to a file with the given number; returns its length
     package mutating func advance(
         to description: SegmentDescription, keeping lsn: LSN,
         copy: (_ layer: LayerDescriptor, _ number: UInt32) throws -> UInt64
@@ -65,12 +66,12 @@ package struct ArchivedSegment: Sendable {
         var layers: [LayerDescriptor] = []
         for layer in description.layers {
             var archived = layer
-            // Other old LSNs that somebody reads at are no concern of a backup.
+            // A backup does not need other readers' pins.
             archived.points.removeAll { $0 != lsn && (layer.kind != .delta || $0 != layer.points.last) }
             if let known = manifest.layers.first(where: { $0.covers(archived) }) {
                 (archived.number, archived.bytes) = (known.number, known.bytes)
             } else {
-                // Given once, also if the copy fails: who knows what a store does yet with one that it did not answer.
+                // Never reused, even if the copy fails: the object store may still complete an unanswered request.
                 archived.number = manifest.numbersBelow
                 manifest.numbersBelow += 1
                 archived.bytes = try copy(layer, archived.number)
@@ -86,7 +87,7 @@ package struct ArchivedSegment: Sendable {
     }
 }
 
-/// Makes an archive's file of a layer's plain stream.
+/// Writes a layer's plain stream to an archive file.
 package final class ArchiveWriter {
     private let layer: LayerDescriptor
     private let writer: LayerWriter

@@ -7,9 +7,8 @@ package import VolumeModel
 
 /// A clone's segment begins with the layers of its source.
 ///
-/// Layer files never change, so it gets links to them and no copies: each of the two merges and removes its own links,
-/// and the disk has a file for as long as either needs it. Only the delta that goes on beyond the LSN is written anew,
-/// without what came later.
+/// Layer files are immutable, so the clone hard-links them. Each segment merges and unlinks independently, and a file
+/// remains as long as either needs it. Only the delta that spans the LSN is rewritten, without its later records.
 extension LayerStore {
     /// Makes the same segment of another volume, as this one was at an LSN. Durable on return.
     ///
@@ -17,8 +16,8 @@ extension LayerStore {
     ///   - volume: has the same data key
     ///   - path: an empty directory on this one's file system
     ///   - lsn: at or below what is layered, or no part lies between
-    /// - Throws: `notRetained` if that state cannot be told from later ones any more, `damaged`, `system`; what there
-    ///   is in the directory then is no segment
+    /// - Throws: `notRetained` if that state cannot be told from later ones any more, `damaged`, `system`; the
+    ///   directory then holds no valid segment
     package func clone(to volume: VolumeID, in path: String, at lsn: LSN) throws {
         let target = identity.inVolume(volume)
         let directory = try StoreDirectory(path)
@@ -29,7 +28,7 @@ extension LayerStore {
             }
         }
         let shared = set.all.filter { $0.layer.end <= lsn }
-        // A number that the source has given to a later layer is as good as any: each layer has a salt.
+        // Reusing the number of one of the source's later layers is safe, because each layer has its own salt.
         let number = (shared.map(\.layer.number).max() ?? 0).addingReportingOverflow(1)
         guard !number.overflow, number.partialValue < .max else { throw LayerStoreError.numbersExhausted }
         var manifest = set.manifest(numbersBelow: number.partialValue + 1)
@@ -50,7 +49,7 @@ extension LayerStore {
         try directory.sync()
     }
 
-    /// Images are as of one LSN, and are not taken apart: so none may have been made of anything later.
+    /// An image is as of one LSN and is never split, so none may be newer than `lsn`.
     private static func check(_ set: LayerSet, at lsn: LSN) throws(LayerStoreError) {
         guard set.retiredLSN <= lsn, set.images.allSatisfy({ $0.layer.end <= lsn }),
             set.deltas.allSatisfy({ $0.layer.answers(lsn) })
@@ -70,7 +69,7 @@ extension LayerStore {
             image: nil, deltas: [try reader.cursor([delta], BlockKey.lowest...BlockKey.highest)],
             tombstones: TombstoneSet(),
             after: .zero, through: lsn)
-        // Without points it puts nothing together.
+        // Without points, no versions are coalesced.
         var entries = DeltaThinner(points: [])
         var keys: ClosedRange<BlockKey>?
         while let group = try merge.next() {
@@ -87,7 +86,7 @@ extension LayerStore {
                 try append(PlainChunk(kind: .records, first: .lowest, bytes: records))
             }
         }
-        // A time stands where its batch begins.
+        // A timestamp's LSN is the start of its batch.
         try ChunkRows.emit(timeline: try timeline(delta).filter { $0.lsn < lsn }, append)
         guard !isEmpty else { return nil }
         return try writer.finish(
@@ -96,7 +95,7 @@ extension LayerStore {
                 last: keys?.upperBound ?? .lowest, points: delta.layer.points.filter { $0 <= lsn }))
     }
 
-    /// The first of some records, which are in the order of the log.
+    /// The prefix of the records up to `lsn`. They must be in log order.
     private static func records(_ all: ByteBuffer, upTo lsn: LSN) throws -> ByteBuffer {
         var decoder = RecordDecoder(all)
         var length = 0

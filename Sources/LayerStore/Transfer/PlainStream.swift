@@ -4,14 +4,14 @@ internal import LayerCore
 internal import NIOCore
 internal import VolumeModel
 
-/// Takes a layer's plain stream (`SegmentExport`) apart, whose pieces are cut anywhere.
+/// Parses a layer's plain stream (`SegmentExport`), which may arrive split at any byte.
 struct PlainStream {
     private var pending = ByteBuffer()
 
     /// Whether a chunk has begun that is not complete.
     var isInChunk: Bool { pending.readableBytes > 0 }
 
-    /// - Throws: `badImport` if the bytes are no chunks, or what `take` throws
+    /// - Throws: `badImport` if the bytes are malformed, or what `take` throws
     mutating func append(_ bytes: ByteBuffer, _ take: (StoredChunk) throws -> Void) throws {
         pending.writeImmutableBuffer(bytes)
         while let chunk = try next() { try take(chunk) }

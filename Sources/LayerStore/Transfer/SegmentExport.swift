@@ -7,10 +7,10 @@ package import VolumeModel
 
 /// A segment's layers at one moment, to be copied to a peer.
 ///
-/// While the export is held its layers stay readable, whatever is compacted meanwhile. A peer seals with another key, so a
-/// layer travels as a *plain stream*, over a channel that encrypts: per chunk a front of 24 bytes, little-endian (u8 kind,
-/// u8 flags as in the index, u16 zero, u32 length, u64 file and u64 block of the first key), then the opened bytes, compressed if
-/// they are stored so.
+/// While the export is held its layers stay readable, whatever is compacted meanwhile. A peer seals with another key,
+/// so a layer travels as a *plain stream*, over a channel that encrypts: per chunk a front of 24 bytes, little-endian
+/// (u8 kind, u8 flags as in the index, u16 zero, u32 length, u64 file and u64 block of the first key), then the opened
+/// bytes, compressed if they are stored so.
 package final class SegmentExport: Sendable {
     static let frontBytes = 24
 
@@ -39,7 +39,7 @@ package final class SegmentExport: Sendable {
             timelineBase: set.timelineBase, layers: set.all.map(\.layer), streamBytes: lengths)
     }
 
-    /// A part of a layer's plain stream; shorter than `count` only at its end, empty behind it.
+    /// A part of a layer's plain stream; shorter than `count` only at its end, empty beyond it.
     /// - Throws: `damaged`; `badImport` if there is no such layer
     package func read(layer number: UInt32, offset: UInt64, count: Int) throws -> ByteBuffer {
         guard let live = live[number], let offsets = offsets[number] else {
@@ -81,8 +81,8 @@ package struct SegmentDescription: Hashable, Sendable {
 
     private static let magic: UInt64 = 0x3154_524f_5058_4542
 
-    /// u64 magic `BEXPORT1`, u64 layered LSN, previous end, retired LSN, timeline base's microseconds and LSN, u32 number of
-    /// layers; per layer the manifest's row and u64 length of the plain stream. Little-endian.
+    /// u64 magic `BEXPORT1`, u64 layered LSN, previous end, retired LSN, timeline base's microseconds and LSN, u32
+    /// number of layers; per layer the manifest's row and u64 length of the plain stream. Little-endian.
     package func encode(into bytes: inout ByteBuffer) {
         bytes.writeMultipleIntegers(
             Self.magic, layeredLSN.value, previousEnd.value, retiredLSN.value, timelineBase?.microseconds ?? 0,

@@ -91,7 +91,8 @@ package final class SegmentImporter {
     }
 
     /// Exchanges the layers; durable on return.
-    /// - Throws: `badImport` if this segment has layered further meanwhile: what is below its layered LSN is nowhere else
+    /// - Throws: `badImport` if this segment's layers now reach further than the peer's: it has the data below its
+    ///   layered LSN nowhere else
     package func finish() throws {
         guard index == description.layers.count else { throw LayerStoreError.badImport("layers are missing") }
         try store.syncDirectory()
@@ -115,7 +116,8 @@ package final class SegmentImporter {
 }
 
 extension LayerStore {
-    /// Begins to replace all layers by those of a peer's export. Keeps compaction away until it is finished or dropped.
+    /// Begins to replace all layers by those of a peer's export. Blocks compaction until the import is finished or
+    /// dropped.
     package func importer(_ description: SegmentDescription) throws -> SegmentImporter {
         try SegmentImporter(self, description)
     }

@@ -9,15 +9,15 @@ package import VolumeModel
 package enum CompactionWork: Hashable, Sendable {
     /// There was nothing to do, or another compaction or import is under way.
     case none
-    /// Images of a key range were made anew.
+    /// Images of a key range were rebuilt.
     case image
     /// Deltas that every image includes were dropped.
     case retire
-    /// Deltas were put together.
+    /// Deltas were merged.
     case merge
-    /// The namespace was written down.
+    /// A namespace snapshot was written.
     case snapshot
-    /// Somebody has begun to read at an LSN that the step was planned without: its result was thrown away.
+    /// An LSN was pinned after the step was planned, so its result was discarded.
     case overtaken
 
     /// Call again: there may be more to do now.
@@ -30,16 +30,16 @@ struct OvertakenStep: Error {}
 extension LayerStore {
     /// Does at most one unit of work (about `limits.imageBytes` of images at a time) and says what it was.
     ///
-    /// Versions that nobody can ask for are dropped: those that lie between two neighbouring read points. Memory: a chunk of
-    /// each layer that is merged, and their tombstones.
+    /// Versions that no read can ask for are dropped: those that lie between two neighbouring read points. Memory: a
+    /// chunk of each layer that is merged, and their tombstones.
     /// - Parameters:
     ///   - horizon: every LSN from here on stays readable; never goes back
-    ///   - pins: older LSNs that stay readable; a new one must be readable when it is first given. Asked for once more before
-    ///     the work counts.
+    ///   - pins: older LSNs that stay readable; a new one must be readable when it is first given. Evaluated again
+    ///     before the result is committed.
     ///   - force: make images even if there are few deltas
-    ///   - isWriterBusy: it needs the machine now; what can wait is left alone then
-    ///   - peers: other stores of the same group, of which the horizon and the pins hold too. Those with the same layers are
-    ///     taken along for the price of sealing and writing (`LayerTwins`).
+    ///   - isWriterBusy: postpone work that can wait
+    ///   - peers: other stores of the same group, with the same horizon and pins. Those with the same layers are
+    ///     compacted too, at only the cost of sealing and writing (`LayerTwins`).
     /// - Throws: `damaged`, `system`; nothing changed then in this store.
     package func compact(
         horizon: LSN, pins: @autoclosure @escaping () -> [LSN], force: Bool = false, isWriterBusy: Bool = false,
@@ -51,9 +51,9 @@ extension LayerStore {
         defer { for peer in idle { peer.becomeIdle() } }
         let set = current
         let end = commonEnd(set, idle)
-        // Compared once there is something to do: most looks at a group find nothing.
+        // Compare the stores only when there is work to do: most checks find none.
         func twins() -> LayerTwins { LayerTwins(self, set, idle, through: end, pins: pins) }
-        // Times go with a round alone, and group 0 may have long ceased to get anything else that would call for one.
+        // Only a round drops timestamps, and group 0 may no longer receive anything else that would trigger one.
         let times = set.deltas.filter { $0.layer.end <= min(horizon, end) }.bytes(of: .timeline)
         let plan = try CompactionPlan.next(
             layers: set.all(through: end).map(\.layer), horizon: min(horizon, end), pins: pins(), limits: limits,
@@ -73,8 +73,8 @@ extension LayerStore {
         }
     }
 
-    /// Up to where the layers are looked at. A cut goes from store to store, so what is newest is left alone while others have yet to
-    /// get it, be it a delta or only that the group's log had nothing in it: else the stores would stay apart for good.
+    /// The LSN up to which layers are considered. A cut is applied to one store after another, so the newest cut, even
+    /// an empty one, is excluded until the peers have it. Otherwise the stores would diverge permanently.
     private func commonEnd(_ set: LayerSet, _ peers: [LayerStore]) -> LSN {
         let newest = set.deltas.last?.layer.start ?? set.layeredLSN
         return peers.map(\.layeredLSN).filter { $0 >= newest }.reduce(set.layeredLSN, min)
@@ -82,10 +82,11 @@ extension LayerStore {
 
     // MARK: - Images
 
-    /// Bytes of the chunks that begin in what deltas up to an LSN remove or cut off. By the indexes: only tombstones are read.
+    /// Bytes of the chunks that begin in ranges deleted or truncated by the deltas up to an LSN. Uses the indexes, and
+    /// reads only tombstones.
     private func goneBytes(of set: LayerSet, through lsn: LSN) throws -> UInt64 {
         let deltas = set.deltas.filter { $0.layer.end <= lsn }
-        // Of each file the one that leaves least.
+        // For each file, use the tombstone with the lowest offset.
         let cuts = try reader.tombstones(deltas).sorted.filter { $0.to == Tombstone.endless }.map { ($0.file, $0) }
         var bytes: UInt64 = 0
         for cut in Dictionary(cuts, uniquingKeysWith: { $0.from < $1.from ? $0 : $1 }).values {
@@ -184,7 +185,8 @@ extension LayerStore {
         return .retire
     }
 
-    /// Each attach replays the records after the newest snapshot, and every commit that makes a file longer has one. Rounds may be weeks apart.
+    /// Each attach replays the records after the newest snapshot, and every commit that makes a file longer has one.
+    /// Rounds may be weeks apart.
     private func snapshotIfDue(_ set: LayerSet, _ twins: () -> LayerTwins, through end: LSN) throws -> CompactionWork {
         let newest = set.namespaces.last?.layer
         let later = set.deltas.filter { $0.layer.end > newest?.end ?? .zero && $0.layer.end <= end }
@@ -192,7 +194,7 @@ extension LayerStore {
         else { return .none }
         let twins = twins()
         let made = try writeNamespace(try namespace(in: set, at: lsn).1, at: lsn, twins)
-        // Those of the last round stand for deltas that are gone.
+        // Keep the last round's snapshots, which replace retired deltas.
         let former = set.namespaces.filter { $0.layer.end > set.retiredLSN }.map(\.layer.number)
         try twins.commit([made]) { set, made, own in set.replace(own(former), with: made) }
         return .snapshot

@@ -7,36 +7,37 @@ package import VolumeModel
 
 /// Delta layers before they are sealed and written.
 ///
-/// The nodes of a host that stand at the same place share one, for the work is the same; each seals it under its own key.
+/// A host's nodes at the same log position share a draft, since the work is the same. Each seals it under its own key.
 package struct LayerDraft {
     fileprivate struct Layer {
         var descriptor: LayerDescriptor
         var chunks: [StoredChunk]
     }
 
-    /// Where a store has to stand to take it.
+    /// The position that a store must be at to use the draft.
     fileprivate let layeredLSN: LSN
     fileprivate let previousEnd: LSN
     fileprivate let layers: [Layer]
-    /// Where the store stands afterwards.
+    /// The store's position afterwards.
     package let end: LSN
     fileprivate let lastEnd: LSN
 }
 
 extension LayerStore {
-    /// Makes layers of the next batches; on return they are durable, and what the journal and the tail hold of them may go.
+    /// Makes layers of the next batches; on return they are durable, and what the journal and the tail hold of them may
+    /// go.
     ///
     /// Batches must be final: at or below what a write quorum is known to hold, never something a recovery could annul.
     /// - Parameters:
     ///   - batches: the group's parts in order, opened; those that the layers have already are skipped
-    ///   - upTo: the LSN that the group is complete to; it may lie above the last batch's end, since other groups advance the
-    ///     log too. Ignored if it is below what is layered.
+    ///   - upTo: the LSN that the group is complete to; it may lie above the last batch's end, since other groups
+    ///     advance the log too. Ignored if it is below what is layered.
     /// - Throws: `brokenChain`, `badRecord`, `system`; nothing changed then, and no file is left.
     package func cut(batches: [(BatchHeader, ByteBuffer)], upTo: LSN) throws {
         try cut(draft(batches: batches, upTo: upTo))
     }
 
-    /// Whether the draft goes on where this store's layers end.
+    /// Whether the draft starts where this store's layers end.
     package func takes(_ draft: LayerDraft) -> Bool {
         let now = current
         return draft.layeredLSN == now.layeredLSN && draft.previousEnd == now.previousEnd
@@ -61,7 +62,8 @@ extension LayerStore {
     }
 
     /// Writes the layers of a draft; durable on return.
-    /// - Throws: `brokenChain` if the store stands elsewhere, `system`; nothing changed then, and no file is left.
+    /// - Throws: `brokenChain` if the store is at another position, `system`; nothing changed then, and no file is
+    ///   left.
     package func cut(_ draft: LayerDraft) throws {
         var made: [LiveLayer] = []
         do {

@@ -5,12 +5,12 @@ internal import VolumeModel
 
 /// Stores that hold the same layers, each under numbers of its own: the nodes of one host, as a rule.
 ///
-/// What is merged is read, merged and compressed once; each store seals and writes it, and lists it in its own manifest. A
-/// store stands by itself all the while: one that fails has made nothing, and the others go on without it.
+/// Layers are read, merged and compressed once; each store seals and writes it, and lists it in its own manifest. The
+/// stores stay independent: one that fails is left unchanged, and the others continue.
 struct LayerTwins {
     private struct Member {
         let store: LayerStore
-        /// Number of a layer of the first store, and of the same one here.
+        /// Maps the first store's layer numbers to this store's.
         let numbers: [UInt32: UInt32]
     }
 
@@ -21,7 +21,7 @@ struct LayerTwins {
     ///   - set: the first store's
     ///   - others: those whose layers differ are left out
     ///   - end: deltas after it do not matter; they may be cut at any time
-    ///   - pins: the LSNs that somebody reads at now, in any of the stores
+    ///   - pins: the LSNs that are currently pinned, in any of the stores
     init(
         _ first: LayerStore, _ set: LayerSet, _ others: [LayerStore], through end: LSN, pins: @escaping () -> [LSN]
     ) {
@@ -34,16 +34,17 @@ struct LayerTwins {
             }
     }
 
-    /// - Throws: what keeps the first store from writing
+    /// - Throws: if the first store cannot write
     func newWriter() throws -> TwinWriter {
         try TwinWriter([members[0].store.newWriter()] + members.dropFirst().map { try? $0.store.newWriter() })
     }
 
-    /// Lists what was made in every store that has all of it. The first store's failure is thrown, another's only keeps that one back.
+    /// Commits the new layers in every store that wrote all of them. A failure of the first store is thrown; any other
+    /// store that fails is skipped.
     ///
     /// - Parameters:
-    ///   - made: for each layer, one a store; nil for a store that could not write it
-    ///   - change: told the new layers, and how the store numbers what the first one calls by a number
+    ///   - made: for each layer, one per store; nil for a store that could not write it
+    ///   - change: receives the new layers and a mapping from the first store's layer numbers to this store's
     func commit(
         _ made: [[LiveLayer?]], _ change: (inout LayerSet, [LiveLayer], ([UInt32]) -> Set<UInt32>) throws -> Void
     ) throws {
@@ -73,8 +74,7 @@ struct LayerTwins {
     }
 }
 
-/// The same layer on its way into several stores. One that cannot write it is left behind, but for the first one, whose failure is
-/// thrown.
+/// Writes one layer to several stores. A failure of the first store is thrown; any other store that fails is dropped.
 final class TwinWriter {
     private var writers: [LayerWriter?]
 
@@ -103,7 +103,7 @@ final class TwinWriter {
 }
 
 extension LayerSet {
-    /// For the number of each layer of another set, the number of the same layer here; nil unless all are the same, up to `end`.
+    /// Maps the layer numbers of `other` to this set's. Nil unless the sets have the same layers up to `end`.
     fileprivate func numbers(asIn other: LayerSet, through end: LSN) -> [UInt32: UInt32]? {
         let (ours, theirs) = (all(through: end), other.all(through: end))
         guard ours.count == theirs.count, layeredLSN >= end, retiredLSN == other.retiredLSN else { return nil }

@@ -11,7 +11,7 @@ internal import VolumeModel
 final class LayerWriter {
     private let directory: StoreDirectory
     private let identity: SegmentID
-    /// A copy of the directory gives the same layer numbers, and so the same nonces. Never 0, which is none.
+    /// Needed because a copy of the directory reuses layer numbers, and so nonces. Never 0, which means no salt.
     private let salt = UInt64.random(in: 1...UInt64.max)
     private let sealer: Sealer
     private let onStep: LayerStore.StepHook?
@@ -20,7 +20,7 @@ final class LayerWriter {
     private let file: StoreFile
     private let pages: PageWriter
     private var rows: [LayerFormat.Row] = []
-    /// What follows the pages that are written; at first with room for the header.
+    /// Bytes not yet written. Starts with room for the header.
     private var pending = ByteBuffer()
     private var written: UInt64 = 0
     private var isFinished = false

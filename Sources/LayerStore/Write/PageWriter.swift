@@ -4,15 +4,16 @@ internal import CBorealis
 internal import Glibc
 internal import NIOCore
 
-/// Writes a file past the page cache, a stage at a time.
+/// Writes a file with direct I/O, one staging buffer at a time.
 ///
-/// Layers are seldom read soon, and in the cache they would push out what the engine reads. Past it, a megabyte takes 0.2 ms of
-/// the processor, not 0.45, which the engine has too little of. On a file system without direct I/O it goes through the cache.
+/// Layers are seldom read soon, and caching them would evict pages that the engine reads. Direct I/O also costs 0.2 ms
+/// of CPU per megabyte instead of 0.45 ms, and the engine is short of CPU. On a file system without direct I/O, writes
+/// go through the page cache.
 ///
 /// Not thread-safe.
 final class PageWriter {
-    /// The device is given so much at a time, for commits wait behind it: beside 30 MB/s of layers, the 99th percentile of a
-    /// journal's append is 1.2 ms so, and 2.1 ms with twice as much. With half as much it is 0.8 ms, for more of the processor.
+    /// The size of one write. Commits queue behind it: with 30 MB/s of layer writes, the 99th percentile of a journal
+    /// append is 1.2 ms at this size, 2.1 ms at twice the size, and 0.8 ms at half, which costs more CPU.
     static let stageBytes = 128 << 10
     /// No device or file system asks for more.
     private static let alignment = 4096

@@ -22,7 +22,7 @@ package enum StorageFault: Sendable, Hashable {
     case heal
 }
 
-/// Faults on purpose: what `borealis fault` does to a storage process.
+/// Fault injection: what `borealis fault` does to a storage process.
 extension StorageHost {
     package func inject(_ fault: StorageFault) throws {
         switch fault {
@@ -50,7 +50,7 @@ extension StorageHost {
     /// A node that was stopped reads its part of the journal again, as after a crash.
     private func startNode(_ node: NodeID) throws { try rejoin(node) { $0.down.remove(node) != nil } }
 
-    /// Flips a bit in as many places of the node's layers, after it has put its log there.
+    /// Cuts the node's log into layers, then flips a bit at `blocks` random places in them.
     private func corrupt(_ node: NodeID, blocks: Int) throws {
         let ids = state.withLock { state in state.segments.keys.filter { $0.node == node }.sorted() }
         guard !ids.isEmpty else { throw CallFailure("\(node) has nothing to corrupt") }

@@ -8,15 +8,15 @@ internal import SegmentCore
 internal import Synchronization
 package import VolumeModel
 
-/// Nodes that come and go while the host runs: how a lost node is replaced.
+/// Adding and removing nodes while the host runs, which is how a lost node is replaced.
 extension StorageHost {
     /// The nodes of this host, sorted.
     package var nodes: [NodeID] { state.withLock { $0.nodes } }
 
-    /// Hosts a node that has nothing yet. Its segments come with the tenures that a writer brings. Repeatable.
+    /// Adds an empty node. Its segments are created when a writer installs their tenures. Idempotent.
     ///
     /// - Parameter directory: where its segments go; nil: in the host's directory
-    /// - Throws: if the node's directory cannot be made, or holds something
+    /// - Throws: if the node's directory cannot be created or is not empty
     package func addNode(_ node: NodeID, directory: String?) throws {
         guard !nodes.contains(node) else { return }
         let path = directory ?? "\(configuration.directory)/\(node)"
@@ -31,7 +31,7 @@ extension StorageHost {
         logger.notice("node added", metadata: ["node": "\(node)", "directory": "\(path)"])
     }
 
-    /// Lets a node go that is in no membership any more, with everything it has on disk. Repeatable.
+    /// Removes a node that has left all memberships, and its data on disk. Idempotent.
     package func removeNode(_ node: NodeID) {
         let path = nodeDirectory(node)
         let wasHosted = creating.withLock { _ in
@@ -48,7 +48,7 @@ extension StorageHost {
             }
         }
         closeLayers(of: node)
-        // A user may have named the directory, and have put something there since.
+        // A user may have chosen the directory and put other files there since.
         for name in (try? listDirectory(path)) ?? [] where VolumeID(text: name) != nil || name == "probe" {
             removeTree("\(path)/\(name)")
         }
@@ -66,7 +66,7 @@ extension StorageHost {
         state.queue = state.queue.compactMap { $0.without(node) }
     }
 
-    /// Waits for whoever is at work on the layers that a forgotten node had, and lets nobody change them any more.
+    /// Waits for changes in progress to a forgotten node's layers, and prevents further ones.
     func closeLayers(of node: NodeID) {
         for layers in state.withLock({ $0.abandoned.removeValue(forKey: node) ?? [] }) { layers.close() }
     }

@@ -44,7 +44,7 @@ extension [NodeStatus] {
     }
 }
 
-/// What a segment's machine knows at one moment. Only that is read under the state lock, which commits wait for.
+/// A snapshot of a segment's machine. Only this is read under the state lock, which commits wait for.
 private struct SegmentGlance {
     let segment: HostedSegment
     let scl: LSN
@@ -72,7 +72,7 @@ private struct SegmentGlance {
     }
 }
 
-/// What a storage process says of itself over the wire.
+/// The status that a storage process reports over the wire.
 package struct HostInventory: Codable, Sendable {
     package var nodes: [NodeStatus]
 
@@ -88,7 +88,8 @@ package struct HostInventory: Codable, Sendable {
 }
 
 extension StorageHost {
-    /// Waits for no flush: a cluster's writer may be held while its next reader asks all nodes how far they are.
+    /// Never waits for a flush: a cluster's writer may be paused while its next reader polls all nodes for their
+    /// progress.
     package func status() -> [NodeStatus] {
         let (nodes, glances) = state.withLock { state in
             (state.nodes.map { Self.status(of: $0, in: state) }, state.segments.values.map(SegmentGlance.init))
@@ -102,7 +103,7 @@ extension StorageHost {
         }
     }
 
-    /// Without its segments.
+    /// A node's status, without its segments.
     private static func status(of node: NodeID, in state: State) -> NodeStatus {
         let (condition, reason): (String, String?) =
             if state.rolledBack.contains(node) {

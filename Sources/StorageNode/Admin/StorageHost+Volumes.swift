@@ -11,16 +11,16 @@ internal import NIOCore
 internal import Synchronization
 package import VolumeModel
 
-/// Volumes that are gone for good: their space is given back, and nothing brings them back.
+/// Permanent removal of volumes, which frees their space.
 ///
-/// A volume's name is on disk, in the list of those that are gone, before anything of it is removed. From then on its
-/// entries in the journal are not replayed and no message makes a segment of it; what a crash has left of its directories, or
-/// a disk that was away, goes when the host or the node starts again. A name is never given twice, so the list only grows: by
-/// 21 bytes a volume.
+/// A volume's name is durably added to the list of removed volumes before any of its data is deleted. From then on, its
+/// journal entries are not replayed and no message creates a segment for it. Directories left by a crash or an
+/// unavailable disk are deleted when the host or node restarts. Names are never reused, so the list only grows, by 21
+/// bytes per volume.
 extension StorageHost {
-    /// Text: one volume a line.
+    /// Reads the list, a text file with one volume per line.
     ///
-    /// - Throws: if there is a list that cannot be read: taken for empty, it would let the journal bring its volumes back
+    /// - Throws: if the list exists but is unreadable; treating it as empty would let replay resurrect its volumes
     static func removedVolumes(in path: String) throws(StorageFailure) -> Set<VolumeID> {
         guard let text = try readFresh(path, count: .max, isPatched: false) else { return [] }
         let lines = String(buffer: text).split(separator: "\n")
@@ -29,9 +29,9 @@ extension StorageHost {
 
     var removedVolumesFile: String { "\(configuration.directory)/removed-volumes" }
 
-    /// Lets go of everything that this host's nodes have of a volume, also those that are down. Repeatable.
+    /// Deletes a volume from all of this host's nodes, including those that are down. Idempotent.
     ///
-    /// - Throws: if something could not be removed yet; the volume does not come back, and it is to be tried again
+    /// - Throws: if some data could not be deleted; the volume stays removed, and the caller should retry
     package func removeVolume(_ volume: VolumeID) throws {
         try noteRemoval(of: volume)
         state.withLock { state in
@@ -78,7 +78,7 @@ extension StorageHost {
 
     private func volumeDirectory(_ volume: VolumeID, of node: NodeID) -> String { "\(nodeDirectory(node))/\(volume)" }
 
-    /// A disk that does not answer may have it still.
+    /// Also true on an I/O error, since the disk may still hold the path.
     private func exists(_ path: String) -> Bool {
         var info = stat()
         return lstat(path, &info) == 0 || (errno != ENOENT && errno != ENOTDIR)

@@ -12,17 +12,17 @@ package import VolumeModel
 /// Every node has its own checksummed copy of every batch in it; one flush makes all of them durable. A file is filled
 /// with zeros before it is used and reused when its content is in layers, so that an append writes data only and never
 /// waits for the file system's own journal. Each append begins at a multiple of `JournalFile.alignment`, with zeros
-/// between. A new file starts with each segment's state (`checkpoint`), so that older files can go as soon as their batches
-/// are in layers. Of thousands of segments that is long, some 30 MB on a host with all of 128 TiB: then not every file does.
-/// Promises, tenures and floors are written twice, the second time behind all else that is appended with them and in blocks of
-/// their own: what a device loses it loses in blocks, and one would hold those of all six nodes.
+/// between. A new file starts with each segment's state (`checkpoint`), so that older files can go as soon as their
+/// batches are in layers. With thousands of segments a checkpoint is large (about 30 MB on a host with a full 128 TiB),
+/// so some files then omit it. Promises, tenures and floors are written twice, the second time at the end of the append
+/// and in separate blocks: a device loses whole blocks, and a single block could hold the records of all six nodes.
 ///
 /// Not thread-safe: the owner (`StorageHost`) calls it under its flush lock.
 package final class Journal {
     /// The size of one file, bytes.
     package static let fileBytes = 64 << 20
     private static let headerBytes = 4096
-    /// Before a checkpoint is repeated, so many times its length has been appended, or so many files are full.
+    /// The next checkpoint is due after appending this multiple of the last one's length, or filling this many files.
     private static let checkpointPause = (lengths: UInt64(8), files: UInt64(4))
 
     private let directory: String
@@ -34,8 +34,8 @@ package final class Journal {
     /// For every live file but the current one, the highest batch end of each segment in it.
     private var older: [(sequence: UInt64, ends: [SegmentID: LSN])] = []
     private var currentEnds: [SegmentID: LSN] = [:]
-    /// The last file that starts with each segment's state: it and all later ones are needed. How long that is, and what
-    /// `bytesWritten` was behind it.
+    /// The last file that starts with a checkpoint (it and all later files are needed), the checkpoint's length, and
+    /// `bytesWritten` just after it.
     private var checkpoint: (sequence: UInt64, bytes: UInt64, end: UInt64) = (0, 0, 0)
     /// Counts appends, each of which is one flush.
     private var appends: UInt8 = 0
@@ -54,16 +54,16 @@ package final class Journal {
 
     // MARK: Start-up
 
-    /// What a replay met besides entries.
+    /// The entry count and the damage found by a replay.
     package struct ReplayReport: Sendable {
         package init() {}
 
         package var entries = 0
-        /// Batches that had been flushed, for something was appended after them, and that cannot be read any more.
+        /// Unreadable batches that are known to have been flushed, because a later append follows them.
         package var lost: [(segment: SegmentID, header: BatchHeader)] = []
-        /// Unreadable batches of the last append: its flush need not have ended, so nobody was told of them.
+        /// Unreadable batches of the last append. Its flush may not have completed, so they count as unacknowledged.
         fileprivate var torn: [DamagedEntry] = []
-        /// Both, of a journal in use: whoever has its owner's lock meets no append that has not ended.
+        /// Both kinds, for a journal in use: a caller that holds the owner's lock never sees an incomplete append.
         package var damaged: [(segment: SegmentID, header: BatchHeader)] {
             lost + torn.map { (segment: $0.segment, header: $0.header) }
         }
@@ -78,8 +78,8 @@ package final class Journal {
     }
 
     /// Hands every sound entry to `body`, oldest file first. Damage in the middle of a file is skipped; what it held is
-    /// missing from the chain and comes back by gossip. What the last append has left torn is erased: once something
-    /// follows it, it would look as if it had been flushed.
+    /// missing from the chain and comes back by gossip. Torn entries of the last append are erased, since a later
+    /// append would make them look flushed.
     package func replay(_ body: (JournalEntry) -> Void) throws(StorageFailure) -> ReplayReport {
         older = []
         var report = ReplayReport()
@@ -102,8 +102,8 @@ package final class Journal {
         }
     }
 
-    /// Hands every sound entry of a file of a journal in use to `body`; none if it has been recycled meanwhile. Files are to be read
-    /// in their order; `report` goes from one to the next. One that is appended to needs the owner's lock.
+    /// Hands every sound entry of a file of a journal in use to `body`; none if it has been recycled meanwhile. Scan
+    /// files in order, with the same `report`. Scanning the current file requires the owner's lock.
     package static func scan(
         _ file: Extent, into report: inout ReplayReport, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
@@ -138,7 +138,7 @@ package final class Journal {
         return ends
     }
 
-    /// Goes over the entries of a file, sound and damaged ones, and tells where each begins.
+    /// Visits each entry of a file, sound or damaged, with its offset.
     private static func walk(_ content: ByteBuffer, sequence: UInt64, _ visit: (JournalEntry.Parsed, Int) -> Void) {
         var at = headerBytes
         var last = at
@@ -189,7 +189,7 @@ package final class Journal {
         if checkpoint != nil { self.checkpoint = (next, UInt64(offset), bytesWritten) }
     }
 
-    /// What makes the next file ahead, once this one is half full. It takes a while, and no lock.
+    /// A closure that prepares the next file, once this one is half full. It is slow, and needs no lock.
     package var preparation: (() throws -> Void)? {
         guard offset > fileBytes / 2 else { return nil }
         return { [spares] in try spares.prepareAhead() }
@@ -214,14 +214,14 @@ package final class Journal {
         return front.readableBytes
     }
 
-    /// Writes and flushes. On failure nothing of it counts: the caller takes the device for failed.
+    /// Writes and flushes. On failure none of the entries count, and the caller treats the device as failed.
     package func append(_ entries: [JournalEntry]) throws(StorageFailure) {
         let failure = current.map { write(entries, to: $0) } ?? EBADF
         flushes += 1
         guard failure == 0 else { throw StorageFailure("append to the journal", path: directory, errno: failure) }
     }
 
-    /// - Parameter header: what the file begins with, at its start
+    /// - Parameter header: the file header, for the first write to a file
     private func write(_ entries: [JournalEntry], after header: ByteBuffer? = nil, to file: JournalFile) -> Int32 {
         appends &+= 1
         file.begin(at: offset)
@@ -239,7 +239,7 @@ package final class Journal {
             }
             front.clear()
             entry.writeFront(to: &front, sequence: sequence, append: appends)
-            // It could never be read again.
+            // Replay would reject a longer front.
             guard front.readableBytes <= JournalEntry.frontMax else { return EMSGSIZE }
             length += add(entry, to: file)
             note(entry.segment, entry.record)
@@ -258,8 +258,8 @@ package final class Journal {
         return failure
     }
 
-    /// Adds what `front` begins, up to where the next entry may start.
-    /// - Returns: its length
+    /// Adds `front`, the entry's payload and the padding up to the next entry.
+    /// - Returns: the number of bytes added
     private func add(_ entry: JournalEntry, to file: JournalFile) -> Int {
         let length = front.readableBytes + (entry.payload?.readableBytes ?? 0)
         let aligned = length.roundedUp(toMultipleOf: JournalEntry.alignment)
@@ -278,16 +278,16 @@ package final class Journal {
     /// For each file, oldest first, the highest batch end of each segment that the file is kept for.
     package var ends: [[SegmentID: LSN]] { older.map(\.ends) + [currentEnds] }
 
-    /// Keeps the oldest files for some segments no longer: later ones have what these need.
+    /// Stops retaining the oldest `count` files for these segments, whose entries have been copied to later files.
     package func release(_ segments: some Collection<SegmentID>, inFirst count: Int) {
         for place in older.indices.prefix(count) { for id in segments { older[place].ends[id] = nil } }
     }
 
-    /// Gives back files before one, while none of their batches is needed.
+    /// Recycles files, oldest first, as long as none of their batches is needed.
     ///
     /// - Parameters:
     ///   - limit: sequence of the first file that is to stay
-    ///   - released: up to where a segment's batches are not needed any more; nil for one that is not here
+    ///   - released: the LSN up to which a segment's batches are not needed any more; nil for an unknown segment
     package func recycle(before limit: UInt64 = .max, released: (SegmentID) -> LSN?) {
         while let oldest = older.first, oldest.sequence < min(limit, checkpoint.sequence),
             oldest.ends.allSatisfy({ segment, end in (released(segment) ?? end) >= end })
@@ -297,9 +297,9 @@ package final class Journal {
         }
     }
 
-    // MARK: Reading beside appends
+    // MARK: Reading concurrently with appends
 
-    /// A file and how far it has been appended to. What lies there stays as it is until the file is recycled.
+    /// A file and the length written so far. Those bytes do not change until the file is recycled.
     package struct Extent: Sendable {
         fileprivate var path: String
         package var sequence: UInt64
@@ -316,7 +316,7 @@ package final class Journal {
         }
     }
 
-    /// Those that may hold a segment's batches that end at `end` or later.
+    /// The extents that may hold a segment's batches that end at `end` or later.
     package func extents(of segment: SegmentID, from end: LSN) -> [Extent] {
         let others = Set(older.filter { $0.ends[segment] ?? .zero < end }.map(\.sequence))
         return extents.filter { !others.contains($0.sequence) }

@@ -7,7 +7,7 @@ package import SegmentCore
 internal import StorageWire
 package import VolumeModel
 
-/// One node's durable fact in the host's journal, or, on its way there, the same fact of several nodes.
+/// One node's record in the host's journal. Until it is written, it may stand for the same record of several nodes.
 ///
 /// | offset | size | field |
 /// | --- | --- | --- |
@@ -28,14 +28,15 @@ package struct JournalEntry: Sendable {
     static let magic: UInt32 = 0x314a_5842
     static let frontBytes = 40
     static let alignment = 8
-    /// No front is longer. The longest is a tenure, which lists takeovers and, in group 0, groups.
+    /// The maximum length of a front, the bytes before the payload. The longest is a tenure, which lists takeovers and,
+    /// in group 0, groups.
     static let frontMax = 16 << 20
     static let payloadMax = 64 << 20
 
     package var segment: SegmentID
     package var record: Durable
     package var payload: ByteBuffer?
-    /// More nodes that are to have the same: each gets an entry of its own. Empty in what was read.
+    /// Other nodes with the same record, each of which gets its own entry on disk. Empty in entries that were read.
     package private(set) var twins: [NodeID] = []
 
     package init(segment: SegmentID, record: Durable, payload: ByteBuffer? = nil) {
@@ -44,7 +45,7 @@ package struct JournalEntry: Sendable {
         self.payload = payload
     }
 
-    /// The same with a payload of its own: one that was read is a slice of its file, all of which stays in memory for it.
+    /// A copy that owns its payload. A parsed payload is a slice, which keeps the whole file in memory.
     var detached: JournalEntry {
         var entry = self
         entry.payload = payload.map { ByteBuffer(bytes: $0.readableBytesView) }
@@ -62,7 +63,7 @@ package struct JournalEntry: Sendable {
         Self.check(&buffer, from: start)
     }
 
-    /// Lets another node's segment have the entry too; false if it has another record.
+    /// Adds another node's segment as a twin. Returns false if its group or record differs.
     package mutating func add(_ other: SegmentID, _ record: Durable) -> Bool {
         guard segment.volume == other.volume, segment.group == other.group, self.record == record else { return false }
         if twins.isEmpty { twins.reserveCapacity(Membership.copies - 1) }
@@ -70,7 +71,7 @@ package struct JournalEntry: Sendable {
         return true
     }
 
-    /// What is left of it without one node.
+    /// The entry without `node`; nil if no other node shares it.
     package func without(_ node: NodeID) -> JournalEntry? {
         var rest = self
         rest.twins.removeAll { $0 == node }
@@ -80,13 +81,13 @@ package struct JournalEntry: Sendable {
         return rest
     }
 
-    /// Makes the front of an entry that of its twin on another node.
+    /// Rewrites an entry's front for its twin on another node.
     static func readdress(_ front: inout ByteBuffer, to node: NodeID) {
         front.setInteger(node.value, at: front.readerIndex + 36, endianness: .little)
         check(&front, from: front.readerIndex)
     }
 
-    /// Enters the CRC of a front that begins at `start` and ends the buffer.
+    /// Fills in the CRC of a front that begins at `start` and ends the buffer.
     private static func check(_ buffer: inout ByteBuffer, from start: Int) {
         let checked = start + 8 - buffer.readerIndex
         let crc = buffer.withUnsafeReadableBytes { bx_crc32c(0, $0.baseAddress! + checked, $0.count - checked) }
@@ -114,7 +115,7 @@ package struct JournalEntry: Sendable {
         case nothing
     }
 
-    /// Looks at one place of a journal file.
+    /// Parses the entry at `offset` of a journal file.
     static func parse(_ file: ByteBuffer, at offset: Int, sequence: UInt64) -> Parsed {
         guard
             let (magic, crc, found, frontLength, payloadLength, volume, group, node, kind, append) =

@@ -4,13 +4,13 @@ internal import CBorealis
 internal import Glibc
 internal import NIOCore
 
-/// An open journal file, written past the page cache: what is appended is on the device when the call returns.
+/// An open journal file that bypasses the page cache. An append is on the device when the call returns.
 ///
-/// An append is copied into an aligned buffer and goes out in one `O_DIRECT | O_DSYNC` write, which the kernel turns into one
-/// forced-unit-access command where the device has it: half the commands and two thirds of the processor time of a buffered write
-/// and an `fdatasync`, and no dirty pages that some later flush would have to wait for. An append that is longer than the
-/// buffer goes out in pieces and is flushed at its end. On a file system without direct I/O the same calls go through the
-/// page cache.
+/// An append is copied into an aligned buffer and goes out in one `O_DIRECT | O_DSYNC` write, which the kernel turns
+/// into one forced-unit-access command where the device has it: half the commands and two thirds of the processor time
+/// of a buffered write and an `fdatasync`, and no dirty pages that some later flush would have to wait for. An append
+/// that is longer than the buffer goes out in pieces and is flushed at its end. On a file system without direct I/O the
+/// same calls go through the page cache.
 ///
 /// Not thread-safe.
 final class JournalFile {

@@ -5,11 +5,11 @@ package import NIOCore
 internal import Synchronization
 package import VolumeModel
 
-/// Makes a log part's records the payload that six nodes keep, and back: compressed if that makes them smaller, then sealed.
+/// Converts between a part's records and the payload that six nodes store: compressed if that saves space, then sealed.
 ///
-/// A page whose tuples have moved differs in much of its length and yet says little that is new; a bulk load is mostly
-/// padding. One LZ4 pass at the driver is paid back in six journals, unless the part is short: a lone client's commit would
-/// wait longer for the pass than six journals do for what it saves.
+/// A page whose tuples have moved yields a large but redundant diff; a bulk load is mostly padding. One LZ4 pass at the
+/// driver is paid back in six journals, unless the part is short: the pass would then cost a single client's commit
+/// more time than the journals save.
 ///
 /// Before sealing, compressed records are
 ///
@@ -19,22 +19,22 @@ package import VolumeModel
 /// | 4 | 4 | bytes of the records |
 /// | 8 | | an LZ4 block |
 ///
-/// and others are as they are. Little-endian. Whoever may write to the database and can watch the sizes of parts can learn whether
-/// what it writes resembles other data of the same batch, as with any compression below encryption.
+/// and other records are unchanged. Little-endian. An attacker who can write to the database and observe part sizes can
+/// learn whether the written data resembles other data of the same batch, as with any compression below encryption.
 ///
-/// A payload is the salt that its key was made with, then ciphertext and tag. Older versions sealed with the group's own key and
-/// without a salt; what they left in journals opens still.
+/// A payload is the salt that its key was made with, then ciphertext and tag. Older versions sealed with the group's
+/// own key and without a salt; their journaled payloads can still be opened.
 package final class PartSealer: Sendable {
     private static let magic: UInt32 = 0x345a_5842
     private static let headBytes = 8
-    /// Shorter records stay as they are, bytes.
+    /// Records shorter than this many bytes are not compressed.
     static let least = 4096
 
     private let unsalted: Sealer
-    /// Drawn once, so that no commit waits for it: as long as a driver lives, its epochs and LSNs only rise.
+    /// Generated once, so that no commit waits for it: as long as a driver lives, its epochs and LSNs only rise.
     private let salt: UInt64
     private let sealer: Sealer
-    /// What the last payload was opened with: those that come one after the other are one writer's, as a rule.
+    /// The sealer that opened the last payload. Consecutive payloads usually come from the same writer.
     private let opener: Mutex<(salt: UInt64, sealer: Sealer)>
 
     /// - Parameter dataKey: the volume's
@@ -48,7 +48,7 @@ package final class PartSealer: Sendable {
         opener = Mutex((salt: salt, sealer: sealer))
     }
 
-    /// - Parameter header: says where the part lies; payload fields are not looked at
+    /// - Parameter header: the part's position in the log; its payload fields are ignored
     package func seal(_ records: ByteBuffer, _ header: BatchHeader) -> ByteBuffer {
         let plain = Self.compressed(records) ?? records
         var payload = ByteBuffer()
@@ -58,7 +58,7 @@ package final class PartSealer: Sendable {
         return payload
     }
 
-    /// The records, or nil if the payload is not what was sealed.
+    /// The records, or nil if the payload fails authentication or is malformed.
     package func open(_ payload: ByteBuffer, _ header: BatchHeader) -> ByteBuffer? {
         guard var plain = unseal(payload, header) else { return nil }
         guard let length = Self.readHead(&plain) else { return plain }
@@ -71,7 +71,7 @@ package final class PartSealer: Sendable {
         return Self.readHead(&plain) ?? plain.readableBytes
     }
 
-    /// The length that compressed records expand to; nil for others, of which nothing is read.
+    /// The expanded length of compressed records. For uncompressed ones, returns nil and consumes nothing.
     private static func readHead(_ plain: inout ByteBuffer) -> Int? {
         guard plain.getInteger(at: plain.readerIndex, endianness: .little, as: UInt32.self) == magic else { return nil }
         return plain.readMultipleIntegers(endianness: .little, as: (UInt32, UInt32).self).map { Int($0.1) }
@@ -101,7 +101,7 @@ package final class PartSealer: Sendable {
 }
 
 extension BatchHeader {
-    /// What a part's payload is bound to besides its key: 32 bytes without gaps.
+    /// The associated data that a payload is authenticated with: 32 bytes, without padding.
     fileprivate func withSealingContext<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         let context = (
             volume.value.littleEndian, group.value.littleEndian, epoch.value.littleEndian, start.value.littleEndian,

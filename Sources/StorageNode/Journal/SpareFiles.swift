@@ -3,16 +3,16 @@
 internal import Glibc
 internal import Synchronization
 
-/// Journal files that are filled with zeros and ready for use: old ones given back, and one made ahead of need.
+/// Journal files that are filled with zeros and ready for use: recycled ones, and one prepared in advance.
 final class SpareFiles: Sendable {
     /// More than this many are deleted rather than kept.
     private static let keep = 8
-    /// Room for fewer files than this is left to others.
+    /// No file is prepared in advance unless the disk has room for this many.
     private static let plenty = 4
     private let directory: String
     private let fileBytes: Int
     private let state: Mutex<[String]>
-    /// Held while one is made.
+    /// Held while a file is being created.
     private let making = Mutex<Void>(())
 
     init(directory: String, fileBytes: Int) {
@@ -32,8 +32,8 @@ final class SpareFiles: Sendable {
         guard rename(spare, path) == 0 else { throw StorageFailure("rename a journal file", path: path, errno: errno) }
     }
 
-    /// Makes a file if there is none, unless the disk is nearly full: filling one takes as long as many commits, none of which
-    /// is to wait for it.
+    /// Creates a spare if there is none, unless the disk is nearly full. Filling a file takes as long as many commits,
+    /// which should not wait for it.
     func prepareAhead() throws(StorageFailure) {
         guard let disk = DiskSpace(at: directory), disk.free >= Self.plenty * fileBytes else { return }
         try prepare()

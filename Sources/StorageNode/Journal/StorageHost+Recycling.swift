@@ -7,15 +7,15 @@ internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel
 
-/// Giving journal files back, also while nodes are out and groups at rest.
+/// Recycling journal files, even while nodes are out or groups are idle.
 ///
-/// A file can go when all its batches are in layers, or annulled. A node that is out makes no layers, and what it has promised is
-/// in old files only; but what it has is finite, because nothing reaches it. So is what a segment has that gets no more of the log and
-/// has not heard that the last of it is durable: its node has left the group, or the cluster was stopped. When the journal has become
-/// long, that much is repeated at its end, and the files before are not kept for it any more. A replay takes entries in any order, and
-/// twice.
+/// A file can be recycled when all its batches are in layers or annulled. A node that is out cuts no layers, and its
+/// promises exist only in old files, but its data is bounded because it receives nothing. The same holds for a segment
+/// that stopped receiving the log before learning that its last parts are durable, because its node left the group or
+/// the cluster was stopped. When the journal grows long, such entries are copied to its end, so that they no longer pin
+/// older files. Replay tolerates reordered and duplicate entries.
 extension StorageHost {
-    /// So much is repeated at a time, between commits, bytes.
+    /// Bytes copied at a time, between commits.
     private static let repeatedBytes = 256 << 10
 
     func recycleJournal() {
@@ -52,8 +52,8 @@ extension StorageHost {
         let first = due.map { carried[$0] ?? 0 }.min() ?? 0
         var remains: [SegmentID: Remains] = [:]
         for extent in extents where extent.sequence >= first {
-            // The file is given back afterwards, and nothing else has what the node has promised. Disks may fail for a moment only; a
-            // block that is lost must not keep files until there is no room.
+            // The file is recycled afterwards, and holds the only record of the node's promises. A read error may be
+            // transient, but a permanently lost block must not pin files until the disk is full.
             try Journal.read(extent, skipsUnreadable: extents.count > 4 * most) { entry in
                 guard due.contains(.node(entry.segment.node)) || due.contains(.volume(entry.segment.volume)) else {
                     return
@@ -67,7 +67,7 @@ extension StorageHost {
             "what absentees have in the journal is repeated at its end", metadata: ["of": "\(due)"])
     }
 
-    // MARK: - Groups at rest
+    // MARK: - Idle groups
 
     private func repeatIdleParts() throws(StorageFailure) {
         let most = configuration.journalFilesMax
@@ -83,23 +83,24 @@ extension StorageHost {
                 idle.entries[entry.segment, default: []].append(entry.detached)
             }
         }
-        // The entry of a damaged part stays where it is, for a takeover is told of it.
+        // A damaged part's entry stays in place, because it must be reported to a takeover.
         let whole = idle.entries.filter { idle.missing[$0.key]?.isEmpty ?? true }
         guard repeatAtEnd(whole.flatMap(\.value)) else { return }
         device.withLock { $0.journal.release(whole.keys, inFirst: old.count) }
     }
 
-    /// All that a restart would need of segments that no batch has reached for long.
+    /// The entries that a restart would need for segments that have long received no batch.
     private func idleParts(of ids: Set<SegmentID>) -> IdleParts {
         guard !ids.isEmpty else { return IdleParts() }
-        // No flush is under way then.
+        // The device lock ensures that no flush is in progress.
         return device.withLock { _ in
             state.withLock { state in
                 var idle = IdleParts()
-                // What makes a segment's other parts dispensable is to be on disk: a node that goes out loses what is queued.
+                // Records that make a segment's other parts obsolete must be on disk first: a node that goes out loses
+                // its queued records.
                 guard !state.queue.contains(where: \.record.isVital) else { return idle }
                 for id in ids where state.isReady(id.node) {
-                    // A part that is known to be damaged has its entry where it is.
+                    // The entry of a part that is known to be damaged stays in place.
                     if let segment = state.segments[id], segment.machine.lost.isEmpty { idle.note(segment) }
                 }
                 return idle
@@ -123,23 +124,23 @@ extension StorageHost {
     }
 }
 
-/// Who has entries in the journal, and no segments in memory that could put them into layers.
+/// A node or volume that has entries in the journal, and no segments in memory that could put them into layers.
 enum Absentee: Hashable {
     case node(NodeID)
     case volume(VolumeID)
 }
 
 extension StorageHost.State {
-    /// A node that reads its journal is one still: its disk may hang.
+    /// A node that is replaying its journal still counts as absent, because its disk may hang.
     fileprivate var absentees: [Absentee] {
         nodes.filter { !isReady($0) }.map { .node($0) } + locked.map { .volume($0) }
     }
 }
 
-/// What segments at rest need of the journal's old files.
+/// The entries that idle segments need from the journal's old files.
 private struct IdleParts {
     var entries: [SegmentID: [JournalEntry]] = [:]
-    /// Those that are not in memory: the node has left the group, or is behind.
+    /// Parts that are not in memory: the node has left the group, or is behind.
     var missing: [SegmentID: Set<BatchHeader>] = [:]
 
     mutating func note(_ segment: HostedSegment) {
@@ -155,7 +156,7 @@ private struct IdleParts {
     }
 }
 
-/// What still counts of the journal entries of a segment whose node is out.
+/// The live journal entries of a segment whose node is out.
 private struct Remains {
     private var states: [JournalEntry] = []
     private var floor: (entry: JournalEntry, lsn: LSN)?

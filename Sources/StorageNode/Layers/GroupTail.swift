@@ -8,15 +8,15 @@ package import VolumeModel
 
 /// The payloads of one protection group that are not in layers yet, shared by the host's nodes of the group.
 ///
-/// Each node has its own copy in the journal and keeps its own account of what it holds (`SegmentMachine`); in memory one
-/// copy of the bytes serves them all. Sealed payloads are kept as received, opened ones from the first time that a read
-/// or a layer needs them. Thread-safe.
+/// Each node has its own copy in the journal and keeps its own account of what it holds (`SegmentMachine`); in memory
+/// one copy of the bytes serves them all. Sealed payloads are kept as received, opened ones from the first time that a
+/// read or a layer needs them. Thread-safe.
 package final class GroupTail: Sendable {
     private struct State {
         /// Sealed payloads by the end of their part.
         var sealed: [UInt64: (header: BatchHeader, payload: ByteBuffer, weight: Int)] = [:]
         var opened: [UInt64: ByteBuffer] = [:]
-        /// What is indexed: everything after the first and up to the second.
+        /// The index covers (`indexedFrom`, `indexed`].
         var indexedFrom = LSN.zero
         var indexed = LSN.zero
         var index = TailIndex()
@@ -38,10 +38,10 @@ package final class GroupTail: Sendable {
     /// About how much memory its parts take once they are opened, bytes.
     var bytes: Int { state.withLock { $0.bytes } }
 
-    /// Up to here payloads were forgotten. A node whose layers end before may have its own in the journal only.
+    /// Payloads up to here were dropped. A node whose layers end earlier may have them only in the journal.
     var dropped: LSN { state.withLock { $0.dropped } }
 
-    /// - Returns: whether it held nothing before
+    /// - Returns: whether the tail was empty before
     @discardableResult
     package func add(_ header: BatchHeader, _ payload: ByteBuffer) -> Bool {
         let weight =
@@ -75,13 +75,13 @@ package final class GroupTail: Sendable {
             state.opened[header.end.value] = nil
             state.bytes -= found.weight
             guard header.end > state.indexedFrom, header.end <= state.indexed else { return }
-            // Whoever reads next starts the index over.
+            // The next read rebuilds the index.
             state.index = TailIndex()
             (state.indexedFrom, state.indexed) = (LSN(.max), .zero)
         }
     }
 
-    /// Forgets all parts but some.
+    /// Forgets all parts except `held`.
     package func keep(only held: Set<BatchHeader>) {
         let all = state.withLock { $0.sealed.values.map(\.header) }
         for header in all where !held.contains(header) { discard(header) }
@@ -115,14 +115,14 @@ package final class GroupTail: Sendable {
     /// The records of a part whose payload comes from elsewhere.
     func open(_ payload: ByteBuffer, _ header: BatchHeader) -> ByteBuffer? { sealer.open(payload, header) }
 
-    /// An index of all durable parts that one node holds, at least. It may hold later ones too; readers say up to where they
-    /// look.
+    /// An index of at least all the durable parts of one node. It may include later parts, so readers pass an LSN
+    /// limit.
     ///
-    /// The nodes of a host share the index though their layers reach to different LSNs. It has no gap, so it is made anew for
-    /// a node whose parts do not join on to what is indexed.
+    /// The nodes of a host share the index though their layers reach to different LSNs. It has no gap, so it is rebuilt
+    /// for a node whose parts are not contiguous with the indexed range.
     ///
-    /// - Parameter history: where the node's history starts, and its durable parts in order that end after the given LSN,
-    ///   which is what is indexed already; both as of one moment
+    /// - Parameter history: given the end of the indexed range, returns the node's floor and its later durable parts in
+    ///   order, both as of the same moment
     /// - Throws: if a part cannot be opened, or what `history` throws
     package func index(_ history: (LSN) throws -> (floor: LSN, parts: [BatchHeader])) throws -> TailIndex {
         while true {
@@ -157,9 +157,11 @@ package final class GroupTail: Sendable {
 extension BatchHeader {
     fileprivate var batchBytes: Int { Int(clamping: end.value &- start.value) }
 
-    /// About how long the part's records are, in bytes. The batch's length bounds it, and most payloads expand less than 16-fold.
+    /// About how long the part's records are, in bytes. The batch's length bounds it, and most payloads expand less
+    /// than 16-fold.
     fileprivate var estimate: Int { max(Int(payloadBytes), min(batchBytes, 16 * Int(payloadBytes))) }
 
-    /// False if the records may be much longer: LZ4 reaches 255-fold. Only the payload tells, which is short in that case.
+    /// False if the records may be much longer: LZ4 reaches 255-fold. The length must then be read from the payload,
+    /// which is short in that case.
     fileprivate var isEstimateSure: Bool { batchBytes <= max(estimate, PartSealer.least) }
 }

@@ -6,30 +6,30 @@ internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel
 
-/// Beginning a volume with what another one was at an LSN: each node does it by itself, a segment at a time.
+/// Cloning a volume as of an LSN. Each node does this independently, one segment at a time.
 ///
 /// Layers first, then the floor, then the tenure. So a segment that has a tenure has all the rest, as after the copy of
-/// a peer's layers; whatever an interruption leaves before is made anew.
+/// a peer's layers; a segment interrupted before that is recreated.
 extension StorageHost {
     private static let cutsMax = 10
 
-    /// Makes a node's segment of the clone. Repeatable.
+    /// Creates a node's segment of the clone. Idempotent.
     ///
     /// - Parameters:
     ///   - end: of the group's last part in the source
     ///   - tenure: the clone's first
-    /// - Throws: if it is not on disk; it may be tried again
+    /// - Throws: if the segment is not durable; the caller may retry
     func clone(_ source: SegmentID, layeredTo end: LSN, at lsn: LSN, to volume: VolumeID, under tenure: Tenure) throws {
         let id = SegmentID(volume: volume, group: source.group, node: source.node)
         guard state.withLock({ $0.hears(id.node) && $0.replays(id) }) else { throw CallFailure("it is out") }
-        // As if the log had a part of every group there: nobody has to know where the source's parts ended.
+        // Pretend that every group has a part ending at `lsn`, so that the source's part ends are not needed.
         let ends = tenure.groups.filter { $0.group != .namespace }.map { GroupEnd(group: $0.group, end: lsn) }
         let floor = Floor(lsn: lsn, previous: lsn, ends: ends)
         if state.withLock({ $0.lacks(id) }) {
             let segment = try layeredSegment(source, to: end)
             try makeClone(id, of: segment.layers, with: floor)
         }
-        // Its peers, which may have their part already, would have a member without a floor copy all of theirs.
+        // Flush the floor first: peers that are already cloned would make a member without one copy all their layers.
         awaitFlush()
         state.withLock { state in
             withMachine(id, in: &state) { machine, actions in
@@ -43,10 +43,10 @@ extension StorageHost {
         guard isMade else { throw CallFailure("it did not take the clone in") }
     }
 
-    /// Until what machines have done is on disk, unless the device fails.
+    /// Waits until the machines' queued records are on disk, or the device fails.
     private func awaitFlush() {
         settle()
-        // Another thread may be writing it.
+        // Another thread may be flushing them.
         device.withLock { _ in }
     }
 
@@ -62,7 +62,7 @@ extension StorageHost {
 
     private func makeClone(_ id: SegmentID, of layers: LayerStore, with floor: Floor) throws {
         try creating.withLock { _ in
-            // Another attempt may have made it, or the volume may have been given up.
+            // Another attempt may have created the segment, or the volume may have been removed.
             guard state.withLock({ $0.lacks(id) }) else { return }
             let path = segmentDirectory(id, nodeDirectory(id.node))
             removeTree(path)

@@ -13,10 +13,10 @@ internal import VolumeModel
 
 /// The background: the log becomes layers, and the journal is recycled.
 extension StorageHost {
-    /// What is in none of so many newest journal files becomes a layer, however little it is.
+    /// Parts older than this many journal files are cut into a layer, however small it is.
     private static let journalFilesSoft = 8
 
-    /// After so many layers of one kind it is looked again what is urgent, and journal files are given back.
+    /// After this many cuts of one kind, priorities are reassessed and journal files are recycled.
     private static let cutsInARow = 8
 
     func runLayers() {
@@ -24,15 +24,17 @@ extension StorageHost {
         var pace = AppendPace()
         while !isStopping.load(ordering: .acquiring) {
             let seen = layering.value
-            // A layer takes the device and a processor from commits. A burst that two layers hold is over before the first is cut.
+            // Cutting competes with commits for the device and a CPU. Under load, let a burst of up to two layers
+            // finish before the first cut.
             let due = configuration.layerBytes * (isBusy(&pace) ? 2 : 1)
-            // Many groups can fill the memory together while none of them has a layer's worth: appenders wait for us then.
+            // Many groups can fill the memory together while none of them has a layer's worth: appenders wait for us
+            // then.
             let isCrowded = { [self] in noteBytesHeld() > configuration.tailBytesMax / 4 * 3 }
             let wasCrowded = isCrowded()
             // A layer costs each node four syncs, however little is in it.
             let large = cutSome(of: longestTails()) { $0 >= due || isCrowded() }
             let worked = large + cutSome(of: groupsInOldFiles()) { _ in true } > 0
-            // Under a light load it is backups that cut them, before any is due here.
+            // Under light load, backups cut layers before any is due here.
             if hasNewLayers.exchange(false, ordering: .relaxed) {
                 settle()
                 recycleJournal()
@@ -45,8 +47,8 @@ extension StorageHost {
     }
 
     /// Cuts a layer of each group in turn, until one is not due.
-    /// - Parameter isDue: by the weight of a group's tail
-    /// - Returns: how many got further
+    /// - Parameter isDue: given the weight of a group's tail
+    /// - Returns: the number of groups that advanced
     private func cutSome(of keys: some Sequence<GroupKey>, while isDue: (Int) -> Bool) -> Int {
         var cuts = 0
         for key in keys where cuts < Self.cutsInARow {
@@ -69,7 +71,7 @@ extension StorageHost {
         return tails.sorted { $0.bytes > $1.bytes }.map(\.key)
     }
 
-    /// Tells appenders what they go by.
+    /// Publishes the byte count that appenders use for back-pressure.
     @discardableResult
     private func noteBytesHeld() -> Int {
         let bytes = bytesHeld
@@ -77,8 +79,8 @@ extension StorageHost {
         return bytes
     }
 
-    /// Groups that the journal keeps files for beyond its newest ones, and that can be put into layers. Its length is no reason for
-    /// more: a node that is out may keep it long for hours, and each group would have a layer for every few bytes that are added.
+    /// Groups that pin old journal files and can be cut into layers. A long journal alone is no reason to cut other
+    /// groups: a node that is out may keep it long for hours, and every few bytes appended would become a layer.
     private func groupsInOldFiles() -> Set<GroupKey> {
         let files = device.withLock { $0.journal.files > Self.journalFilesSoft ? $0.journal.ends : [] }
         var ends: [SegmentID: LSN] = [:]
@@ -97,7 +99,7 @@ extension StorageHost {
         pace.isBusy(now: bx_monotonic_ns()) { device.withLock { $0.journal.bytesWritten } }
     }
 
-    /// Weight of what is outside layers.
+    /// The estimated size in bytes of the parts not yet in layers.
     package var bytesHeld: Int {
         state.withLock { state in state.unlayered.reduce(0) { sum, key in sum + (state.tails[key]?.bytes ?? 0) } }
     }
@@ -110,7 +112,7 @@ extension StorageHost {
         }
     }
 
-    /// One layer for every node's segment of the group. False if none got further.
+    /// Cuts one layer for each node's segment of the group. Returns false if none advanced.
     @discardableResult
     func cutLayers(_ key: GroupKey) -> Bool {
         var worked = false
@@ -133,7 +135,7 @@ extension StorageHost {
         return worked
     }
 
-    /// - Parameter draft: what a node before this one made; made anew unless this node can take it
+    /// - Parameter draft: the previous node's draft; rebuilt unless this node can use it
     func cutLayer(_ id: SegmentID, _ segment: HostedSegment, _ draft: inout LayerDraft?) throws -> Bool {
         let complete = state.withLock { _ in segment.machine.complete }
         if draft.map({ $0.end > complete || !segment.layers.takes($0) }) ?? true {
@@ -141,7 +143,7 @@ extension StorageHost {
             draft = made
         }
         guard let draft else { return false }
-        // A backup or a clone cuts beside the background, and whoever comes second has nothing left to do.
+        // A backup or clone may cut concurrently with the background thread. The loser has nothing left to do.
         do { try segment.layers.cut(draft) } catch LayerStoreError.brokenChain { return false }
         return state.withLock { state in
             guard state.segments[id] === segment else { return false }
@@ -166,12 +168,12 @@ extension StorageHost {
         return try segment.layers.draft(batches: batches, upTo: upTo)
     }
 
-    /// - Throws: if the journal cannot be read now; that says nothing of what is in it
+    /// - Throws: if the journal cannot be read now, which does not mean that its contents are lost
     private func open(
         _ history: [BatchHeader], of segment: HostedSegment, _ id: SegmentID
     ) throws -> [(BatchHeader, ByteBuffer)]? {
         var journaled: [BatchHeader: ByteBuffer]?
-        /// Memory is not kept for a segment that is being copied.
+        /// Payloads are not kept in memory for a segment that is being copied.
         func reopen(_ header: BatchHeader) throws -> ByteBuffer? {
             let payloads = try journaled ?? readPayloads(of: history, id)
             journaled = payloads
@@ -181,7 +183,7 @@ extension StorageHost {
         batches.reserveCapacity(history.count)
         for header in history {
             guard let plain = try segment.tail.open(header) ?? reopen(header) else {
-                // The bytes are not what was sealed: as if they had never come, and gossip brings them again.
+                // The payload is corrupt. Treat the part as missing, so that gossip fetches it again.
                 state.withLock { state in
                     // A node that has been restarted meanwhile has read its journal itself.
                     guard state.segments[id] === segment else { return }
@@ -195,7 +197,7 @@ extension StorageHost {
         return batches
     }
 
-    /// The payloads of a segment's parts, which are in order, that its journal has.
+    /// Reads the payloads of a segment's parts from the journal, omitting any not found. `parts` must be in order.
     private func readPayloads(
         of parts: [BatchHeader], _ id: SegmentID
     ) throws(StorageFailure) -> [BatchHeader: ByteBuffer] {
@@ -213,19 +215,19 @@ extension StorageHost {
             }
         }
         try look()
-        // What was in a file that was given back meanwhile is repeated in a later one.
+        // If a file was recycled meanwhile, its live entries were copied to a later one.
         if !missing.isEmpty { try look() }
         return found
     }
 
-    /// Forgets payloads that the local members of the group have in layers. One that is being copied, or whose node reads its journal
-    /// still, may take long, and would fill the memory meanwhile: it looks into its journal in the end. Where all are being copied, as
-    /// in a zone that was away, that goes for all that is history.
+    /// Forgets payloads that the local members of the group have in layers. A member that is being copied or is still
+    /// replaying may take long enough to fill memory, so it is ignored and later reads the payloads from its journal.
+    /// If all members are being copied, as after a zone's outage, everything known to be history is dropped.
     func dropTail(_ key: GroupKey) {
         state.withLock { state in
             let members = state.nodes.compactMap { node -> HostedSegment? in
                 let id = SegmentID(volume: key.volume, group: key.group, node: node)
-                // One that reads its journal still may not know yet that it is a member.
+                // A node that is still replaying may not know yet that it is a member.
                 guard !state.isOut(node), let segment = state.segments[id],
                     segment.machine.isMember || state.starting.contains(node)
                 else { return nil }
@@ -234,13 +236,13 @@ extension StorageHost {
             let settled = members.filter { !$0.isCopying }
             let ready = settled.filter { !state.starting.contains($0.id.node) }
             let floors = (ready.isEmpty ? settled : ready).map(\.machine.floor.lsn)
-            // Under the lock, so that a copy that ends now knows of it.
+            // Under the lock, so that a copy that ends now sees the drop.
             if let end = floors.min() ?? members.map(\.machine.knownVDL).min() { state.tails[key]?.drop(upTo: end) }
         }
     }
 }
 
-/// Whether much is being appended, by looks at the journal now and then.
+/// Detects a high append rate by sampling the journal.
 struct AppendPace {
     private static let busyBytesPerSecond = 1 << 20
     private static let window: Int64 = 200_000_000
@@ -250,7 +252,7 @@ struct AppendPace {
     private var looked: Int64 = 0
     private var wasBusy = false
 
-    /// - Parameter journaled: how much has been appended so far. Asked for now and then only: commits may wait for the answer
+    /// - Parameter journaled: the bytes appended so far. Called only occasionally, because it may block commits
     mutating func isBusy(now: Int64, journaled: () -> UInt64) -> Bool {
         guard now - looked >= Self.window else { return wasBusy }
         let new = journaled()

@@ -7,8 +7,8 @@ internal import Logging
 internal import Synchronization
 internal import VolumeModel
 
-/// Layers are merged on a thread of their own: a round of images may take minutes, and commits wait before long if no log
-/// becomes layers meanwhile.
+/// Layers are merged on a thread of their own: a round of images may take minutes, and commits would soon stall if no
+/// layers were cut meanwhile.
 extension StorageHost {
     /// Where the merging of a group has left off.
     private enum Merged {
@@ -25,7 +25,7 @@ extension StorageHost {
         var postponed: Set<GroupKey> = []
         while !isStopping.load(ordering: .acquiring) {
             let seen = merging.value
-            // Taken before they are looked at, so that layers which are cut meanwhile count.
+            // Take the set before processing it, so that layers cut meanwhile are not missed.
             var keys = state.withLock { exchange(&$0.uncompacted, with: []) }
             if !isBusy(&pace) { keys.formUnion(exchange(&postponed, with: [])) }
             var waiting = Array(keys)
@@ -40,8 +40,8 @@ extension StorageHost {
         }
     }
 
-    /// Before a layer is cut. Under a load that goes on merging may fall behind, and reads look through all layers: then the group
-    /// comes before all others, each new layer waits for a step of merging, and commits for the layer.
+    /// Called before a layer is cut. Under sustained load merging may fall behind, and reads must search all layers.
+    /// The group then gets priority, each new layer waits for a merge step, and commits wait for the layer.
     func awaitMerging(of key: GroupKey) {
         let isBehind = nodes.contains { node in
             let segment = settledSegment(SegmentID(volume: key.volume, group: key.group, node: node))
@@ -52,7 +52,7 @@ extension StorageHost {
         mergeStep.withLock { _ in }
     }
 
-    /// Merges each segment's layers while that is called for, and along with it those of peers that hold the same.
+    /// Merges each segment's layers as long as needed, together with those of peers that hold the same layers.
     private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Merged {
         var ids = nodes.map { SegmentID(volume: key.volume, group: key.group, node: $0) }[...]
         var merged = Merged.all
@@ -69,7 +69,8 @@ extension StorageHost {
         return merged
     }
 
-    /// One step. Under the lock, so that none takes a segment that was taken out of service before the last one ended.
+    /// One merge step. Runs under `mergeStep`, so that it never uses a segment that was taken out of service before the
+    /// previous step ended.
     /// - Returns: nil if the segment is not in service, or its layers cannot be merged
     private func merge(
         _ id: SegmentID, with peers: ArraySlice<SegmentID>, isWriterBusy: Bool

@@ -9,14 +9,15 @@ package import VolumeModel
 
 /// What stays readable: the recent history, and the LSNs at which mounts hold a lease.
 ///
-/// Leases are in memory only. So a host that has just started collects nothing before every holder has had the time to renew.
+/// Leases are in memory only. So a host that has just started collects nothing before every holder has had the time to
+/// renew.
 extension StorageHost {
     /// How long a pin lives without being renewed, seconds.
     package static let pinLeaseSeconds: UInt32 = 60
     private static let graceNanoseconds = Int64(pinLeaseSeconds) * 2_000_000_000
 
     /// Takes, renews or (0 seconds) gives up the lease of a mount.
-    /// - Throws: if the node cannot answer for the LSN: it is down, or has collected what no lease brings back
+    /// - Throws: if the node cannot answer for the LSN: it is down, or has collected versions that the LSN needs
     func pin(_ volume: VolumeID, _ node: NodeID, holder: UInt64, at lsn: LSN, seconds: UInt32) throws(CallFailure) {
         let now = bx_monotonic_ns()
         let segments = try state.withLock { state throws(CallFailure) -> [(id: SegmentID, layers: LayerStore)] in
@@ -24,7 +25,7 @@ extension StorageHost {
                 state.pins.release(volume, by: holder)
                 return []
             }
-            // The lease is the host's. Whatever this node lacks, others may have, and so may this one in its other groups.
+            // The lease is host-wide. Even if this node cannot serve the LSN, other nodes or its other groups may.
             let lease = Int64(seconds) * 1_000_000_000
             guard state.pins.hold(lsn, of: volume, by: holder, from: now, for: lease) else {
                 throw CallFailure("too many mounts; end some of them")
@@ -33,18 +34,19 @@ extension StorageHost {
             return state.segments.values.filter { $0.id.volume == volume && $0.id.node == node }
                 .map { (id: $0.id, layers: $0.layers) }
         }
-        // Every mount asks three times a minute, of thousands of groups maybe: commits do not wait for that.
+        // Outside the lock, so that commits do not wait: every mount asks three times a minute, possibly for thousands
+        // of groups.
         for segment in segments where !segment.layers.isReadable(at: lsn) {
             throw CallFailure("\(segment.id) has collected versions that \(lsn) needs")
         }
     }
 
-    /// The LSN from which on everything stays readable in a segment, and older ones that do, ascending.
+    /// A segment's horizon, from which every LSN stays readable, and its pinned LSNs in ascending order.
     package func readPoints(of id: SegmentID) -> (horizon: LSN, pins: [LSN]) {
         let now = bx_monotonic_ns()
         return state.withLock { state in
             guard now - created >= Self.graceNanoseconds || configuration.startsWithoutPins else { return (.zero, []) }
-            // The history of a group at rest grows old as well. Group 0 has a part of every batch.
+            // An idle group's history must age too. Group 0 has a part of every batch.
             let floors = [id, SegmentID(volume: id.volume, group: .namespace, node: id.node)]
             let floor = floors.compactMap { state.segments[$0]?.machine.floor.lsn }.max() ?? .zero
             let history = configuration.historyBytes

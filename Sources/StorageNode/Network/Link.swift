@@ -8,9 +8,8 @@ internal import StorageWire
 
 /// A connection between two processes of a region: frames both ways.
 ///
-/// Whoever has something to say writes it to the socket himself, and one thread receives. A commit passes three of these to
-/// and fro; with an event loop on either side it waited some 0.2 ms longer, for threads that had to be woken and code that
-/// had to be fetched into the processor's caches each time.
+/// Senders write to the socket on their own threads, and one thread receives. A commit makes a round trip over three
+/// links. With an event loop on each side it took about 0.2 ms longer, because of thread wake-ups and cold CPU caches.
 final class Link: Sendable {
     private struct State {
         let socket: SecureSocket
@@ -19,14 +18,14 @@ final class Link: Sendable {
         var isCongested = false
     }
 
-    /// A slow receiver is one with more than the first under way, until there is less than the second, bytes.
+    /// The link is congested once more than `from` bytes are pending, until fewer than `to` are.
     private static let congested = (from: 4 << 20, to: 1 << 20)
-    /// So much is received before it is looked at, bytes.
+    /// Received bytes are parsed once this many have accumulated, at the latest.
     private static let roundBytes = 256 << 10
 
     private let state: UnfairMutex<State>
     private let descriptor: CInt
-    /// Wakes the receiving thread for what the socket has not taken.
+    /// Wakes the receiving thread to send pending bytes.
     private let bell = eventfd(0, CInt(EFD_CLOEXEC | EFD_NONBLOCK))
 
     init(_ socket: sending SecureSocket) {
@@ -42,7 +41,7 @@ final class Link: Sendable {
     func end() { shutdown(descriptor, CInt(SHUT_RDWR)) }
 
     /// Sends the frames that are written to the buffer; never waits for the receiver.
-    /// - Parameter most: while more bytes than this wait for the receiver, `write` is not asked
+    /// - Parameter most: `write` is not called if more than this many bytes are pending
     func send(whilePending most: Int = .max, _ write: (inout ByteBuffer) -> Void) {
         let isComplete = state.withLock { state in
             guard state.pending.readableBytes <= most else { return false }
@@ -54,7 +53,7 @@ final class Link: Sendable {
 
     func send(_ frame: Frame) { send { frame.write(to: &$0) } }
 
-    /// Whether all is on its way.
+    /// Writes pending bytes to the socket. Returns whether none remain.
     private static func push(_ state: inout State) -> Bool {
         while state.pending.readableBytes > 0 {
             switch state.pending.withUnsafeReadableBytes(state.socket.write) {
@@ -76,7 +75,7 @@ final class Link: Sendable {
         return true
     }
 
-    /// Empties a buffer, which keeps its room unless that was for something large.
+    /// Empties a buffer, keeping its capacity unless that is large.
     private static func recycle(_ buffer: inout ByteBuffer) {
         if buffer.capacity > roundBytes { buffer = ByteBuffer() } else { buffer.clear() }
     }
@@ -98,7 +97,7 @@ final class Link: Sendable {
                 guard take(frames) else { return end() }
                 frames.removeAll(keepingCapacity: true)
             }
-            // What has been read does not pile up before the beginning of the next frame.
+            // Do not let consumed bytes accumulate before the next frame.
             if received.readableBytes == 0 { Self.recycle(&received) } else { received.discardReadBytes() }
             switch progress {
             case .bytes: hasMore = true
@@ -108,20 +107,20 @@ final class Link: Sendable {
         }
     }
 
-    /// Until there is something to receive, or the socket takes more of what is pending.
+    /// Waits until the socket is readable, or can accept more of the pending bytes.
     private func wait() {
         let isPending = state.withLock { $0.pending.readableBytes > 0 }
         var look = [
             pollfd(fd: descriptor, events: Int16(isPending ? POLLIN | POLLOUT : POLLIN), revents: 0),
             pollfd(fd: bell, events: Int16(POLLIN), revents: 0),
         ]
-        // There may have been no descriptor left for a bell.
+        // `eventfd` may have failed for lack of descriptors.
         poll(&look, 2, bell < 0 ? 10 : -1)
         var rings: eventfd_t = 0
         if look[1].revents != 0 { eventfd_read(bell, &rings) }
     }
 
-    /// Whatever has arrived, but for a limit.
+    /// Reads the available bytes, up to about `roundBytes`.
     private static func read(from socket: SecureSocket, into received: inout ByteBuffer) -> SecureSocket.Progress {
         let before = received.readableBytes
         while received.readableBytes - before < roundBytes {
@@ -137,7 +136,7 @@ final class Link: Sendable {
         return .bytes(received.readableBytes - before)
     }
 
-    /// Cuts what was received into frames; false if it is not made of them.
+    /// Splits the received bytes into frames. Returns false if they are malformed.
     private static func cut(_ received: inout ByteBuffer, into frames: inout [Frame]) -> Bool {
         while let length: UInt32 = received.getInteger(at: received.readerIndex, endianness: .little) {
             guard length <= Frame.longest else { return false }

@@ -3,9 +3,9 @@
 internal import Synchronization
 package import VolumeModel
 
-/// Which storage process hosts which node: one book for everything in a process that sends.
+/// Maps nodes to the storage processes that host them. Shared by all senders in a process.
 ///
-/// The processes stay the same for a process's life; nodes come and go as they are replaced. Thread-safe.
+/// The set of processes is fixed; nodes come and go as they are replaced. Thread-safe.
 package final class PeerDirectory: Sendable {
     private let entries: Mutex<[PeerAddress]>
 
@@ -32,7 +32,7 @@ package final class PeerDirectory: Sendable {
     /// The nodes of the process with that index.
     package func nodes(at index: Int) -> [NodeID] { entries.withLock { $0[index].nodes } }
 
-    /// Enters a node in the process of another one. False if nobody hosts that one. Repeatable.
+    /// Adds a node to the process that hosts `other`. Returns false if there is none. Idempotent.
     @discardableResult
     package func add(_ node: NodeID, beside other: NodeID) -> Bool {
         entries.withLock { entries in

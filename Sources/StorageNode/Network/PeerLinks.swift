@@ -5,8 +5,8 @@ internal import SegmentCore
 internal import StorageWire
 internal import VolumeModel
 
-/// Connections to the other storage processes, for gossip and for copying layers. Messages to a peer that is away, or does
-/// not keep up, are lost.
+/// Connections to the other storage processes, for gossip and for copying layers. Messages to a peer that is
+/// unreachable, or does not keep up, are lost.
 final class PeerLinks: Sendable {
     private let directory: PeerDirectory
     /// By index of the directory; nil for this process.

@@ -4,13 +4,13 @@ package import NIOCore
 internal import StorageWire
 internal import Synchronization
 
-/// A question to a storage process that is under way, or has its answer. Whoever has asked gives up by letting go of it.
+/// A call to a storage process, in flight or answered. The caller abandons it by releasing this object.
 package final class PendingCall: Sendable {
     /// How long an answer may take.
     package static let limit: Duration = .seconds(10)
 
     private struct State {
-        /// What has come of an answer that no frame holds.
+        /// The pieces received so far of an answer too large for one frame.
         var pieces = ByteBuffer()
         var answer: Result<ByteBuffer, any Error>?
     }
@@ -24,14 +24,14 @@ package final class PendingCall: Sendable {
         self.onAnswer = onAnswer
     }
 
-    /// One that had its answer at once.
+    /// A call that is already answered.
     package init(answered answer: Result<ByteBuffer, any Error>) {
         state = Mutex(State(answer: answer))
         onAnswer = {}
         isAnswered.open()
     }
 
-    /// Nil while it is under way.
+    /// Nil while the call is in flight.
     package var answer: Result<ByteBuffer, any Error>? { state.withLock { $0.answer } }
 
     /// Waits for the answer, if it comes in time.
@@ -51,7 +51,7 @@ package final class PendingCall: Sendable {
         }
     }
 
-    /// The whole answer, of which this is the end.
+    /// The whole answer, given its last piece.
     func whole(_ last: ByteBuffer) -> ByteBuffer {
         state.withLock { state in
             guard state.pieces.readableBytes > 0 else { return last }

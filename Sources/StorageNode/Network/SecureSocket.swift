@@ -13,17 +13,17 @@ package final class SecureSocket {
     }
 
     private static let handshakeSeconds = 5
-    /// How often a handshake looks whether it is still wanted.
+    /// How often a handshake checks whether it is still wanted.
     private static let lookMilliseconds: Int32 = 100
 
     package let descriptor: CInt
     private let tls: OpaquePointer?
 
-    /// Shakes hands; nil if the other side is not one that we believe, or takes too long.
+    /// Performs the TLS handshake. Nil if the peer is untrusted or times out.
     ///
     /// - Parameters:
     ///   - descriptor: belongs to this object from now on
-    ///   - isWanted: asked while the other side is silent
+    ///   - isWanted: polled while the other side is silent
     package init?(_ descriptor: CInt, _ context: TLSContext?, isServer: Bool, isWanted: () -> Bool) {
         self.descriptor = descriptor
         tls = context?.connection(over: descriptor, isServer: isServer)
@@ -53,7 +53,7 @@ package final class SecureSocket {
         return false
     }
 
-    /// Whether the other side's certificate is of that name; without TLS it has none.
+    /// Whether the peer's certificate has this name. False without TLS.
     package func isPeer(_ name: String) -> Bool { tls.map { bx_tls_peer_is($0, name) != 0 } ?? false }
 
     /// - Parameter room: not empty
@@ -69,7 +69,7 @@ package final class SecureSocket {
     /// Whether there is something to read that `poll` does not know of.
     var hasMore: Bool { tls.map { SSL_has_pending($0) == 1 } ?? false }
 
-    /// Writes some of the bytes. After `later` the next ones have to begin with the same.
+    /// Writes some of the bytes. After `later` the retry must start with the same bytes.
     package func write(_ bytes: UnsafeRawBufferPointer) -> Progress {
         guard let tls else {
             let flags = CInt(MSG_DONTWAIT | MSG_NOSIGNAL)

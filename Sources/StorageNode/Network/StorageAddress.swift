@@ -3,14 +3,13 @@
 internal import CBorealis
 internal import Glibc
 
-/// Where a storage process listens: a TCP port, and beside it a Unix socket, which is quicker, for the processes of the same
-/// machine. Its name is an abstract one (unix(7)), so no file is left behind. Who is on the other side is for TLS to say, here
-/// as there.
+/// Where a storage process listens: a TCP port, and beside it a Unix socket, which is quicker, for the processes of the
+/// same machine. Its name is an abstract one (unix(7)), so no file is left behind. TLS authenticates the peer on both.
 struct StorageAddress {
-    /// Of a tenth of a second each.
+    /// The connect timeout, in polls of 100 ms.
     private static let connectLooks = 20
-    /// After so long without a sign of the other machine a connection ends. So it does where a storage process takes nothing, as while
-    /// it waits for its layers: what was on its way is repeated.
+    /// A connection is closed after this long without a response from the other machine. That includes a storage
+    /// process that stops reading, as when it waits for its layers. Messages in flight are then resent.
     private static let silenceSeconds: Int32 = 30
 
     let host: String
@@ -29,7 +28,7 @@ struct StorageAddress {
         guard tcp >= 0 else {
             throw CallFailure("cannot listen on \(host):\(port): \(String(cString: strerror(errno)))")
         }
-        // Without it the others take the port.
+        // If this fails, local clients use the TCP port.
         let local = withLocalAddress { Self.listening(socket(AF_UNIX, Self.kind, 0), $0, $1) }
         return local >= 0 ? [tcp, local] : [tcp]
     }
@@ -105,7 +104,7 @@ struct StorageAddress {
     private func withLocalAddress(_ body: (UnsafePointer<sockaddr>, socklen_t) -> CInt) -> CInt {
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
-        // The zero before it is what makes it abstract.
+        // The leading zero byte makes the name abstract.
         let name = [0] + Array("borealis-storage-\(host)-\(port)".utf8)
         guard name.count <= MemoryLayout.size(ofValue: address.sun_path) else { return -1 }
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: name) }

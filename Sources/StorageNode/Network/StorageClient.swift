@@ -8,10 +8,10 @@ package import StorageWire
 internal import Synchronization
 internal import VolumeModel
 
-/// A connection to one storage process that is made anew whenever it breaks.
+/// A connection to one storage process that reconnects whenever it breaks.
 ///
-/// Frames sent while there is no connection are lost, like datagrams: the protocol above repeats itself. Callbacks run on the
-/// client's own thread.
+/// Frames sent while there is no connection are lost, like datagrams: the protocol above retransmits. Callbacks run on
+/// the client's own thread.
 package final class StorageClient: Sendable {
     package let address: PeerAddress
     private let role: Frame.Role
@@ -22,7 +22,7 @@ package final class StorageClient: Sendable {
     private struct Asked { weak var call: PendingCall? }
     private struct State {
         var link: Link?
-        /// By request. Nobody waits any more for one that is gone.
+        /// By request number. A deallocated call has been abandoned.
         var calls: [UInt64: Asked] = [:]
         var lastCall: UInt64 = 0
     }
@@ -33,8 +33,8 @@ package final class StorageClient: Sendable {
     private let closing = EventCount()
 
     private static let pauseMilliseconds: (first: Int32, longest: Int32) = (20, 1000)
-    /// So much is kept for a process that does not take it, bytes: twice what a writer has in flight, so that it hits only one
-    /// that the others have left behind.
+    /// The most bytes buffered for a process that is not reading. It is twice what a writer has in flight, so only a
+    /// process that has fallen behind the others reaches it.
     private static let pendingMost = 128 << 20
 
     package init(
@@ -56,7 +56,7 @@ package final class StorageClient: Sendable {
         }
     }
 
-    /// Returns when there are no more callbacks; not from one of them.
+    /// Returns after the last callback has finished. Must not be called from a callback.
     package func close() {
         thread.stop {
             link?.end()
@@ -69,17 +69,18 @@ package final class StorageClient: Sendable {
     /// Whether the process was on another machine when it was reached last.
     package var isRemote: Bool { wasRemote.load(ordering: .relaxed) }
 
-    /// Whether there is a connection, and the other side takes what it is sent.
+    /// Whether there is a connection and it is not congested.
     package var isWritable: Bool { link.map { !$0.isCongested } ?? false }
 
-    /// Sends the frames that are written to the buffer, together. They are lost, and `write` is not asked for them, if the other
-    /// side has long not taken what it was sent: a writer goes on without a zone that hangs, whose backlog would grow for ever.
+    /// Sends the frames that are written to the buffer, together. If the backlog exceeds `pendingMost`, they are
+    /// dropped without calling `write`: a writer continues without a hung zone, whose backlog would otherwise grow
+    /// without bound.
     package func send(_ write: (inout ByteBuffer) -> Void) { link?.send(whilePending: Self.pendingMost, write) }
     package func send(_ frame: Frame) { link?.send(frame) }
 
     // MARK: - Calls
 
-    /// Asks. A broken connection is an answer, too.
+    /// Starts a call. A broken connection completes it with an error.
     /// - Parameter onAnswer: called on any thread, unless the call has its answer when this returns
     package func ask(_ question: ServiceCall, onAnswer: @escaping @Sendable () -> Void) -> PendingCall {
         let call = PendingCall(onAnswer: onAnswer)
@@ -126,7 +127,7 @@ package final class StorageClient: Sendable {
         wasRemote.store(!isLocal, ordering: .relaxed)
         let link = Link(socket)
         link.send(.hello(version: Frame.version(of: role), role))
-        // A client that is closed at this moment ends it: `close` goes on until the thread is through.
+        // A concurrent `close` still ends this link, because it retries until the thread exits.
         state.withLock { $0.link = link }
         return link
     }
@@ -159,7 +160,7 @@ package final class StorageClient: Sendable {
                 guard let call = state.withLock({ $0.calls.removeValue(forKey: request)?.call }) else { continue }
                 call.end(isError ? .failure(CallFailure(String(buffer: body))) : .success(call.whole(body)))
             case .piece(let request, let body):
-                // Without a call, whoever asked has given up.
+                // If the call is gone, the caller has abandoned it.
                 if let call = state.withLock({ $0.calls[request]?.call }), !call.add(body) { return false }
             default: return false
             }

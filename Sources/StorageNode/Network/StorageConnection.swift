@@ -8,11 +8,11 @@ internal import SegmentCore
 internal import StorageWire
 internal import VolumeModel
 
-/// One connection at the host's end. Its thread alone uses it.
+/// The host's end of one connection. Used only by that connection's thread.
 ///
-/// A driver's appends are journaled and flushed on that thread, on purpose: handing them to another one would cost two context
-/// switches a commit, and this one has nothing better to do for that driver. Calls, which may read layers, go to threads:
-/// reads that an engine waits for to others than those that take as long as they take.
+/// A driver's appends are journaled and flushed on that thread, on purpose: handing them to another one would cost two
+/// context switches a commit, and this one has nothing better to do for that driver. Calls, which may read layers, go
+/// to thread pools: one for reads that an engine waits for, and one for long-running calls.
 final class StorageConnection {
     private let host: StorageHost
     private let pools: CallPools
@@ -26,7 +26,7 @@ final class StorageConnection {
         self.link = link
     }
 
-    /// One flush of the journal for all that has arrived. False if the client does not keep to the protocol.
+    /// Handles the frames with a single journal flush. Returns false on a protocol violation.
     func take(_ frames: [Frame]) -> Bool {
         var parts: [StorageHost.AppendedPart] = []
         var (latest, hasMessages) = (LSN.zero, false)
@@ -65,7 +65,7 @@ final class StorageConnection {
     private func connect() {
         host.awaitWitnesses()
         bx_thread_is_commit_path()
-        // Linux wakes threads for what comes at once on one processor, and the others stay idle.
+        // Linux wakes the threads for simultaneous messages on one CPU, leaving the others idle.
         if let node = host.nodes.first, let (index, count) = host.configuration.peers.neighbourhood(of: node) {
             bx_thread_takes_share(CInt(index), CInt(count))
         }
@@ -93,7 +93,7 @@ final class StorageConnection {
 }
 
 extension ByteBuffer {
-    /// The same bytes in storage of their own: a payload is kept for long, and must not keep the receive buffer it came in.
+    /// A copy in its own storage. Payloads are long-lived, and must not retain the receive buffer.
     fileprivate var compacted: ByteBuffer {
         var copy = ByteBufferAllocator().buffer(capacity: readableBytes)
         copy.writeImmutableBuffer(self)
@@ -103,7 +103,7 @@ extension ByteBuffer {
 
 /// The threads that answer calls.
 struct CallPools: Sendable {
-    /// Layers are read from the disk as a rule, which serves many requests at once.
+    /// Most layer reads go to the disk, which serves many requests at once.
     private let reads = NIOThreadPool(numberOfThreads: 8)
     private let others = NIOThreadPool(numberOfThreads: 2)
 

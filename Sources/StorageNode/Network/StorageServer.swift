@@ -12,7 +12,7 @@ final class StorageServer: Sendable {
     private struct State {
         var links: [Int: Link] = [:]
         var lastLink = 0
-        /// Threads that have not ended, that which accepts included.
+        /// Running threads, including the accept thread.
         var threads = 0
         var isStopping = false
     }
@@ -32,7 +32,7 @@ final class StorageServer: Sendable {
         startCounted("accept") { [self] in accept() }
     }
 
-    /// Returns when nobody is served any more.
+    /// Returns when all connections have ended.
     func stop() {
         let links = state.withLock { state in
             state.isStopping = true
@@ -65,7 +65,7 @@ final class StorageServer: Sendable {
             for one in look where one.revents != 0 {
                 let descriptor = StorageAddress.accept(one.fd)
                 guard descriptor >= 0 else {
-                    // Out of descriptors, and not for long: the client is still there.
+                    // Temporarily out of descriptors. The connection stays queued.
                     if errno == EMFILE || errno == ENFILE { usleep(10_000) }
                     continue
                 }

@@ -3,7 +3,7 @@
 internal import COpenSSL
 internal import Glibc
 
-/// What all TLS connections of one process share: its certificate, and the authority that it believes.
+/// What all TLS connections of one process share: its certificate, and the authority that it trusts.
 package final class TLSContext: @unchecked Sendable {  // Not changed after `init`; libssl counts its connections.
     private let pointer: OpaquePointer
 
@@ -11,7 +11,7 @@ package final class TLSContext: @unchecked Sendable {  // Not changed after `ini
     package init?(_ security: TransportSecurity) throws {
         guard case .mutual(let certificate, let key, let authority) = security else { return nil }
         bx_openssl_begin()
-        // libssl writes to sockets in a way that raises it.
+        // libssl's socket writes can raise SIGPIPE.
         signal(SIGPIPE, SIG_IGN)
         guard let pointer = SSL_CTX_new(TLS_method()) else { throw Self.failure("prepare TLS") }
         self.pointer = pointer
@@ -25,7 +25,7 @@ package final class TLSContext: @unchecked Sendable {  // Not changed after `ini
         guard SSL_CTX_load_verify_locations(pointer, authority, nil) == 1 else {
             throw Self.failure("use the authority \(authority)")
         }
-        // Names are not looked at: a process may move between addresses.
+        // Host names are not verified: a process may move between addresses.
         SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nil)
     }
 

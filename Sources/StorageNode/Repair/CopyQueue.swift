@@ -4,11 +4,11 @@ package import VolumeModel
 
 /// Segments that are to be copied from peers: some are being copied, the others wait for their turn.
 ///
-/// A node that was away for long may need thousands at once. A volume's first group is not kept waiting, for each batch has a part in it,
-/// which stays in memory until the segment has its layers; and no volume waits for all groups of another one. What has failed is
-/// asked for again and comes last, so that a segment which always fails is in nobody's way.
+/// After a long outage, a node may need thousands of copies. Group 0 has priority, because every batch has a part in
+/// it, which stays in memory until the segment has its layers. No volume waits for all the groups of another. A failed
+/// copy is requested again and goes last, so a segment that always fails blocks no others.
 package struct CopyQueue: Sendable {
-    /// A peer holds sixteen of its segments for all who copy them.
+    /// A peer keeps at most sixteen exports open, across all copiers.
     private static let atOnce = 4
 
     private var waiting: [(id: SegmentID, peer: NodeID)] = []
@@ -21,7 +21,8 @@ package struct CopyQueue: Sendable {
         waiting.insert((id, peer), at: isRepair ? 0 : waiting.count)
     }
 
-    /// The next segment to copy, until it has `ended`; nil if none waits or enough are being copied.
+    /// The next segment to copy, which counts as in progress until `ended`. Nil if none is waiting or the limit is
+    /// reached.
     package mutating func next() -> (id: SegmentID, peer: NodeID)? {
         guard underWay.count < Self.atOnce, let place = first else { return nil }
         let copy = waiting.remove(at: place)
@@ -31,9 +32,9 @@ package struct CopyQueue: Sendable {
 
     package mutating func ended(_ id: SegmentID) { underWay.removeAll { $0 == id } }
 
-    /// Where the next one waits.
+    /// The index in `waiting` of the next copy.
     private var first: Int? {
-        // A copy for a node that has been restarted since may be under way still.
+        // A copy from before the node's restart may still be running.
         let ready = waiting.indices.lazy.filter { !underWay.contains(waiting[$0].id) }
         return ready.first { waiting[$0].id.group == .namespace }
             ?? ready.first { place in !underWay.contains { $0.volume == waiting[place].id.volume } } ?? ready.first

@@ -19,7 +19,7 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
         StorageFailure("find the layers", path: path, errno: ENOENT)
     }
 
-    /// Nobody can tell which layers there are. `path` is the segment's directory.
+    /// The list of layers is unreadable. `path` is the segment's directory.
     static func damagedLayers(_ path: String) -> StorageFailure {
         StorageFailure("read the list of layers", path: path, errno: EBADMSG)
     }

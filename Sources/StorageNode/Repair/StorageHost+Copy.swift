@@ -14,14 +14,14 @@ internal import VolumeModel
 
 /// Copying a segment's layers from a peer: for a node too far behind for gossip, and for damaged layers.
 ///
-/// The peer's layers replace all of the segment's own. They must hold every part that those did, because what lies below the
-/// segment's floor is in layers only.
+/// The peer's layers replace all of the segment's own. They must hold every part that those did, because what lies
+/// below the segment's floor is in layers only.
 extension StorageHost {
     private static let copyBytes: UInt32 = 1 << 20
     private static let copiesMax = 16
     private static let copyIdleNanoseconds: Int64 = 120_000_000_000
 
-    /// Has a segment copied when its turn comes. `isCopying` is set; it is cleared at the end, whatever the end is.
+    /// Queues a copy of a segment. The caller has set `isCopying`, which is cleared when the copy succeeds or fails.
     func startCopy(_ id: SegmentID, from node: NodeID, isRepair: Bool = false) {
         state.withLock { $0.copies.add(id, from: node, isRepair: isRepair) }
         copyNext()
@@ -40,14 +40,14 @@ extension StorageHost {
     }
 
     private func copy(_ id: SegmentID, from node: NodeID) {
-        // It may be another one by now, which nobody wants copied.
+        // The segment may have been replaced by an instance that needs no copy.
         guard let segment = state.withLock({ $0.segments[id].flatMap { $0.isCopying ? $0 : nil } }) else { return }
         do {
             try copySegment(id, segment, from: node)
             logger.notice("segment copied", metadata: ["segment": "\(id)", "from": "\(node)"])
         } catch {
             logger.error("copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
-            // One that was in service answers again, also what has not been kept in memory for it meanwhile.
+            // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
             try? endCopy(of: id, segment, patience: 1)
             state.withLock { _ in segment.isCopying = false }
             noteTrouble(id, segment.layers, error)
@@ -64,16 +64,16 @@ extension StorageHost {
             segment.awaitsCopy = false
             return exchange(&segment.passedOver, with: .zero)
         }
-        // Its layers may be being merged along with others'; no later step takes them.
+        // Wait for the current merge step, which may include this segment. Later steps skip it.
         mergeStep.withLock { _ in }
         let own = state.withLock { _ in segment.machine.floor }
         func layers(upTo lsn: LSN) throws -> ByteBuffer {
             try ask(.layers(volume: id.volume, group: id.group, node: node, atLeast: lsn), of: node)
         }
-        // What was passed over and is not in them, peers may put into layers during the copy, and another one would be needed. But it
-        // may never become history.
+        // Prefer layers that include the skipped parts. Otherwise peers may cut those during the copy, forcing another
+        // copy. The request can fail, since the parts may never become history.
         let whole = passedOver > own.previous ? try? layers(upTo: passedOver) : nil
-        // A floor may lie behind the last part below it, where the VDL was. A peer with a lower one may never get there: if a
+        // A floor may lie beyond its last part, where the VDL was. A peer with a lower floor may never get there: if a
         // takeover has annulled the next part, it has no more to put into layers until the group is written to again.
         var answer = try whole ?? layers(upTo: own.previous)
         guard let copy: UInt64 = answer.readLittle(), let floor = Floor(readingFrom: &answer) else {
@@ -104,10 +104,10 @@ extension StorageHost {
         try endCopy(of: id, segment)
     }
 
-    /// Lets a segment take part again. First it puts into layers what was dropped from memory meanwhile: that is only in its
-    /// journal.
+    /// Returns a segment to service, after cutting layers of the parts that were dropped from memory meanwhile and are
+    /// only in its journal.
     ///
-    /// - Parameter patience: how often to wait for parts of a hole, or for news of the VDL, which may be under way still
+    /// - Parameter patience: how many times to wait for missing parts or a VDL update, which may still be in flight
     private func endCopy(of id: SegmentID, _ segment: HostedSegment, patience: Int = 20) throws {
         var patience = patience
         while true {
@@ -115,7 +115,7 @@ extension StorageHost {
             // This waits for a flush under way as well: the new floor is in force only after it.
             recycleJournal()
             let isBehind = state.withLock { _ in
-                // Its floor may lie below that for good, if there is no part in between.
+                // The floor may stay below the tail's drop point forever, if there is no part in between.
                 segment.isCopying = patience > 0 && !segment.isReleased && segment.mayLackPayloads
                 return segment.isCopying
             }
@@ -128,7 +128,7 @@ extension StorageHost {
         }
     }
 
-    /// The same for those that were dropped from memory while their node read its journal. `isCopying` is set.
+    /// Runs `endCopy` for segments whose parts were dropped from memory during replay. The caller has set `isCopying`.
     func endCopies(of segments: [HostedSegment]) {
         guard !segments.isEmpty else { return }
         startThread("copy") { [self] in
@@ -144,7 +144,7 @@ extension StorageHost {
 
     // MARK: - The peer's side
 
-    /// A part of a layer that somebody is copying.
+    /// Reads a range of a layer for a copy in progress.
     func readCopy(_ copy: UInt64, layer: UInt32, offset: UInt64, count: UInt32) throws -> ByteBuffer {
         let export = state.withLock { state in
             state.exports[copy]?.used = bx_monotonic_ns()
@@ -156,9 +156,11 @@ extension StorageHost {
         }
     }
 
-    /// Has damage repaired that `body` finds. It is that of the segment that is read, not of the one it is copied for, which may be of this host as well.
+    /// Starts a repair of any damage that `body` finds. The damage is attributed to the segment being read, not to a
+    /// copy's destination, which may also be on this host.
     ///
-    /// - Parameter layers: if they may be those of the node's former life, whose files its present one merges away
+    /// - Parameter layers: pass these if they may predate a restart of the node, which may since have merged their
+    ///   files away
     func blaming<T>(_ id: SegmentID, _ layers: LayerStore? = nil, _ body: () throws -> T) throws -> T {
         do { return try body() } catch let error as LayerStoreError {
             if let layers { noteTrouble(id, layers, error) } else { noteDamage(id, error) }
@@ -184,7 +186,7 @@ extension StorageHost {
                 else { return nil }
                 state.lastConnection += 1
                 state.exports[state.lastConnection] = (id, segment.layers, export, bx_monotonic_ns())
-                // Those that have ended are not told apart from others, but nobody asks them for anything any more.
+                // Finished copies are not marked as such, but they receive no more requests.
                 while state.exports.count > Self.copiesMax,
                     let idlest = state.exports.min(by: { $0.value.used < $1.value.used })?.key
                 {

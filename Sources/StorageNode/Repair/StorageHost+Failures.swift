@@ -11,17 +11,18 @@ internal import VolumeModel
 
 /// A node whose disk is full or failing is taken out, so that the others go on without it; it comes back by itself.
 ///
-/// Taken out means: as if it had crashed. What it had acknowledged stays in the journal, which keeps its files meanwhile. It is
-/// tried again now and then, reads its journal, and catches up by gossip or by copying a peer's layers.
+/// Taking a node out is equivalent to a crash. Its acknowledged records stay in the journal, which keeps its files
+/// meanwhile. The node is retried periodically, replays its journal, and catches up by gossip or by copying a peer's
+/// layers.
 extension StorageHost {
     private static let firstRetryNanoseconds: Int64 = 1_000_000_000
     private static let longestRetryNanoseconds: Int64 = 60_000_000_000
 
-    /// When a node that was taken out is tried again.
+    /// The retry schedule of nodes that were taken out.
     private struct Retries {
         private var due: [NodeID: (at: Int64, pause: Int64)] = [:]
 
-        /// Whether the node is to be tried now; the next time comes later and later.
+        /// Whether to retry the node now. Backs off exponentially.
         mutating func isDue(_ node: NodeID, now: Int64) -> Bool {
             guard let (at, pause) = due[node] else {
                 due[node] = (now + StorageHost.firstRetryNanoseconds, StorageHost.firstRetryNanoseconds)
@@ -33,16 +34,15 @@ extension StorageHost {
             return true
         }
 
-        /// Forgets nodes that have been well for the longest pause.
+        /// Forgets nodes that have been healthy for the longest pause.
         mutating func forget(except out: Set<NodeID>, now: Int64) {
             due = due.filter { out.contains($0.key) || now < $0.value.at + StorageHost.longestRetryNanoseconds }
         }
     }
 
-    /// Draws the consequences of an error of a segment's layers: damage is repaired, a failing disk takes its node out.
+    /// Handles an error from a segment's layers: damage is repaired, a failing disk takes its node out.
     func noteTrouble(_ id: SegmentID, _ layers: LayerStore, _ error: any Error) {
-        // Whoever was at work for a node that has been restarted meanwhile, or on a volume that has been removed, finds its
-        // files gone.
+        // Missing files are expected if the node was restarted or the volume removed during the operation.
         func isMeant(_ state: borrowing State) -> Bool {
             state.segments[id]?.layers === layers && !state.removed.contains(id.volume)
         }
@@ -67,7 +67,8 @@ extension StorageHost {
         logger.critical("a node's disk fails; the node is out", metadata: ["node": "\(node)", "error": "\(failure)"])
     }
 
-    /// Brings nodes back whose disk works again. In a thread of its own: such a disk may hang, and a node reads its journal first.
+    /// Brings back nodes whose disks work again. Runs on its own thread, because such a disk may hang and a node must
+    /// first replay its journal.
     func runRetries() {
         var retries = Retries()
         while !isStopping.load(ordering: .acquiring) {
@@ -83,7 +84,7 @@ extension StorageHost {
         for node in out.sorted() where retries.isDue(node, now: now) && isUsable(node) {
             do {
                 try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
-                // Its segments may have been refused.
+                // Its segments may have failed to open.
                 guard state.withLock({ $0.isReady(node) }) else { continue }
                 logger.notice("the node's disk works again", metadata: ["node": "\(node)"])
             } catch {
@@ -112,14 +113,15 @@ extension StorageHost {
 
     // MARK: - Lost layers
 
-    /// Takes nodes out whose layers reach less far than their journal says: somebody has removed files. They are not copied
-    /// back from a peer, for a disk that is not mounted looks the same: such a node waits for its files, or is to be replaced.
+    /// Takes out nodes whose layers end earlier than their journal says, which means that files were removed. They are
+    /// not copied back from a peer, because an unmounted disk looks the same. Such a node waits for its files or must
+    /// be replaced.
     func checkLayers() {
         state.withLock { state in
             for id in state.segments.keys.sorted() {
                 guard let segment = state.segments[id], segment.lacksLayers, !state.isOut(id.node) else { continue }
                 let path = segmentDirectory(id, state.directories[id.node])
-                // What was made just now must not be taken for what was there before.
+                // The empty store that was just created must not be mistaken for the original.
                 if segment.layers.statistics.layers == 0 { removeTree(path) }
                 takeOut(id.node, .lostLayers(path), in: &state)
             }
@@ -133,7 +135,8 @@ extension StorageHost {
         guard case .damaged = error else { return }
         logger.error("damaged layer; it is copied from a peer", metadata: ["segment": "\(id)", "error": "\(error)"])
         let peer = state.withLock { state -> NodeID? in
-            // One that waits for its copy keeps its turn. A node that reads its journal may be blamed for what it had before.
+            // A segment already queued for a copy keeps its place. For a replaying node, the error may concern its
+            // previous layers.
             guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return nil }
             state.damaged[id.node, default: 0] += 1
             let peer = copyPeer(of: id, in: state)

@@ -10,15 +10,15 @@ internal import VolumeModel
 
 /// Notices that this process's directory was restored from an older copy, and keeps its nodes out of all quorums.
 ///
-/// A write quorum spans two processes, and whichever starts later compares its `Lineage` with the other's before it serves a
-/// driver. One exchange lets both sides judge themselves.
+/// A write quorum spans two processes, and whichever starts later compares its `Lineage` with the other's before it
+/// serves a driver. One exchange lets both sides judge themselves.
 extension StorageHost {
     /// How long after a start drivers wait for a peer that may be down.
     private static let witnessLimit = Duration.seconds(2)
 
     var lineagePath: String { "\(configuration.directory)/lineage" }
 
-    /// Reads the lineage. Comes before the journal's replay, which passes over nodes that are out.
+    /// Reads the lineage. Must precede the journal's replay, which skips nodes that are out.
     func loadLineage() throws {
         guard let file = try LineageFile.read(from: lineagePath) else { return }
         lineageFile.withLock { $0 = file }
@@ -37,7 +37,8 @@ extension StorageHost {
         isWitnessed.open()
         var journaled: UInt64 = 0
         while links.count > 0, !isStopping.load(ordering: .acquiring) {
-            // Without a witness, an older copy would count its way past the evidence.
+            // Advance only after comparing with a peer, or an older copy could catch up with the generation that
+            // exposes it.
             let written = device.withLock { $0.journal.bytesWritten }
             if written > journaled, witnessCount > 0, update({ $0.lineage.advance() }) { journaled = written }
             askPeers(until: .now + Self.witnessLimit)
@@ -45,7 +46,7 @@ extension StorageHost {
         }
     }
 
-    /// Takes what a peer knows, and answers with what this process knows.
+    /// Compares and merges a peer's lineage, and answers with this process's.
     func answerLineage(_ peer: Lineage) -> ByteBuffer {
         compare(with: peer)
         var answer = ByteBuffer()
@@ -65,7 +66,7 @@ extension StorageHost {
     private func compare(with peer: Lineage) {
         let isSaved = update { file in
             if file.lineage.isRolledBack(accordingTo: peer) {
-                // Under a new name: nodes that join the directory from now on have forgotten nothing.
+                // Take a new directory id: nodes that join the directory from now on have forgotten nothing.
                 file = LineageFile(rolledBack: takeOutRolledBackNodes())
             }
             file.lineage.merge(peer)
@@ -81,7 +82,7 @@ extension StorageHost {
         }
     }
 
-    /// Changes the file, and only then what peers are told. False if the disk has refused.
+    /// Saves a change to the file before making it visible to peers. Returns false if the write fails.
     private func update(_ change: (inout LineageFile) -> Void) -> Bool {
         lineageFile.withLock { file in
             var changed = file

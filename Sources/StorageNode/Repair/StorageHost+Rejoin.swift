@@ -5,14 +5,14 @@ internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel
 
-/// A node that was out, by a fault or by its disk, reads its part of the journal again, as after a crash.
+/// A node that was out because of an injected fault or a disk failure replays its journal entries, as after a crash.
 extension StorageHost {
     /// - Parameter release: ends the state that keeps the node out; false if it was not in it
-    /// - Throws: if the journal cannot be read; the node is out then, and tried again
+    /// - Throws: if the journal cannot be read; the node is then taken out and retried
     func rejoin(_ node: NodeID, releasing release: (inout State) -> Bool) throws {
         try rejoining.withLock { _ in
             let wasOut = state.withLock { state in
-                // Somebody else may keep it out as well.
+                // The node may also be out for another reason.
                 guard release(&state), !state.isOut(node) else { return false }
                 state.starting.insert(node)
                 return true
@@ -21,7 +21,7 @@ extension StorageHost {
             closeLayers(of: node)
             let read = Result { () throws(StorageFailure) in try readJournal(of: node) }
             if case .failure(let failure) = read { state.withLock { takeOut(node, failure, in: &$0) } }
-            // Not before: a volume may be removed while a segment of it is being opened.
+            // Only after the replay: a volume may be removed while a segment of it is being opened.
             sweep([node])
             checkLayers()
             let behind = state.withLock { state in
@@ -31,7 +31,7 @@ extension StorageHost {
                 return behind
             }
             settle()
-            // The journal has brought back what others have in layers.
+            // The replay has reloaded payloads that other nodes have in layers.
             for key in state.withLock({ $0.unlayered }) { dropTail(key) }
             endCopies(of: behind)
             try read.get()
@@ -43,17 +43,18 @@ extension StorageHost {
         var last: UInt64 = 0
         func unread() -> [Journal.Extent] { device.withLock { $0.journal.extents }.filter { $0.sequence > last } }
         func read(_ file: Journal.Extent) throws(StorageFailure) {
-            // What counts of one that has been given back meanwhile is repeated in a later one.
+            // If the file was recycled meanwhile, its live entries were copied to a later one.
             try Journal.scan(file, into: &report) { if $0.segment.node == node { replay($0) } }
             last = file.sequence
         }
-        // Whatever is not appended to any more is read while others commit, and fill further files.
+        // Read the full files without the lock. Commits continue, and may fill more files.
         var full = unread().dropLast()
         while !full.isEmpty {
             for file in full { try read(file) }
             full = unread().dropLast()
         }
-        // So is what the newest one has by now: the node's segments are opened for it, which takes as long as its disk does.
+        // Read the current file without the lock first, too: replay opens the node's segments, which waits for its
+        // disk.
         if let newest = unread().last { try Journal.read(newest) { if $0.segment.node == node { replay($0) } } }
         try device.withLock { device throws(StorageFailure) in
             for file in device.journal.extents where file.sequence > last { try read(file) }

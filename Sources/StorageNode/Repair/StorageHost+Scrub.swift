@@ -10,24 +10,25 @@ internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel
 
-/// Looks whether the disk still has what was written there: all layers, and what nodes rely on in the journal.
+/// Verifies the data on disk: all layers, and the journal entries that nodes rely on.
 ///
-/// Until a part is in a layer, the journal's copy is the only one that a restart of this node would find. Reads answer from
-/// memory meanwhile, so that nobody would notice a copy that has rotted.
+/// Until a part is in a layer, the journal's copy is the only one that a restart of this node would find. Reads answer
+/// from memory meanwhile, so corruption of that copy would go unnoticed.
 extension StorageHost {
-    /// So much of a segment is read at a time: a call is answered well within its time limit, and the host may have to end.
+    /// Bytes of a segment read at a time: few enough to answer a call well within its timeout and to let the host stop.
     private static let scrubBytes: UInt64 = 64 << 20
 
-    /// Commits have the disk to themselves for so long between two such reads, milliseconds: 5 TiB a day at most.
+    /// Milliseconds between two such reads, which leave the disk to commits. Limits scrubbing to 5 TiB a day.
     private static let scrubPause: Int32 = 1000
 
-    /// Authenticates everything on disk, a segment at a time, for ever: each once in `scrubSeconds`, or as soon as there is time.
+    /// Continuously authenticates everything on disk, a segment at a time: each once per `scrubSeconds`, if time
+    /// allows.
     func runScrub() {
         bx_thread_is_background()
         let period = Duration.seconds(configuration.scrubSeconds)
         var audited = ContinuousClock.now
         while !isStopping.load(ordering: .acquiring) {
-            // A process that never lives through a whole pass would never get to the last ones.
+            // Shuffled, or a process that always restarts within a pass would never reach the last segments.
             let ids = state.withLock { state in state.segments.keys.shuffled() }
             let pause = Int32(clamping: configuration.scrubSeconds * 1000 / max(1, ids.count))
             rest(milliseconds: pause)
@@ -49,7 +50,7 @@ extension StorageHost {
         }
     }
 
-    /// Sleeps, but not beyond the host's end.
+    /// Sleeps, returning early if the host stops.
     func rest(milliseconds: Int32) {
         let end = bx_monotonic_ns() + Int64(milliseconds) * 1_000_000
         while !isStopping.load(ordering: .acquiring), bx_monotonic_ns() < end {
@@ -94,10 +95,10 @@ extension StorageHost {
         return answer
     }
 
-    /// Parts that the segments meant have acknowledged and that are in no layer: how many the journal holds, sound, and how many
-    /// it does not. If it lacks any, they are saved at once: from memory into layers, which need no journal.
+    /// Counts how many of the selected segments' acknowledged, unlayered parts are intact in the journal, and how many
+    /// are not. Missing parts are immediately cut from memory into layers, which need no journal.
     private func audit(_ isMeant: (SegmentID) -> Bool) throws -> (sound: Int, missing: Int) {
-        // What is acknowledged now is in the files that there are after this.
+        // In this order, so that the extents include every part acknowledged so far.
         let relied = reliedOn(isMeant)
         guard !relied.isEmpty else { return (0, 0) }
         let extents = device.withLock { $0.journal.extents }
@@ -140,7 +141,7 @@ extension StorageHost {
         state.withLock { $0.damaged[id.node, default: 0] += 1 }
         let key = GroupKey(volume: id.volume, group: id.group)
         func isSaved() -> Bool { reliedOn { $0 == id }[id]?.isDisjoint(with: lacking) ?? true }
-        // A layer takes so many bytes; the next one takes what is left.
+        // A layer's size is limited, so this may take several.
         while !isSaved(), cutLayers(key) {}
         if isSaved() { state.withLock { $0.repaired[id.node, default: 0] += 1 } }
     }

@@ -12,7 +12,7 @@ package struct DiskSpace: Sendable {
         self.free = free
     }
 
-    /// Of the file system that holds `path`; nil if it does not tell.
+    /// Queries the file system that holds `path`; nil if `statvfs` fails.
     package init?(at path: String) {
         var system = statvfs()
         guard statvfs(path, &system) == 0 else { return nil }

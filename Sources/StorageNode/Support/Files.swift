@@ -35,7 +35,8 @@ func readFile(_ path: String) throws(StorageFailure) -> ByteBuffer {
     let fd = open(path, O_RDONLY | O_CLOEXEC)
     guard fd >= 0 else { throw StorageFailure("open", path: path, errno: errno) }
     defer { close(fd) }
-    // What a process had written and not flushed when it was killed may be in memory only. Who reads it takes it for durable.
+    // A killed process's unflushed writes may be only in the page cache, but the caller treats what it reads as
+    // durable.
     _ = fdatasync(fd)
     return try readDevice(fd, path, count: .max, isPatched: true)
 }
@@ -53,7 +54,7 @@ func readFresh(_ path: String, count: Int, isPatched: Bool) throws(StorageFailur
     return access(path, F_OK) == 0 ? buffer : nil
 }
 
-/// Reads past what the page cache has.
+/// Reads from the device, after dropping the file's cached pages.
 private func readDevice(
     _ fd: Int32, _ path: String, count: Int, isPatched: Bool
 ) throws(StorageFailure) -> ByteBuffer {
@@ -85,7 +86,7 @@ private func readDevice(
     return buffer
 }
 
-/// What is given up around a place that cannot be read.
+/// The size of the block that is zero-filled around an unreadable byte.
 private let unreadableBytes = 4096
 
 func syncDirectory(_ path: String) -> Int32 {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Something that happens once, for any number of threads to wait for.
+/// A one-time event that any number of threads can wait for.
 ///
-/// No semaphore: on Linux its time limit follows the wall clock, and grows by as much as that is set back.
+/// Not a semaphore: on Linux its timeout follows the wall clock, and lengthens when the clock is set back.
 package final class Latch: Sendable {
     private let count = EventCount()
 
@@ -10,7 +10,7 @@ package final class Latch: Sendable {
 
     package func open() { count.signal() }
 
-    /// Whether it has happened, or does so within the time.
+    /// Returns whether the latch is open, or opens within `limit`.
     package func wait(_ limit: Duration) -> Bool {
         let end = ContinuousClock.now + limit
         while count.value == 0 {

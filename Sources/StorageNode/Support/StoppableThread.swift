@@ -4,8 +4,8 @@ internal import CBorealis
 internal import Foundation
 internal import Synchronization
 
-/// Starts a thread that `top -H` shows by its name, and that is no more urgent than the process and has its rights to files,
-/// whoever starts it.
+/// Starts a thread that `top -H` shows by name. Whichever thread starts it, it has the process's file permissions and
+/// no higher priority than the process.
 package func startThread(_ name: String, _ body: @escaping @Sendable () -> Void) {
     Thread.detachNewThread {
         bx_thread_begins(name)
@@ -33,8 +33,8 @@ package final class StoppableThread: Sendable {
         }
     }
 
-    /// Returns when the thread is through.
-    /// - Parameter wake: ends its sleep
+    /// Returns when the thread has exited.
+    /// - Parameter wake: interrupts the thread's wait
     package func stop(_ wake: () -> Void) {
         stopping.store(true, ordering: .releasing)
         while running.load(ordering: .acquiring) {

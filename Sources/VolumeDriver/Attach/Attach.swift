@@ -14,11 +14,11 @@ package import VolumeModel
 
 /// Making a volume, and attaching it as its writer or as a mount.
 extension VolumeDriver {
-    /// Makes a new volume's first protection group on its six nodes. Once in a volume's life, before the first attach: a
-    /// node that has lost its disk must never be taken for a new one.
+    /// Creates a new volume's first protection group on its six nodes. Call it only once, before the first attach: a
+    /// node that has lost its disk must never be mistaken for a new one.
     ///
-    /// - Returns: false if a fresh volume is needed: one of the nodes is being replaced, so that it may never answer, and the
-    ///   others may have been told of it already; or an instance that is gone has begun to fill this one
+    /// - Returns: false if a fresh volume is needed. Either a node is being replaced and may never answer, while the
+    ///   others may already list it as a member, or an earlier instance has begun to fill this volume.
     package func createVolume() throws -> Bool {
         let nodes = configuration.nodes.sorted()
         guard Set(nodes).count == Membership.copies else {
@@ -58,10 +58,10 @@ extension VolumeDriver {
     ///
     /// - Parameters:
     ///   - lsn: for a mount whose configuration names none; nil is the newest durable one
-    ///   - progress: told a sentence now and then while it takes long
+    ///   - progress: called periodically with a status message during a long attach
     package func attach(at lsn: LSN? = nil, progress: (String) -> Void) throws -> Attachment {
-        // Taken by a mount as well: a writer that becomes a reader and then a writer again must not take the reader's files
-        // for its own.
+        // A mount consumes the note too: a writer that becomes a reader and then a writer again must not mistake the
+        // reader's files for its own.
         let note = CacheNote.take(from: configuration.directory)
         switch configuration.mode {
         case .writer: return try attachWriter(note, progress: progress)
@@ -69,19 +69,20 @@ extension VolumeDriver {
         }
     }
 
-    /// The next attach in an instance's directory keeps nothing of the cache there.
+    /// Makes the next attach in an instance's directory discard the cache.
     package static func disownCache(in directory: String) { _ = CacheNote.take(from: directory) }
 
-    /// Finds the end of a log that has no writer, as its next writer would, so that the nodes know what is durable. Ends the driver.
+    /// Finds the end of a log that has no writer, as its next writer would, so that the nodes know what is durable.
+    /// Then detaches.
     ///
-    /// - Parameter goesOn: asked before each claim, and while it waits: a writer that has come meanwhile is not to be outbid
+    /// - Parameter goesOn: polled before each claim and while waiting, to avoid fencing a writer that has started since
     package func recoverAndDetach(while goesOn: () -> Bool) throws -> LSN {
         defer { detach() }
         return try recover(while: goesOn) { _ in }.vdl
     }
 
-    /// Where the log ends now: what is durable when this is called is at or below it, what is written after it returned is
-    /// above. It may take a moment until it is durable itself.
+    /// The current end of the log, which may not be durable yet. Everything durable before the call is at or below it,
+    /// and everything written after the call returns is above it.
     package func newestEnd() throws -> LSN { try survey(for: nil).end }
 
     func attachWriter(_ note: CacheNote?, progress: (String) -> Void) throws -> Attachment {
@@ -101,7 +102,7 @@ extension VolumeDriver {
         let warm = kept(note, namespace)
         let attachment = try warm ?? mount(namespace, mode: 0)
         try core.withLock { core throws(DriverError) in
-            // It may have been abandoned meanwhile.
+            // The driver may have been abandoned in the meantime.
             if let failure = core.failure { throw DriverError(failure) }
             core.phase = .attached
             core.prefetch = PrefetchPlan(budget: warm == nil ? prefetchBudget : 0)
@@ -111,7 +112,7 @@ extension VolumeDriver {
         return attachment
     }
 
-    /// The cache as the last detach left it, if it is what the volume holds now.
+    /// Reuses the cache from the last detach if it still matches the volume.
     private func kept(_ note: CacheNote?, _ namespace: Namespace) -> Attachment? {
         let vdl = core.withLock { $0.vdl }
         guard let note, note == CacheNote(configuration, vdl: vdl, sparse: note.sparse, written: note.written) else {
@@ -120,7 +121,7 @@ extension VolumeDriver {
         return kept(namespace, inDoubt: [], note: note)
     }
 
-    /// A fresh ring over the cache as it is; nil if that cannot be had.
+    /// Creates a fresh ring over the existing cache. Nil on failure.
     func kept(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) -> Attachment? {
         do {
             let attachment = try remount(namespace, inDoubt: inDoubt, note: note)
@@ -152,9 +153,10 @@ extension VolumeDriver {
         return attachment
     }
 
-    /// What the nodes say without being claimed: for mounts that write nothing to the volume.
+    /// Queries the nodes without claiming an epoch, for mounts, which write nothing to the volume.
     ///
-    /// Connections that were just opened, and nodes that have not heard of the newest durable LSN yet, get some time.
+    /// Retries for a while, to allow for new connections and for nodes that have not yet learned the newest durable
+    /// LSN.
     private func survey(for lsn: LSN?) throws -> (vdl: LSN, end: LSN) {
         let started = bx_monotonic_ns()
         while true {
@@ -172,8 +174,8 @@ extension VolumeDriver {
     }
 
     /// Looks at group 0, which has a part of every batch.
-    /// - Returns: the newest LSN that a node knows to be durable and has the log up to; where the longest log ends, durable or not;
-    ///   and how many nodes have answered. One that hangs is not waited for if enough others do
+    /// - Returns: the newest LSN that a node both holds and knows to be durable; the end of the longest log, durable or
+    ///   not; and how many nodes answered. A hung node is ignored once enough others have answered.
     private func surveyOnce() -> (vdl: LSN, end: LSN, answered: Int) {
         let nodes = transport.nodes
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus {
@@ -181,7 +183,7 @@ extension VolumeDriver {
             guard let status else { throw DriverError("\(node) is not up") }
             return status
         }
-        // What is durable is on a write quorum, so one of these has it.
+        // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
         let enough = nodes.count - Membership.writeQuorum + 1
         let found = transport.answers(
             from: nodes, enough: enough, beside: nodes.count, to: { _ in .inventory }, read: read)

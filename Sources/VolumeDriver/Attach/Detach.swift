@@ -7,17 +7,17 @@ internal import NamespaceCore
 internal import StorageNode
 internal import VolumeModel
 
-/// What follows an engine's end: what it has left goes into the log, and the volume gets a fresh ring or is let go.
+/// Handling an engine's exit: its remaining entries go into the log, and the volume gets a fresh ring or is detached.
 extension VolumeDriver {
-    /// After the engine has died: takes what it left in the ring into the log, and makes a fresh ring. The local cache is
-    /// kept if what it holds is known to be what the log says, else it is made anew.
-    /// - Parameter keepingCache: false makes it anew in any case
+    /// After the engine has exited, drains its ring into the log and creates a fresh ring. The local cache is kept if
+    /// it is known to match the log, and rebuilt otherwise.
+    /// - Parameter keepingCache: false forces a rebuild
     package func reattachAfterEngineExit(keepingCache: Bool = true) throws -> Attachment {
         stopKeeper()
         stopServing()
         endHints()
         guard configuration.mode == .writer else {
-            // What was fetched ahead for the old ring is dropped from here on.
+            // From here on, read-ahead results for the old ring are dropped.
             core.withLock { $0.ring = nil }
             return try attach { _ in }
         }
@@ -31,28 +31,29 @@ extension VolumeDriver {
             }
         }
         logger.notice("the cache is made anew")
-        // The ring does not tell any more what is in doubt: a detach must not take it for a sign that the cache is sound.
+        // The drained ring no longer shows what is in doubt, so a detach must not conclude from it that the cache is
+        // sound.
         core.withLock { $0.ring = nil }
         return try attachWriter(nil) { [logger] in logger.notice("attach", metadata: ["progress": "\($0)"]) }
     }
 
-    /// Reads the ring of a dead engine to its end and sends it. Nil if the ring cannot be read to the end, holds an
-    /// unfinished operation on names, was failed by the engine, or is lost: then the cache cannot be trusted.
+    /// Drains a dead engine's ring into the next batch. Nil if the cache cannot be trusted: the ring cannot be read to
+    /// the end, holds an unfinished namespace operation, was failed by the engine, or is lost.
     private func settleRing(_ core: inout Core) -> [InDoubt]? {
         guard core.phase == .attached, let ring = core.ring, core.builder != nil else { return nil }
         var inDoubt: [InDoubt] = []
         var isSound = !ring.isFailed
-        // A process that has been overlooked changes no file any more.
+        // Keeps any surviving engine process from changing files.
         ring.fail()
         reading: while ring.head < ring.tail {
-            // No shim's entries come to so much, and all of it is one batch.
+            // Valid entries never add up to this much, and they all go into one batch.
             guard core.builder!.bytes < 2 * configuration.ringBytes else {
                 isSound = false
                 break
             }
             switch ring.next() {
             case .empty:
-                // Its producer died before it said what it was about to do: nothing after it can be found.
+                // The producer died before publishing the entry's header, so later entries cannot be located.
                 isSound = false
                 break reading
             case .nothing(let entry): ring.advance(past: entry)
@@ -68,7 +69,7 @@ extension VolumeDriver {
         }
         ring.release()
         core.consumed = ring.head
-        // Looked at last: what was read may have been lost meanwhile.
+        // Checked last, because the ring may have been lost while it was being read.
         return isSound && !ring.isLost ? inDoubt : nil
     }
 
@@ -89,7 +90,8 @@ extension VolumeDriver {
         return false
     }
 
-    /// Drains, waits for durability, stops. The engine must have ended. Also after an attach that failed, or never began.
+    /// Drains the ring, waits for durability and stops. The engine must have exited. Also valid after a failed attach,
+    /// or without one.
     package func detach() {
         stopKeeper()
         stopServing()
@@ -102,7 +104,7 @@ extension VolumeDriver {
                 CacheNote(configuration, vdl: core.withLock { $0.vdl }, sparse: sparseFiles())?
                     .leave(in: configuration.directory)
             }
-            // That the last batch is durable would have come with the next one.
+            // Nodes normally learn that a batch is durable from the next batch.
             tellVDL()
         }
         core.withLock { core in

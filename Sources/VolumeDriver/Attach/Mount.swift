@@ -13,17 +13,19 @@ internal import VolumeModel
 
 /// The local directory: a cache of the volume that starts as empty files of the right size.
 ///
-/// A hole in a local file is a block that has to be fetched; a file without the `HOLES` flag is complete. Nothing here is
-/// ever flushed: after a crash or a power loss the directory is thrown away; after a clean detach it is kept (`CacheNote`).
+/// A hole in a local file is a block that has to be fetched; a file without the `HOLES` flag is complete. Nothing here
+/// is ever flushed: after a crash or a power loss the directory is thrown away; after a clean detach it is kept
+/// (`CacheNote`).
 extension VolumeDriver {
-    /// To free a file of this size takes longer than to make one: 0.2 s a GiB, and a reader's cache may have hundreds.
+    /// Freeing a file of this size takes longer than creating one: 0.2 s per GiB, and a reader's cache may have
+    /// hundreds.
     private static let largeFileBytes = 8 << 20
-    /// An attach frees so many small files itself, each of which may take the disk 2 ms.
+    /// How many small files an attach frees synchronously. Each may take the disk 2 ms.
     private static let freedFilesMax = 128
 
     var root: String { configuration.directory + "/volume" }
 
-    /// The namespace as of an LSN, from whichever node can tell.
+    /// The namespace as of an LSN, from any node that has it.
     func readNamespace(at lsn: LSN, required: [GroupID: LSN], recovered: RecoveredVolume?) throws -> Namespace {
         guard lsn > .zero else { return Namespace() }
         let members = recovered?.groups.first?.tenure.membership.nodes ?? transport.nodes
@@ -31,10 +33,10 @@ extension VolumeDriver {
             of: configuration.volume, at: lsn, complete: required[.namespace] ?? .zero, from: members)
     }
 
-    /// Works on the engine's files with no more rights than its account has, which may have put links there.
+    /// Runs `body` with only the file permissions of the engine's account, which may have planted links in the cache.
     func asOwner<T>(_ body: () throws -> T) rethrows -> T { try asAccount(configuration.owner, body) }
 
-    /// Empties the local directory if it is another account's: the engine had that one before.
+    /// Empties the local directory if it belongs to another account, under which the engine used to run.
     private func dropOthers() throws {
         var info = stat()
         guard lstat(root, &info) == 0, configuration.owner.uid >= 0, info.st_uid != uid_t(configuration.owner.uid)
@@ -44,7 +46,7 @@ extension VolumeDriver {
         }
     }
 
-    /// Makes the local directory anew and a ring for it.
+    /// Rebuilds the local directory and creates a ring for it.
     func mount(_ namespace: Namespace, mode: UInt32) throws -> Attachment {
         try makeDirectories(root)
         try dropOthers()
@@ -59,14 +61,14 @@ extension VolumeDriver {
                 do throws(DriverError) { try lay(item, namespace, ring) } catch { failure = error }
             }
             if let failure { throw failure }
-            // There is room again by now.
+            // Checked last, when there is free space again.
             try checkHoles()
         }
         return adopt(ring, isEmpty: namespace.fileCount == 0)
     }
 
-    /// Some file systems do not tell a hole from what is written beside it, or was a moment ago: ZFS, and many over a network.
-    /// There an engine would read zeros where a block is absent.
+    /// ZFS and many network file systems do not reliably distinguish a hole from adjacent or recently written data. On
+    /// those, an engine would read zeros for an absent block.
     private func checkHoles() throws(DriverError) {
         let path = "\(root)/.holes"
         let block = [UInt8](repeating: 1, count: 4096)
@@ -88,7 +90,7 @@ extension VolumeDriver {
     }
 
     /// A fresh ring over the directory as it is. Bytes in doubt become holes.
-    /// - Parameter note: what the last detach has left, if there is no ring that knows the files
+    /// - Parameter note: from the last detach, if there is no previous ring that knows the files
     func remount(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) throws -> Attachment {
         let old = core.withLock { $0.ring }
         let nextFile = FileID(max(namespace.maximumFileID.value + 1, old?.nextFileID ?? 1))
@@ -112,7 +114,7 @@ extension VolumeDriver {
         return adopt(ring, isEmpty: namespace.fileCount == 0)
     }
 
-    /// What `remount` is to be told.
+    /// The files that have holes but are complete, for the note that `remount` reads.
     func sparseFiles() -> Set<UInt64> {
         let (ring, namespace) = core.withLock { ($0.ring, $0.builder?.namespace) }
         var found: Set<UInt64> = []
@@ -149,8 +151,8 @@ extension VolumeDriver {
         close(fd)
     }
 
-    /// Whether the rings that are made from now on belong to this process's account: for a program that has more rights than an
-    /// engine. The shim trusts its ring, so whoever may write to that can do what the program can.
+    /// Sets whether future rings belong to this process's account, for a program with more privileges than an engine.
+    /// The shim trusts its ring, so write access to the ring grants the program's privileges.
     package func keepRings(_ isPrivate: Bool) { core.withLock { $0.isRingPrivate = isPrivate } }
 
     private func makeRing(mode: UInt32, nextFile: FileID) throws -> Ring {
@@ -161,7 +163,7 @@ extension VolumeDriver {
             owner: core.withLock { $0.isRingPrivate } ? (-1, -1) : configuration.owner)
     }
 
-    /// Removes the rings of an instance's directory that a killed process left; whoever maps one still keeps it.
+    /// Removes the rings that a killed process left for an instance's directory. Existing mappings stay valid.
     package static func removeRings(of directory: String) {
         let prefix = ringPrefix(of: directory)
         for stale in (try? listDirectory("/dev/shm")) ?? [] where stale.hasPrefix(prefix) {
@@ -187,9 +189,9 @@ extension VolumeDriver {
         }
     }
 
-    /// Removes what the last attach left, but for small files and directories that are there again: they are emptied by `lay`. Some
-    /// file systems (ext4 without a journal) take long to find new inodes right after many were given up, and a failover
-    /// wants the same ones again. What would take long to free goes to the trash.
+    /// Removes what the last attach left, except directories and small files that the namespace still has; `lay`
+    /// empties those files. Some file systems (ext4 without a journal) allocate inodes slowly right after many were
+    /// freed, and a failover needs the same files again. Files that would be slow to free go to the trash.
     private func keepInodes(of namespace: Namespace) throws(DriverError) {
         var (directories, files): (Set<String>, Set<String>) = ([], [])
         namespace.forEachItem { item in
@@ -203,7 +205,7 @@ extension VolumeDriver {
         var filled = 0
         var pending = [""]
         while let directory = pending.popLast() {
-            // What is in it may have to go.
+            // Its entries may have to be removed.
             chmod("\(root)/\(directory)", 0o700)
             let names: [String]
             do { names = try listDirectory("\(root)/\(directory)") } catch { throw DriverError("\(error)") }
@@ -221,7 +223,7 @@ extension VolumeDriver {
                 switch kind {
                 case S_IFDIR where usesTrash && relative == Self.trashName: break
                 case S_IFDIR where directories.contains(relative): pending.append(relative)
-                // Another name of the file would show what is laid out here.
+                // A hard-linked file is not reused: its other names would show the new content.
                 case S_IFREG where files.contains(relative) && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600:
                     break
                 default: try removeTree(path)
@@ -242,7 +244,7 @@ extension VolumeDriver {
             _ = lchown(path, uid_t(bitPattern: configuration.owner.uid), gid_t(bitPattern: configuration.owner.gid))
         case .file(let id):
             guard let file = namespace.file(id) else { return }
-            // A second name of a file that is already there: find it by its first one.
+            // A hard link to a file that is already laid out under its first name.
             if file.links > 1, let first = namespace.paths(of: id).first, first != item.path {
                 guard Glibc.link("\(root)/\(first)", path) == 0 else { throw failed("link", path) }
                 return
@@ -250,7 +252,7 @@ extension VolumeDriver {
             let fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0o600)
             guard fd >= 0 else { throw failed("create", path) }
             defer { close(fd) }
-            // What was lost of the file that was here before does not concern this one.
+            // Clears any write-back error left from the inode's previous content.
             _ = bx_has_lost_writes(fd)
             var info = stat()
             guard ftruncate(fd, off_t(file.size)) == 0,

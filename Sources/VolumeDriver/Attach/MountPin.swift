@@ -26,7 +26,7 @@ extension VolumeDriver {
         guard taken >= Membership.readQuorum else {
             throw DriverError("LSN \(lsn) cannot be kept readable: \(failures.joined(separator: "; "))")
         }
-        // One that was stopped meanwhile gives nothing back: it would wait for nodes that hang.
+        // A driver that has stopped in the meantime does not release the pin: that could block on hung nodes.
         core.withLock { if $0.failure == nil { $0.pin = pin } }
     }
 
@@ -53,8 +53,8 @@ extension VolumeDriver {
         if let pin { _ = send(pin, seconds: 0, to: reachable.sorted()) }
     }
 
-    /// Tells all nodes, and waits for a read quorum of them.
-    /// - Returns: how many have taken it, and what others said
+    /// Sends the pin to all nodes and waits for a read quorum.
+    /// - Returns: how many nodes accepted it, and the others' errors
     private func send(_ pin: MountPin, seconds: UInt32, to nodes: [NodeID]) -> (taken: Int, failures: [String]) {
         let volume = configuration.volume
         let found = transport.answers(

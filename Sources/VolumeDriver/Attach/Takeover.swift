@@ -25,13 +25,13 @@ extension VolumeDriver {
         return take()
     }
 
-    /// Claims the volume and finds the end of its log. Repeats with higher epochs while others claim too, unless it has had
-    /// the volume: then the other one is its successor.
+    /// Claims the volume and finds the end of its log. Retries with higher epochs against competing claims, unless this
+    /// driver has held the volume before: then the competitor is its successor.
     func recover(while goesOn: () -> Bool = { true }, progress: (String) -> Void) throws -> RecoveredVolume {
         core.withLock { core in
             core.phase = .recovering
             core.replies = []
-            // Under the old epoch nothing gets on any more: what the recovery does not find is annulled.
+            // Batches of the old epoch can make no more progress. Those that the recovery does not find are annulled.
             core.inFlight = []
         }
         let held = core.withLock { $0.epoch }
@@ -67,7 +67,7 @@ extension VolumeDriver {
                 }
                 pending = []
                 for answer in takeReplies(milliseconds: 50) {
-                    // Nodes that still answer have yet to get to the rest: to ask again would put more in their way.
+                    // Nodes that are still replying have a backlog, and retries would only add to it.
                     lastTick = bx_monotonic_ns()
                     if case .batch(let header) = answer.reply, let payload = answer.payload {
                         payloads[header] = payload
@@ -90,7 +90,7 @@ extension VolumeDriver {
         }
     }
 
-    /// What a recovery's action has to say to a segment, if it has.
+    /// The message that a recovery action sends to a segment, if any.
     private func order(
         _ action: RecoveryAction, of epoch: VolumeEpoch, _ payloads: [BatchHeader: ByteBuffer]
     ) -> SegmentOrder? {

@@ -6,7 +6,7 @@ package import VolumeModel
 
 /// Replacing a storage node in every protection group of the volume, while writing goes on.
 extension VolumeDriver {
-    /// Begins to put `new` in the place of `old`, or goes on with it; see ``NodeReplacements``.
+    /// Starts or resumes replacing `old` with `new`; see ``NodeReplacements``.
     package func replace(_ old: [NodeID], by new: NodeID) {
         perform(core.withLock { core in core.replacements.replace(old, by: new, in: &core.writer) })
     }

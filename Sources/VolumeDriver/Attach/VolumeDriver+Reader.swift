@@ -8,12 +8,12 @@ internal import StorageNode
 internal import StorageWire
 package import VolumeModel
 
-/// What an instance needs of its driver because there are others of its cluster.
+/// Driver operations for clusters with several instances.
 extension VolumeDriver {
-    /// Stops at once and waits for nobody: what it does cannot matter any more. The engine gets EIO.
+    /// Stops immediately, without waiting for pending work, which no longer matters. The engine gets EIO.
     package func abandon() {
         core.withLock { core in
-            // A lease runs out by itself: to give it back, nodes that hang would be waited for.
+            // The lease expires by itself. Releasing it could block on hung nodes.
             core.pin = nil
             guard core.phase != .failed else { return }
             core.phase = .failed
@@ -24,10 +24,10 @@ extension VolumeDriver {
         ended.signal()
     }
 
-    /// How many storage nodes answer a question within the time.
+    /// How many storage nodes respond within the timeout.
     package func countAnsweringNodes(milliseconds: Int) -> Int {
         let nodes = transport.nodes
-        // What costs a node the least: to give up a lease that nobody has.
+        // The cheapest request for a node: releasing a lease that does not exist.
         let found = transport.answers(
             from: nodes, enough: nodes.count, beside: nodes.count, limit: .milliseconds(milliseconds),
             to: { .pin(volume: configuration.volume, node: $0, holder: 0, at: .zero, seconds: 0) },
@@ -35,24 +35,24 @@ extension VolumeDriver {
         return found.good.count
     }
 
-    /// A mount: reads blocks that were not touched yet as of a newer point from now on, and lets storage collect what only
-    /// the old one needed.
+    /// Advances a mount's read point: absent blocks are read as of `lsn` from now on, and storage may collect the
+    /// versions that only the old point needed.
     ///
-    /// Right only if the engine has replayed all that the volume has at that point. A block that is absent here was touched
-    /// by no replay since it was mounted or evicted, so no change up to there concerned it; and what the volume has of it at that
-    /// point has no change beyond there, because an engine writes a block after the log of its changes.
+    /// Correct only if the engine has replayed everything that the volume has at `lsn`. Replay has not touched an
+    /// absent block since it was mounted or evicted, so no change up to that point affected it. The volume's copy has
+    /// no later change either, because an engine writes a block only after logging its changes.
     ///
-    /// The namespace stays as it was when the mount was made: a chunk goes to another group only after its file was cut off
-    /// before it, and what has grown there since is empty until a replay writes it.
+    /// The namespace stays as it was at mount time. A chunk moves to another group only after a truncation has removed
+    /// it, and the regrown range is empty until replay writes it.
     ///
     /// - Parameter createdBelow: a `nextFileID` that the writer had caught up with by that point
     package func moveReadPoint(to lsn: LSN, createdBelow: FileID) throws {
         guard case .local = configuration.mode, lsn > core.withLock({ $0.vdl }), let required = try? ends(at: lsn)
         else { return }
-        // The old lease runs out by itself: until then what is being read at the old point can be read to its end.
+        // The old lease is left to expire, so that reads in progress at the old point can finish.
         try takePin(at: lsn)
         core.withLock { core in
-            // It may have been mounted anew meanwhile, at a later point.
+            // The volume may have been remounted at a later point in the meantime.
             guard lsn > core.vdl else { return }
             core.counterparts.createdBelow = createdBelow
             core.required = required
@@ -64,7 +64,7 @@ extension VolumeDriver {
     /// Above the id of every file that the engine has created so far.
     package var nextFileID: FileID { FileID(core.withLock { $0.ring }?.nextFileID ?? 0) }
 
-    /// What a node has to be complete to, by group, before it is asked for anything as of `lsn`.
+    /// For each group, the SCL that a node needs to serve reads as of `lsn`.
     func ends(at lsn: LSN) throws -> [GroupID: LSN] {
         let nodes = core.withLock { $0.preference.order(transport.nodes, now: bx_monotonic_ns()) }
         return try transport.ends(of: configuration.volume, at: lsn, from: nodes)

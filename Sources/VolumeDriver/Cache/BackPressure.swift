@@ -7,8 +7,8 @@ internal import StorageNode
 
 /// Slowing down an engine that fills its cache faster than one thread evicts.
 ///
-/// The keeper grants room again and again. Beyond it, each fetch or write pauses until the next grant, for 10 ms at most, and hints
-/// are dropped.
+/// The keeper periodically grants room. Once a grant is used up, each fetch or write pauses until the next one, for at
+/// most 10 ms, and hints are dropped.
 extension VolumeDriver {
     private static let yieldMilliseconds = 10
 

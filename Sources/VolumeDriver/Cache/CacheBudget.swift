@@ -4,8 +4,8 @@ package import StorageNode
 
 /// How much the local cache may hold, and when it is worth measuring or sweeping. A pure value.
 ///
-/// The limit is the configured cap, or less if the disk is filling up. Some of a cache cannot be evicted: the engine's log, and what
-/// only a mount has. If that alone is over the limit, sweeps are spaced out, since each would find the same.
+/// The limit is the configured cap, or less if the disk is filling up. Part of a cache cannot be evicted: the engine's
+/// log and a mount's local changes. If that part alone exceeds the limit, sweeps are futile and back off.
 ///
 /// Sizes are bytes, and times monotonic nanoseconds. `admitted` counts all that was ever fetched or written.
 package struct CacheBudget {
@@ -13,7 +13,7 @@ package struct CacheBudget {
 
     private let cap: UInt64
     private var measured: (used: UInt64, admitted: UInt64, at: Int64)?
-    /// What the last sweep has left if that was over the limit, and when to try again.
+    /// The size after the last sweep, if that was over the limit, and when to retry.
     private var remainder: (used: UInt64, retry: Int64)?
 
     package init(cap: UInt64?) { self.cap = cap ?? .max }
@@ -36,7 +36,8 @@ package struct CacheBudget {
         return remainder.map { now >= $0.retry || used > $0.used + $0.used / 4 } ?? true
     }
 
-    /// What a sweep evicts down to: enough below the limit that the next round needs none, but no long burst of work.
+    /// The size that a sweep evicts down to: low enough that the next round needs no sweep, without a long burst of
+    /// work.
     package static func target(under limit: UInt64) -> UInt64 { limit - min(limit / 10, 256 << 20) }
 
     /// The size above which fetches yield to a sweep.
@@ -47,7 +48,8 @@ package struct CacheBudget {
         if let remainder, used < remainder.used { self.remainder?.used = used }
     }
 
-    /// A sweep after the last measurement has ended. Futile ones take a twentieth of the time, unless the cache grows.
+    /// Records the end of the sweep that followed the last measurement. Futile sweeps are limited to a twentieth of the
+    /// time, unless the cache grows.
     package mutating func swept(leaving used: UInt64, limit: UInt64, now: Int64) {
         let duration = now - (measured?.at ?? now)
         measured?.used = used
@@ -61,6 +63,6 @@ extension DiskSpace {
     var shortfall: UInt64 { reserve - min(reserve, free) }
     /// What the cache may take while eviction catches up: all but half of the reserve.
     var spare: UInt64 { free - min(free, reserve / 2) }
-    /// What the cache may have in any case, so that a disk which others have filled does not turn every read into a fetch.
+    /// The cache's guaranteed size, so that a disk filled by other files does not turn every read into a fetch.
     var cacheMin: UInt64 { min(size / 4, 1 << 30) }
 }

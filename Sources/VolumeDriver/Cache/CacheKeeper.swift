@@ -6,16 +6,16 @@ internal import Locks
 internal import Logging
 internal import StorageNode
 
-/// Looks after the local cache on a thread of its own, at low priority: keeps it within its budget, and fills it with what
-/// the engine is about to touch.
+/// Looks after the local cache on a thread of its own, at low priority: keeps it within its budget, and fills it with
+/// what the engine is about to touch.
 ///
-/// It changes a file as the shim does: in chunks of one fetch, under the chunk's range lock. Whoever writes there needs that
-/// lock, so what comes into the ring from then on does not concern the chunk; once all that came before is durable, the
-/// storage nodes have the chunk as it is, and its blocks may go, or come from there.
+/// The keeper changes a file as the shim does: in fetch-sized chunks, under the chunk's range lock. Writes need that
+/// lock too, so no new ring entry affects a locked chunk. Once all earlier entries are durable, the storage nodes have
+/// the chunk's current content, and its blocks can be evicted or fetched.
 extension VolumeDriver {
     private static let roundMilliseconds: Int32 = 200
     private static let patienceMilliseconds: Int64 = 100
-    /// Linux writes out what is half a minute old, and earlier where memory is short.
+    /// Linux writes dirty pages back after half a minute, or sooner under memory pressure.
     private static let diskLookNanoseconds: Int64 = 10_000_000_000
 
     func startKeeper() {
@@ -35,7 +35,7 @@ extension VolumeDriver {
                 if let path = fileWithLostWrites(ring) {
                     fail("the disk of the local cache has lost what was written to \(path)")
                 }
-                // With very many files it takes a second: a twentieth of the time at most goes into it.
+                // With very many files the check takes a second. Spend at most a twentieth of the time on it.
                 let end = bx_monotonic_ns()
                 diskDue = end + max(Self.diskLookNanoseconds, 20 * (end - now))
             }
@@ -49,10 +49,10 @@ extension VolumeDriver {
         }
     }
 
-    /// A file of the cache that the disk has refused something of; nil if there is none.
+    /// A cache file that has had a write-back error, if any.
     ///
-    /// Nothing here is flushed, so no call of the engine's is told. Once the kernel has given up the pages, the engine reads what was
-    /// there before; and what it writes there next is shipped as a difference to that, which spoils the volume.
+    /// The cache is never flushed, so the engine never sees such an error. Once the kernel has dropped the pages, the
+    /// engine reads stale content, and its next write is shipped as a diff against that, which corrupts the volume.
     private func fileWithLostWrites(_ ring: Ring) -> String? {
         cachedFiles(ring).first { file in
             guard !keeper.isStopping, let (fd, _, _) = openCached(file.path, file.id, ring) else { return false }
@@ -61,17 +61,17 @@ extension VolumeDriver {
         }?.path
     }
 
-    /// Before the pump stops: the keeper waits for durability now and then.
+    /// Call before stopping the pump, because the keeper may be waiting for durability.
     func stopKeeper() {
         keeper.stop { keeperBell.signal() }
         reclaimer.stop { reclaimerBell.signal() }
     }
 
-    /// Runs `body` with those of a file's chunks locked whose locks are free, once the ring is durable up to a position.
-    /// Not at all if that takes longer than a moment.
+    /// Locks whichever of the chunks are free, waits until the ring is durable up to `position`, and runs `body` on
+    /// them. Skips `body` if the wait times out.
     ///
     /// Never waits for a lock: its holder may be waiting for the driver.
-    /// - Parameter position: read under the locks; the tail for blocks that are to go, the barrier for those that are to come
+    /// - Parameter position: read under the locks; the tail for an eviction, the barrier for a fetch
     func withQuietChunks(
         _ offsets: [UInt64], inode: UInt64, after position: (Ring) -> UInt64, _ ring: Ring, _ body: ([UInt64]) -> Void
     ) -> Bool {

@@ -4,24 +4,24 @@ internal import Foundation
 internal import Glibc
 internal import VolumeModel
 
-/// Written beside the local cache when a volume is let go cleanly: what the cache holds is the volume as of an LSN.
+/// Written beside the local cache on a clean detach, to record that the cache matches the volume as of an LSN.
 ///
-/// The next attach takes the note away first, so whatever crashes afterwards finds none, and trusts it only if nothing was
-/// written since and the machine has not been started anew: the cache is never flushed, so a power failure may have torn it.
-/// Nor is a copy trusted: many tools write zeros where there were holes, and a hole is what tells that a block is not there.
+/// The next attach removes the note first, so a later crash leaves none. It trusts the note only if nothing was written
+/// since and the machine has not rebooted: the cache is never flushed, so a power failure may have torn it. A copied
+/// cache is not trusted either: many tools fill holes with zeros, and only a hole marks a block as absent.
 struct CacheNote: Codable, Equatable {
     var volume: String
     var vdl: UInt64
     /// Account that owns the files.
     var owner: Int32
     var boot: String
-    /// When it was written, nanoseconds since 1970. The files have not changed since, and a copy's have: no tool sets the time of
-    /// a file's last change (`st_ctim`).
+    /// When the note was written, in nanoseconds since 1970. A later `st_ctim` reveals a changed or copied file,
+    /// because no tool can set it.
     var written: Int64
-    /// Files with holes that lack nothing: what is not there was never written, as in a log that was made at its full length.
+    /// Files that are complete despite their holes, which were never written, as in a preallocated log.
     var sparse: Set<UInt64>
 
-    /// - Returns: nil where the system does not tell one boot from another
+    /// - Returns: nil if the system has no boot id
     init?(_ configuration: DriverConfiguration, vdl: LSN, sparse: Set<UInt64>, written: Int64 = CacheNote.now) {
         guard let boot = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8) else {
             return nil
@@ -42,7 +42,7 @@ struct CacheNote: Codable, Equatable {
 
     private static func path(_ directory: String) -> String { "\(directory)/cache.json" }
 
-    /// The note of the last detach, if there is one. It is gone when this returns.
+    /// Reads and removes the note of the last detach, if there is one.
     static func take(from directory: String) -> CacheNote? {
         let bytes = FileManager.default.contents(atPath: path(directory))
         guard unlink(path(directory)) == 0, let bytes else { return nil }
@@ -58,6 +58,6 @@ struct CacheNote: Codable, Equatable {
 }
 
 extension timespec {
-    /// Since whatever the clock counts from.
+    /// Since the clock's epoch.
     var nanoseconds: Int64 { Int64(tv_sec) * 1_000_000_000 + Int64(tv_nsec) }
 }

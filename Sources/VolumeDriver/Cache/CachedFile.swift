@@ -8,20 +8,20 @@ internal import VolumeModel
 
 /// A file of the local cache, as it was a moment ago.
 struct CachedFile {
-    /// Relative to the volume's root. It may be another file's by now.
+    /// Relative to the volume's root. It may name a different file by now.
     var path: String
     var id: FileID
-    /// What it takes on the local disk.
+    /// Space used on the local disk.
     var bytes: UInt64
 }
 
-/// A name of each file: fetches name files by their ids, and the cache has them by their paths.
+/// Maps file ids, which fetches use, to paths in the cache.
 struct FilePaths {
     private var paths: [FileID: String] = [:]
-    /// When they may be listed again, monotonic nanoseconds.
+    /// When the files may be listed again, monotonic nanoseconds.
     private var due: Int64 = 0
 
-    /// - Parameter list: called if the file is not known, for a twentieth of the time at most
+    /// - Parameter list: called if the file is unknown; throttled to a twentieth of the time
     mutating func path(of file: FileID, list: () -> [CachedFile]) -> String? {
         let now = bx_monotonic_ns()
         if paths[file] == nil, now >= due {
@@ -33,9 +33,9 @@ struct FilePaths {
 }
 
 extension VolumeDriver {
-    /// The files that the shim tracks, by id. Costs a system call a file.
+    /// The files that the shim tracks, sorted by id. Costs one system call per file.
     ///
-    /// They are taken from the directory, because no namespace has those that a mount's engine has created.
+    /// Lists the directory, because files created by a mount's engine are in no namespace.
     func cachedFiles(_ ring: Ring) -> [CachedFile] {
         var files: [CachedFile] = []
         var directories = [""]
@@ -60,7 +60,7 @@ extension VolumeDriver {
         filePaths.withLock { $0.path(of: file) { cachedFiles(ring) } }
     }
 
-    /// Opens a file of the cache with the engine's rights; nil if the path is another file's by now.
+    /// Opens a cache file with the engine's permissions. Nil if the path now names a different file.
     func openCached(_ path: String, _ file: FileID, _ ring: Ring) -> (descriptor: Int32, inode: UInt64, size: UInt64)? {
         let fd = asOwner { open("\(root)/\(path)", O_RDWR | O_CLOEXEC | O_NOFOLLOW) }
         guard fd >= 0 else { return nil }

@@ -9,12 +9,14 @@ internal import VolumeModel
 
 /// Which of the volume's files a mount's files correspond to, so that their blocks can be evicted and fetched again.
 ///
-/// A mount's writes reach no storage node, so it evicts a block only after comparing it with the volume's at the read point:
+/// A mount's writes reach no storage node, so it evicts a block only after comparing it with the volume's at the read
+/// point:
 ///
 /// - With a fixed read point, the bytes must be equal. What the engine has changed stays.
-/// - An engine that replays the writer's changes to pages gets the same pages as the writer, but for hints. Here the page LSNs must be
-///   equal, as they become once the writer has flushed the page and the read point has passed that. From then on the block is like
-///   one that replay never touched (`moveReadPoint`). A page without an LSN stays: the volume may yet show an older one there.
+/// - An engine that replays the writer's page changes produces the same pages, except for hint bits. Here the page LSNs
+///   must be equal, which happens once the writer has flushed the page and the read point has passed that write. The
+///   block is then like one that replay never touched (`moveReadPoint`). A page without an LSN stays, because the
+///   volume may still show an older version.
 ///
 /// A file that replay has created has an id of the mount's own. Its counterpart is the volume's file at the same path.
 struct Counterparts {
@@ -29,9 +31,11 @@ struct Counterparts {
 extension VolumeDriver {
     private static let pageLSNBytes = 8
 
-    /// Whether the volume has a mount's file. If so, its blocks are read from there from now on. May ask a storage node.
+    /// Whether the volume has a mount's file. If so, its blocks are read from there from now on. May ask a storage
+    /// node.
     ///
-    /// To be called before the file is opened: if it still exists then, the writer had not replaced it by the read point.
+    /// To be called before the file is opened: if it still exists then, the writer had not replaced it by the read
+    /// point.
     func findCounterpart(of file: CachedFile) throws -> Bool {
         let wasMounted = core.withLock { file.id <= $0.namespace?.maximumFileID ?? .none }
         guard configuration.replayed != nil else { return wasMounted }
@@ -63,7 +67,7 @@ extension VolumeDriver {
         return copies
     }
 
-    /// The blocks of a locked chunk that the volume's copy can stand in for, and those that are absent anyway.
+    /// The blocks of a locked chunk that match the volume's copy or are already absent.
     func blocks(of fd: Int32, at offset: UInt64, matching copy: [UInt8]) -> [Range<UInt64>] {
         let blockBytes = Int(BX_BLOCK)
         let isByLSN = configuration.replayed != nil

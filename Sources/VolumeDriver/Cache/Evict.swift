@@ -9,9 +9,9 @@ internal import VolumeModel
 
 /// Keeping the local cache within its budget.
 ///
-/// A hand sweeps the files, chunk by chunk, and punches out what it passes, as a clock without reference bits: the
-/// engine's own buffers keep what is hot, so what is evicted too early costs one fetch. A writer can give up any block once its log
-/// is durable, a mount only those that the volume has too (`Counterparts`).
+/// A clock hand without reference bits sweeps the files and punches out each chunk that it passes. The engine's own
+/// buffers keep the hot pages, so a premature eviction costs one fetch. A writer can evict any block once its log is
+/// durable, a mount only those that the volume also has (`Counterparts`).
 extension VolumeDriver {
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
@@ -28,7 +28,8 @@ extension VolumeDriver {
     /// One round of the keeper.
     func keepWithinBudget(_ eviction: inout Eviction, _ ring: Ring) {
         let isDone = evictIfNeeded(&eviction, ring)
-        // With nothing more to evict there is always some room: an engine that only overwrites goes on with a full disk.
+        // With nothing left to evict, always grant some room, so that an engine that only overwrites can run on a full
+        // disk.
         grantRoom(ring) { disk in isDone ? max(disk.free / 4, 8 << 20) : 0 }
     }
 
@@ -65,14 +66,14 @@ extension VolumeDriver {
         return file.bytes > 0 && !matches(configuration.unevicted) && configuration.replayed.map(matches) ?? true
     }
 
-    /// Moves the hand on until so many bytes are free, or it has gone round.
-    /// - Returns: bytes freed; nil if storage does not let it go on now
+    /// Advances the hand until `wanted` bytes are freed or it has gone full circle.
+    /// - Returns: bytes freed; nil if storage is not ready or the keeper is stopping
     private func sweep(
         _ files: [CachedFile], from hand: inout (file: FileID, offset: UInt64), for wanted: UInt64, _ ring: Ring
     ) -> UInt64? {
         guard let first = files.firstIndex(where: { $0.id >= hand.file }) ?? files.indices.first else { return 0 }
         var freed: UInt64 = 0
-        // If the hand is within a file, the start of that comes last.
+        // If the hand starts in the middle of a file, that file's beginning comes last.
         for file in files[first...] + files[..<(hand.offset > 0 ? first + 1 : first)] {
             if hand.file != file.id { hand = (file.id, 0) }
             repeat {
@@ -100,7 +101,7 @@ extension VolumeDriver {
             return 0
         }
         defer { close(fd) }
-        // Such holes are zeros that the volume has not heard of. They must not come to mean absent blocks.
+        // These holes are local zeros that the volume does not have. They must not turn into absent blocks.
         if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return 0 }
         let chunkBytes = UInt64(BX_FETCH_BYTES)
         let chunks = Self.presentChunks(fd, from: start, count: min(Self.chunksAtOnce, Int(most / chunkBytes) + 1))
@@ -114,7 +115,7 @@ extension VolumeDriver {
             }
             guard !spare.isEmpty, ring.beginEviction(inode: inode) else { return }
             defer { ring.endEviction(inode: inode) }
-            // Neighbours go in one call: each call keeps all readers of the file waiting.
+            // Adjacent blocks are punched in one call, because each call blocks all readers of the file.
             for run in RangeSet(spare).ranges { freed += Self.punch(run, outOf: fd) }
         }
         guard isQuiet else { throw DriverError("the log is not durable yet") }
@@ -122,7 +123,7 @@ extension VolumeDriver {
         return freed
     }
 
-    /// Where the next chunks begin that are not wholly absent.
+    /// The offsets of the next chunks that are at least partly present.
     private static func presentChunks(_ fd: Int32, from start: UInt64, count: Int) -> [UInt64] {
         let chunkBytes = UInt64(BX_FETCH_BYTES)
         var chunks: [UInt64] = []

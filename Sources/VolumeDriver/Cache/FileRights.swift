@@ -2,9 +2,10 @@
 
 internal import CBorealis
 
-/// Runs `body` with an account's rights to files, if the process is root's. Afterwards the thread has the process's own: it does not nest.
+/// Runs `body` with an account's file permissions, if the process runs as root. Calls do not nest: afterwards the
+/// thread has the process's permissions.
 ///
-/// Not for reading layers, or asking storage nodes of this process: their files are opened by the thread that reads.
+/// `body` must not read layers or call in-process storage nodes, whose files are opened by the reading thread.
 package func asAccount<T>(_ account: (uid: Int32, gid: Int32), _ body: () throws -> T) rethrows -> T {
     bx_files_as(account.uid, account.gid)
     defer { bx_files_as_process() }

@@ -4,16 +4,17 @@ internal import CBorealis
 internal import Glibc
 internal import StorageNode
 
-/// Giving back the space of a cache that has been laid out anew, while the engine starts and serves.
+/// Frees the space of a discarded cache in the background, while the engine starts and serves.
 ///
-/// Freeing blocks is work for the disk, above all with `discard`, and flushes queue behind it. Done at once, it stretched a failover
-/// to 10 s with 13 GB of files, and to 44 s with 8,000 small tables. So an attach only moves files to a trash directory. They shrink
-/// there in small steps, with rests in between. What is left at a detach waits for the next attach.
+/// Freeing blocks loads the disk, especially with `discard`, and flushes queue behind it. Done synchronously, it
+/// stretched a failover to 10 s with 13 GB of files, and to 44 s with 8,000 small tables. So an attach only moves files
+/// to a trash directory, where they are truncated in small steps with pauses in between. Files left at a detach wait
+/// for the next attach.
 extension VolumeDriver {
-    /// It is within the cache, so that it has the cache's owner and encryption key.
+    /// The trash is inside the cache, so that it has the cache's owner and encryption key.
     static let trashName = ".trash"
     private static let stepBytes: off_t = 16 << 20
-    /// A rest is so many times as long as its step.
+    /// The pause after a step, as a multiple of the step's duration.
     private static let restFactor: Int64 = 4
 
     private var trash: String { "\(root)/\(Self.trashName)" }
@@ -21,7 +22,7 @@ extension VolumeDriver {
     /// False if the disk is so full that space has to be freed at once.
     var mayFreeSlowly: Bool { DiskSpace(at: root)?.spare ?? 0 > 0 }
 
-    /// - Returns: whether the file is out of the way
+    /// - Returns: whether the file was moved
     func moveToTrash(_ path: String, inode: ino_t) -> Bool {
         mkdir(trash, 0o700)
         return rename(path, "\(trash)/\(inode)") == 0

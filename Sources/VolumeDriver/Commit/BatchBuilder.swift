@@ -20,11 +20,11 @@ final class BatchBuilder {
     var namespace: Namespace
     /// Where new chunks go.
     var fill: GroupID
-    /// Bytes of file content that `fill` had when its turn came, and that have been routed there since.
+    /// Content bytes that `fill` held when it was chosen, plus those routed to it since.
     var fillBytes: UInt64
     private(set) var records: UInt64 = 0
     private var parts: [Part]
-    /// Of the write that is being added.
+    /// The ranges of the write being added.
     private var ranges: [bx_range] = []
 
     /// One group's records of the batch under construction.
@@ -59,7 +59,7 @@ final class BatchBuilder {
     private static let keptBytesMax = 64 << 10
 
     /// Seals the gathered parts, group 0's first (empty if only others have records), and starts the next batch.
-    /// - Parameter seal: what to make of a group's records; must not keep the buffer, which the next batch uses again
+    /// - Parameter seal: turns a group's records into a payload; must not keep the buffer, which the next batch reuses
     func take(_ seal: (GroupID, ByteBuffer, _ start: LSN, _ end: LSN) -> ByteBuffer) -> (
         start: LSN, end: LSN, parts: [(group: GroupID, payload: ByteBuffer)]
     ) {
@@ -73,7 +73,7 @@ final class BatchBuilder {
         return (from, position, taken)
     }
 
-    /// Goes on after a gap in the LSNs. Only between batches.
+    /// Skips a gap in the LSNs. Call only between batches.
     func skip(to position: LSN) {
         precondition(isEmpty && position >= self.position)
         self.position = position
@@ -93,7 +93,7 @@ final class BatchBuilder {
 
     /// Adds one engine call. The entry's memory is not referred to afterwards.
     /// - Parameter size: of the entry with its body, bytes
-    /// - Returns: false, and nothing is added, if no shim writes such an entry
+    /// - Returns: false, without adding anything, if the entry is malformed
     func add(_ entry: UnsafeMutablePointer<bx_entry>, size: Int) -> Bool {
         let head = entry.pointee
         guard isPossible(head) else { return false }
@@ -120,11 +120,11 @@ final class BatchBuilder {
         return true
     }
 
-    /// A new file's id is at most so far above those of all before: some are given to files that cannot be made then.
+    /// How far a new file's id may exceed the highest so far. Failed creations use up ids.
     private static let idsSkipped: UInt64 = 1 << 32
 
-    /// Whether the numbers are such as a shim writes. Whoever administers the engine can put others there, whose sums may be more
-    /// than can be counted.
+    /// Whether the entry's numbers are within the shim's limits. The engine's administrator can forge values whose sums
+    /// would overflow.
     private func isPossible(_ head: bx_entry) -> Bool {
         let longest = UInt64(BX_FILE_MAX)
         guard head.offset <= longest, head.length <= longest - head.offset, head.file_size <= longest,
@@ -135,8 +135,8 @@ final class BatchBuilder {
     }
 
     /// Copies the ranges of a write, which the engine could change while they are used.
-    /// - Returns: false unless they follow each other within the call and the data are theirs: no layer could be made of a record
-    ///   that says anything else
+    /// - Returns: false unless the ranges are in order, lie within the call and match the data's length. No layer could
+    ///   be built from any other record.
     private func takeRanges(_ table: UnsafeRawBufferPointer, of head: bx_entry, dataBytes: Int) -> Bool {
         ranges.removeAll(keepingCapacity: true)
         ranges.append(contentsOf: table.bindMemory(to: bx_range.self))
@@ -184,7 +184,7 @@ final class BatchBuilder {
         return true
     }
 
-    /// A write that touches several chunks: one record a chunk, all of one batch.
+    /// A write that spans several chunks: one record per chunk, all in one batch.
     private func writeAcross(_ file: FileID, _ head: bx_entry, _ data: UnsafeRawBufferPointer, lastFlags: UInt8) {
         var pieces: [(chunk: UInt64, ranges: [bx_range], data: [UInt8])] = []
         var consumed = 0
@@ -259,9 +259,10 @@ final class BatchBuilder {
         try? namespace.setSize(file, size)
     }
 
-    /// - Returns: false unless there are two: no namespace could be read of a log with such a record, ever again
+    /// - Returns: false unless the body has two paths. A record with fewer would make the namespace permanently
+    ///   unreadable.
     private func twoNames(_ kind: RecordKind, _ file: FileID, _ body: UnsafeRawBufferPointer) -> Bool {
-        // The engine could change them once they are looked at.
+        // Copied, because the engine could change the paths after the check.
         let copy = Array(body)
         guard copy.dropLast().contains(0) else { return false }
         copy.withUnsafeBytes { name(kind, file, mode: 0, $0) }
@@ -275,7 +276,7 @@ final class BatchBuilder {
             kind, file: file, mode: mode, paths: text, flags: RecordHeader.consistencyPoint, epoch: epoch,
             position: position)
         guard kind != .marker else { return }
-        // The very record is applied, so that the driver's namespace is what a reader of the log would build.
+        // Apply the encoded record itself, so that the driver's namespace matches what a reader of the log would build.
         let length = Int(position.value - before.value)
         var bytes = names.encoder.buffer
         bytes.moveReaderIndex(to: bytes.writerIndex - length)
@@ -286,7 +287,7 @@ final class BatchBuilder {
         if let doomed, doomed.id == orphan { drop(orphan, of: doomed.groups) }
     }
 
-    /// The file that the operation may take the last name of, and the groups that have its content.
+    /// The file whose last name the operation may remove, and the groups that hold its content.
     private func doomedFile(_ record: Record) -> (id: FileID, groups: [GroupID])? {
         let path: String
         switch record.body {
@@ -308,14 +309,15 @@ final class BatchBuilder {
 
     // MARK: Routing
 
-    /// One call maps no more chunks, 256 GiB as a rule; others stay in group 0. Each takes a record, and a part has to fit a journal.
+    /// The most chunks that one call maps, normally 256 GiB; the rest stay in group 0. Each takes a record, and a part
+    /// has to fit in a journal.
     private static let chunksMax: UInt64 = 16384
 
     /// Maps the chunks that lie wholly beyond the old end to the group that is being filled.
     private func grow(_ file: FileID, to size: UInt64) {
         let old = namespace.size(of: file) ?? 0
         guard size > old else { return }
-        // Wraps: what files could hold, and do not, may be more than can be counted.
+        // Wrapping add: the sizes of sparse files can overflow the sum.
         fillBytes &+= size - old
         guard fill != .namespace else { return }
         let (first, end) = ((old + chunkBytes - 1) / chunkBytes, (size + chunkBytes - 1) / chunkBytes)

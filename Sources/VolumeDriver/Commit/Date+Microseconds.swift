@@ -2,7 +2,7 @@
 
 package import Foundation
 
-/// Times as a volume's log has them: microseconds since 1970.
+/// Timestamps in a volume's log are microseconds since 1970.
 extension Date {
     package init(microseconds: UInt64) { self.init(timeIntervalSince1970: Double(microseconds) / 1_000_000) }
 

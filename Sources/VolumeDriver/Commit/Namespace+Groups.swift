@@ -3,7 +3,7 @@
 internal import NamespaceCore
 internal import VolumeModel
 
-/// Which groups hold what, by the rule that a chunk which is mapped nowhere is in group 0.
+/// Which groups hold which content. An unmapped chunk is in group 0.
 extension Namespace {
     /// Groups that may hold content of the file's bytes [`from`, `to`), each once, sorted.
     func groups(of id: FileID, from: UInt64, to: UInt64, chunkBytes: UInt64) -> [GroupID] {
@@ -16,7 +16,7 @@ extension Namespace {
         return groups.sorted()
     }
 
-    /// File bytes that live in each group, holes included. Wraps, as a million files of the greatest size would make it.
+    /// File bytes in each group, holes included. The sums wrap: a million files of maximum size would overflow them.
     func contentBytes(chunkBytes: UInt64) -> [GroupID: UInt64] {
         var bytes: [GroupID: UInt64] = [:]
         for id in fileIDs {

@@ -15,19 +15,19 @@ internal import VolumeModel
 
 /// The commit path: ring entries in, batches out.
 ///
-/// The pump sleeps while nobody waits: plain writes gather in the ring and are read when a sync asks for them, when the ring
-/// fills, or a few milliseconds later. A sync wakes it, everything gathered goes out as one batch, and while that is being
-/// flushed the next one gathers: group commit without a timer.
+/// The pump sleeps while no sync is waiting. Plain writes accumulate in the ring until a sync needs them, the ring
+/// fills, or a few milliseconds pass. A sync wakes the pump, which sends everything as one batch. The next batch
+/// accumulates during that flush, which gives group commit without a timer.
 extension VolumeDriver {
     /// How long entries that nobody waits for stay in the ring.
     private static let lingerMilliseconds: Int32 = 10
     private static let tickMilliseconds: Int32 = 200
-    /// How long a storage process may not have heard of a batch, unless there are others; commits that wait for longer wait for
-    /// one that has.
+    /// How long a batch is withheld from the late storage process if no more batches follow. A commit that takes longer
+    /// is waiting for a process that already has its batch.
     private static let lateMilliseconds: Int32 = 5
-    /// Ticks in which a group that nothing happens to has a heartbeat: five minutes' worth.
+    /// Ticks between the heartbeats of an idle group: five minutes.
     private static let heartbeatRound = 1500
-    /// How long an entry that somebody waits for may take to be finished before the pump sleeps.
+    /// How long the pump spins on an unfinished, awaited entry before it sleeps.
     private static let finishNanoseconds: Int64 = 50_000
     /// Without an entry for this long, the next one rings the doorbell.
     private static let idleNanoseconds: Int64 = 500_000_000
@@ -51,8 +51,8 @@ extension VolumeDriver {
         var lastTick = lastWork
         var isDue = true
         while !pump.isStopping {
-            // After a sleep whatever is there goes out; then only what somebody waits for, or what has become a lot: a flush
-            // that nobody needs would be in the way of the next one that somebody does.
+            // After a sleep, send whatever is in the ring. From then on, send only for a waiter or a full batch: an
+            // unneeded flush would delay the next needed one.
             let worked = (isDue || isPressed) && pumpOnce()
             if worked { isDue = false }
             let now = bx_monotonic_ns()
@@ -68,8 +68,8 @@ extension VolumeDriver {
         }
     }
 
-    /// Has the late storage process hear of its batches if commits wait, or if no more are coming. Not whenever the pump wakes: that may
-    /// be for a commit that is still being written, and which would wait behind the flush of those.
+    /// Sends the late storage process its batches if commits are stalled or no more batches are coming. Doing so on
+    /// every wake-up would queue a commit that is still being written behind their flush.
     private func catchUp(now: Int64, lastBatch: Int64) {
         let overdue = now - Int64(Self.lateMilliseconds) * 1_000_000
         if let oldest = core.withLock({ $0.inFlight.first?.sent }), oldest <= overdue {
@@ -79,7 +79,7 @@ extension VolumeDriver {
         }
     }
 
-    /// Whether somebody waits for what is in the ring, or there is a batch's worth of it.
+    /// Whether the ring holds awaited entries or a full batch.
     private var isPressed: Bool {
         guard let ring = core.withLock({ $0.ring }) else { return false }
         return ring.wanted > ring.head || ring.tail >= ring.head + UInt64(Self.batchBytesMax)
@@ -87,8 +87,8 @@ extension VolumeDriver {
 
     /// Sleeps until there is something to do.
     ///
-    /// Somebody may be waiting although nothing can be done now: the entry at the head is not finished, or the log may not
-    /// run further ahead. Then any entry rings, and the wait is short.
+    /// A sync may be waiting while the pump is blocked by an unfinished head entry or by the allocation limit. In that
+    /// case any entry rings the doorbell, and the sleep is short.
     private func sleep(isIdle: Bool) {
         let (ring, isHeldBack) = core.withLock { core in
             (core.ring, !Self.hasRoom(core))
@@ -98,7 +98,7 @@ extension VolumeDriver {
             return
         }
         let isBlocked = ring.wanted > ring.head
-        // The engine announces what it is about to wait for while it still writes it.
+        // The engine announces a sync while it is still writing the entry.
         if isBlocked, !isHeldBack, ring.isHeadFinished(within: Self.finishNanoseconds) { return }
         let rest = transport.isAnyLate ? Self.lateMilliseconds : Self.lingerMilliseconds
         let limit = isBlocked ? 1 : isIdle ? Self.tickMilliseconds : rest
@@ -108,7 +108,8 @@ extension VolumeDriver {
         }
     }
 
-    /// Whether the next batch stays below the allocation limit. What a dead engine has left, up to a whole ring, is gathered already.
+    /// Whether the next batch stays below the allocation limit. The builder may already hold up to a whole ring drained
+    /// from a dead engine.
     private static func hasRoom(_ core: borrowing Core) -> Bool {
         core.writer?.canAppend(bytes: (core.builder?.bytes ?? 0) + 2 * batchBytesMax) ?? true
     }
@@ -132,14 +133,14 @@ extension VolumeDriver {
             case .nothing(let entry): ring.advance(past: entry)
             case .committed(let entry):
                 if !core.builder!.add(entry, size: ring.size(of: entry)), !ring.isFailed {
-                    // As after a write that could not be undone: the engine stops, and starts on what the log says.
+                    // As after a write that could not be undone, the engine stops and restarts from the log.
                     logger.error("the ring has an entry that no shim writes: the engine gets EIO")
                     ring.fail()
                 }
                 ring.advance(past: entry)
             }
         }
-        // Some of it may be zeros that nobody has written: none of it is sent, and at the next tick the driver fails.
+        // Entries read from a lost ring may contain spurious zeros. Send nothing; the driver fails at the next tick.
         guard !ring.isLost else { return nil }
         if ring.head != before {
             ring.release()
@@ -154,16 +155,17 @@ extension VolumeDriver {
         return cut(&core, ringPosition: ring.head)
     }
 
-    /// About once a second of activity the log says what time it is.
+    /// Logs a timestamp about once per second of activity.
     private func stamp(_ core: inout Core) {
         guard !core.builder!.isEmpty else { return }
-        // By the clock that it tells: the monotonic one stands still while a machine sleeps. Also when it has been put back.
+        // Uses the wall clock, because the monotonic one stops during suspend. Setting the clock back also causes a
+        // timestamp.
         let now = Date().microseconds
         guard now &- core.counters.lastTimestamp > TimelinePoint.spacing else { return }
         stamp(&core, at: now)
     }
 
-    /// Has the log say what time it is where it ends now, while no engine runs: so no later moment leads to a place before.
+    /// Logs a timestamp at the current end while no engine runs, so that no later time maps to an earlier position.
     package func markTime() { core.withLock { stamp(&$0, at: Date().microseconds) } }
 
     private func stamp(_ core: inout Core, at microseconds: UInt64) {
@@ -195,13 +197,14 @@ extension VolumeDriver {
 
     // MARK: - Time
 
-    /// What has to be done now and then: repeats, heartbeats, the next protection group.
+    /// Periodic work: retries, heartbeats, and opening the next protection group.
     func tick() {
         // The engine cannot be told through the ring any more. It is killed when its driver fails.
         if core.withLock({ $0.phase == .attached && $0.ring?.isLost == true }) {
             fail("the engine's ring has lost its memory, as when somebody with the rights of its account truncates it")
         }
-        // No program that the engine starts finds it any more, and PostgreSQL's own shared memory has gone with it as a rule.
+        // Programs that the engine starts can no longer open the ring, and PostgreSQL's own shared memory is usually
+        // gone too.
         if core.withLock({ $0.phase == .attached ? $0.ring : nil })?.isRemoved == true {
             fail(
                 "the engine's ring was removed from /dev/shm, as systemd does at a log-out without `loginctl enable-linger`"
@@ -219,7 +222,8 @@ extension VolumeDriver {
         renewPin()
     }
 
-    /// Tells segments how much of what they have is durable by now. Until they know, it can be neither read there nor put into layers.
+    /// Sends the VDL to the segments. They cannot serve records or put them into layers until they know them to be
+    /// durable.
     func tellVDL() {
         let orders = core.withLock { core -> [SegmentOrder] in
             guard core.phase == .attached, core.writer != nil else { return [] }
@@ -230,13 +234,13 @@ extension VolumeDriver {
         transport.send(orders)
     }
 
-    /// Sees to it that there is a group with room for new chunks.
+    /// Ensures that a group has room for new chunks.
     private func growIfNeeded(_ core: inout Core) -> [WriterAction] {
         guard !core.isGroupPending, let builder = core.builder, builder.fillBytes >= configuration.groupBytes else {
             return []
         }
-        // Much of what has been written is gone again, the engine's own log above all: with a new group for each 10 GiB of that
-        // there would be thousands in a year, all but empty, and each takes part in every takeover.
+        // Much of what is written is later deleted, especially the engine's own log. A new group for every 10 GiB
+        // written would mean thousands of nearly empty groups a year, each taking part in every takeover.
         let content = builder.namespace.contentBytes(chunkBytes: configuration.chunkBytes)
         let emptiest = core.writer!.openGroups.min { content[$0, default: 0] < content[$1, default: 0] }
         if let emptiest, content[emptiest, default: 0] < configuration.groupBytes / 2 {

@@ -5,7 +5,7 @@ internal import NIOCore
 internal import StorageWire
 
 extension BlockAnswer {
-    /// Checks the blocks of an answer and puts them where there are zeros so far. The last one is cut off where the buffer ends.
+    /// Verifies an answer's blocks and copies them into a zeroed buffer. The last block is truncated to fit.
     static func read(_ answer: ByteBuffer, into buffer: UnsafeMutableRawBufferPointer) throws(DriverError) {
         var answer = answer
         for at in stride(from: 0, to: buffer.count, by: blockBytes) {

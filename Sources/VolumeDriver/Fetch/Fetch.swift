@@ -13,11 +13,12 @@ internal import VolumeModel
 
 /// Serving blocks that the local cache lacks.
 ///
-/// An absent block has not been written since it was laid out or evicted, so the nodes have it as of the VDL, whatever writes are
-/// still under way. But its file may have been cut and grown again: a fetch waits for the ring's `barrier`, and for nothing else.
-/// It does not pass through the pump, so reads go on while commits wait for a slow disk or a write quorum.
+/// An absent block has not been written since it was laid out or evicted, so its version at the VDL is current,
+/// regardless of writes in flight. But its file may have been truncated and extended, so a fetch waits for the ring's
+/// `barrier`, and only for that. Fetches bypass the pump, so reads continue while commits wait for a slow disk or a
+/// write quorum.
 extension VolumeDriver {
-    /// So much of a file is asked of the same node.
+    /// Each stripe of a file is read from one node.
     private static let stripeBytes: UInt64 = 128 << 20
 
     /// Answers a request that has been taken. Blocks.
@@ -58,10 +59,10 @@ extension VolumeDriver {
         return true
     }
 
-    /// How long to ask again when no node answers, nanoseconds.
+    /// How long to retry when no node answers, nanoseconds.
     static let patience: Int64 = 30_000_000_000
 
-    /// Fills the buffer with a file's content as of the VDL, from a multiple of the block size on.
+    /// Fills the buffer with a file's content as of the VDL. `offset` must be block-aligned.
     func read(
         _ file: FileID, offset: UInt64, into buffer: UnsafeMutableRawBufferPointer,
         patience: Int64 = VolumeDriver.patience
@@ -84,7 +85,7 @@ extension VolumeDriver {
             }
             at = until
         }
-        // Storage has dropped its content, though somebody has it open still: zeros would pass for that.
+        // Storage drops a removed file's content even if the file is still open. Zeros would be mistaken for its data.
         guard core.withLock({ $0.builder.map { $0.namespace.size(of: file) != nil } ?? true }) else {
             throw DriverError("the file has been removed")
         }
@@ -108,7 +109,7 @@ extension VolumeDriver {
         )
     }
 
-    /// With the blocks of the first node whose answer arrives whole.
+    /// Fills the buffer from the first node whose answer arrives intact.
     private func fill(
         _ buffer: UnsafeMutableRawBufferPointer, from nodes: [NodeID], stripe: Int, patience: Int64,
         asking call: (NodeID) -> ServiceCall
@@ -125,7 +126,7 @@ extension VolumeDriver {
             }
             let first = found.good.first
             core.withLock { core in
-                // Those that were asked before have failed, or are slow.
+                // The nodes that were asked earlier have failed or are slow.
                 for node in order.prefix(while: { $0 != first }) {
                     core.preference.failed(node, now: bx_monotonic_ns())
                 }

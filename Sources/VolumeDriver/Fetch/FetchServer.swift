@@ -5,9 +5,11 @@ internal import Dispatch
 internal import Locks
 internal import StorageNode
 
-/// Threads that answer the fetches of one ring. They sleep on a futex in the ring, so the shim wakes one of them directly.
+/// Threads that answer the fetches of one ring. They sleep on a futex in the ring, so the shim wakes one of them
+/// directly.
 final class FetchServer: Sendable {
-    /// Nil once it is stopped: the ring's file goes with its last reference, which must not be that of a thread about to end.
+    /// Nil once stopped. The ring's file is removed with its last reference, which an exiting thread must not be left
+    /// holding.
     private let ring: UnfairMutex<Ring?>
     private let running = DispatchGroup()
 
@@ -28,7 +30,7 @@ final class FetchServer: Sendable {
         }
     }
 
-    /// Returns when the threads have ended, or after a moment: one may be waiting for a node that hangs.
+    /// Waits for the threads to exit, with a short timeout: one may be blocked on a hung node.
     func stop() {
         guard let ring = ring.withLock({ $0.take() }) else { return }
         _ = bx_add32(ring.fetchSequence, 1)

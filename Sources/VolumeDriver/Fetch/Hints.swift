@@ -5,10 +5,10 @@ internal import Glibc
 internal import Locks
 internal import VolumeModel
 
-/// Chunks of which the engine has said that it will read some blocks, oldest first, each once.
+/// Chunks that the engine has announced reads from, oldest first, without duplicates.
 ///
-/// A hint may be lost: what is not fetched ahead is fetched when it is read. A chunk is fetched whole, because looking up its
-/// first block costs a storage node as much as all others together.
+/// A hint may be lost: what is not fetched ahead is fetched when it is read. A chunk is fetched whole, because looking
+/// up its first block costs a storage node as much as all others together.
 struct Hints {
     struct Chunk: Hashable, Sendable {
         var file: FileID
@@ -21,7 +21,7 @@ struct Hints {
         }
     }
 
-    /// More than this would be fetched long after it was read.
+    /// With a longer queue, chunks would be fetched long after the engine has read them.
     static let most = 512
 
     private var waiting: [Chunk] = []
@@ -42,8 +42,8 @@ struct Hints {
 extension VolumeDriver {
     /// Fetches the oldest hinted chunk, unless half of the fetch threads do so already.
     ///
-    /// An engine that recovers, or reads by a bitmap, announces its reads, and the shim does so for a scan. These chunks are fetched
-    /// in parallel, where the engine would wait for one after the other.
+    /// An engine that recovers, or reads by a bitmap, announces its reads, and the shim does so for a scan. These
+    /// chunks are fetched in parallel, where the engine would wait for one after the other.
     /// - Returns: false if there was nothing to do
     func fetchHinted(_ ring: Ring) -> Bool {
         let hints = ring.takeHints()
@@ -62,12 +62,14 @@ extension VolumeDriver {
         return true
     }
 
-    /// Nothing more is fetched ahead, and nothing is written into the cache for a hint, once this returns. There are no new hints.
+    /// Drops the queued hints and waits for those in flight, so that none writes to the cache afterwards. New hints
+    /// must already have stopped.
     ///
-    /// What is laid out next in the same files may be newer, and the note of the cache holds for files that do not change after it.
+    /// The same files may be laid out next with newer content, and the cache note is valid only if no file changes
+    /// after it.
     func endHints() {
         core.withLock { $0.hints = Hints() }
-        // Who takes this one's place may be waiting. What a slow node keeps for longer is dropped when it comes (`fill`).
+        // A successor may be waiting. An answer that a slow node sends after the deadline is dropped (`fill`).
         let deadline = bx_monotonic_ns() + 250_000_000
         while core.withLock({ $0.hintsUnderWay > 0 }), bx_monotonic_ns() < deadline { usleep(1000) }
     }

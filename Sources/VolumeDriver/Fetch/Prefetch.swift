@@ -9,12 +9,12 @@ internal import VolumeModel
 
 /// Which files are fetched ahead of need, and how much more may be.
 ///
-/// After an attach with a cold cache an engine fetches, one by one, the blocks of the files that it works with. Those files, and no
-/// others, are completed in the background: the one touched last first, from the place where it was touched on.
+/// After an attach with a cold cache, an engine fetches blocks one by one. Only the files that it touches are completed
+/// in the background, most recently touched first, starting at the touched offset.
 struct PrefetchPlan {
     /// Bytes that may still be fetched.
     private(set) var budget: UInt64 = 0
-    /// Files that are not complete, the one touched last at the end, and where to go on in each.
+    /// Incomplete files, most recently touched last, each with the offset at which to resume.
     private var files: [(id: FileID, offset: UInt64, first: UInt64)] = []
     private var complete: Set<FileID> = []
 
@@ -29,13 +29,13 @@ struct PrefetchPlan {
         if place < files.count - 1 { files.append(files.remove(at: place)) }
     }
 
-    /// The file to go on with, and from where.
+    /// The file and offset to fetch next.
     var next: (id: FileID, offset: UInt64)? { budget > 0 ? files.last.map { ($0.id, $0.offset) } : nil }
 
-    /// Everything of the file from where `next` said up to `end` is there.
+    /// Records that the file is present from the offset that `next` returned up to `end`.
     ///
     /// - Parameters:
-    ///   - end: nil at the end of the file: what lies before the place where it was touched first comes next
+    ///   - end: nil at the end of the file, where prefetching wraps around to the part before the first touch
     mutating func fetched(_ file: FileID, upTo end: UInt64?, bytes: UInt64) {
         budget -= min(budget, bytes)
         guard let place = files.lastIndex(where: { $0.id == file }) else { return }
@@ -61,13 +61,13 @@ extension VolumeDriver {
     /// Chunks that are locked and fetched at once.
     private static let prefetchChunks = 4
 
-    /// Bytes to fetch ahead after an attach. Under a cap it leaves half of it to what is fetched on demand.
+    /// Bytes to prefetch after an attach. Half of a capped cache is left for on-demand fetches.
     var prefetchBudget: UInt64 {
         guard configuration.mode == .writer else { return 0 }
         return min(configuration.prefetchBytes, configuration.cacheBytesMax.map { $0 / 2 } ?? .max)
     }
 
-    /// Fetches some chunks, unless somebody waits for a fetch of his own.
+    /// Prefetches a few chunks, unless the engine is waiting for a fetch.
     /// - Returns: false if there is nothing to do now
     func prefetchSome() -> Bool {
         let work = core.withLock { core -> (ring: Ring, file: FileID, offset: UInt64)? in
@@ -115,11 +115,11 @@ extension VolumeDriver {
         return UInt64(hole)..<(data < 0 ? to : min(UInt64(data), to))
     }
 
-    /// What a file system has data or a hole of.
+    /// The file system's granularity for holes.
     private static let holeBytes = 4096
 
     /// Fills the holes of a chunk whose lock is held.
-    /// - Returns: bytes filled; nil if the blocks or the room for them cannot be had
+    /// - Returns: bytes filled; nil if the blocks cannot be fetched or stored
     func fill(_ fd: Int32, _ file: FileID, _ offset: UInt64, _ ring: Ring) -> UInt64? {
         var info = stat()
         guard fstat(fd, &info) == 0 else { return nil }
@@ -131,7 +131,7 @@ extension VolumeDriver {
             logger.debug("prefetch", metadata: ["file": "\(file)", "error": "\(error)"])
             return nil
         }
-        // The cache may have been laid out anew meanwhile.
+        // The cache may have been rebuilt in the meantime.
         guard core.withLock({ $0.phase == .attached && $0.ring === ring }) else { return nil }
         var bytes: UInt64 = 0
         var at = offset
@@ -140,7 +140,8 @@ extension VolumeDriver {
                 rebasing: buffer[Int(hole.lowerBound - offset)..<Int(hole.upperBound - offset)])
             let written = pwrite(fd, part.baseAddress, part.count, off_t(hole.lowerBound))
             guard written == part.count else {
-                // A block that is there in part would be taken for a whole one. Whole ones stay: somebody may be about to read them.
+                // A partly written block would pass for a complete one. Complete blocks stay: the engine may be about
+                // to read them.
                 let whole = max(0, written) / Self.holeBytes * Self.holeBytes
                 _ = bx_punch_hole(fd, Int64(hole.lowerBound) + Int64(whole), Int64(part.count - whole))
                 return nil

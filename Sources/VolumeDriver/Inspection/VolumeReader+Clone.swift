@@ -8,23 +8,23 @@ internal import StorageNode
 internal import StorageWire
 package import VolumeModel
 
-/// The storage nodes cannot tell any more what a volume was at a moment.
+/// The storage nodes can no longer reconstruct the volume at the requested point.
 package struct MergedAway: Error, CustomStringConvertible {
     package let description = "the storage nodes have merged that moment away"
     package init() {}
 }
 
-/// Making a volume that begins with what this one has. Every node shares its own layers with it, so all six of each
-/// protection group take part, as when a volume is made.
+/// Cloning a volume. Every node shares its own layers with the clone, so all six nodes of each protection group take
+/// part, as when a volume is created.
 extension VolumeReader {
-    /// How long a node may fail to do its part.
+    /// How long a failing node is retried.
     private static let cloneLimit: Duration = .seconds(60)
-    /// For so long that is nothing to speak of: nodes hear of what is durable a moment after the writer.
+    /// Failures are not reported for this long: nodes learn the durable LSN shortly after the writer.
     private static let cloneDelay: Duration = .seconds(2)
 
-    /// Why a clone cannot be made now; nil: it can.
+    /// Why a clone cannot be created now, or nil if it can.
     ///
-    /// - Parameter nodes: the six that it is to be on, sorted
+    /// - Parameter nodes: the clone's six nodes, sorted
     package func obstacle(toCloneOn nodes: [NodeID]) -> String? {
         let found = survey().nodes
         let away = nodes.filter { node in !found.contains { $0.node == node && $0.state == "up" } }
@@ -33,7 +33,7 @@ extension VolumeReader {
         return isMoving ? "a storage node is being replaced" : nil
     }
 
-    /// Whether nodes can all tell what the volume was at an LSN. If so, they can for a minute more.
+    /// Whether all the nodes can serve the volume as of an LSN. If so, it stays pinned for a minute.
     package func isReadable(at lsn: LSN, on nodes: [NodeID]) -> Bool {
         let holder = UInt64.random(in: 1 ... .max)
         let found = transport.answers(
@@ -43,21 +43,21 @@ extension VolumeReader {
         return found.good.count == nodes.count
     }
 
-    /// Has the nodes begin a volume. One that was begun and not completed is of no use.
+    /// Creates the clone on the nodes. A partly created clone is unusable.
     ///
     /// - Parameters:
-    ///   - clone: new; it has this one's data key, which the storage processes know
-    ///   - tail: up to where it has this one's log
+    ///   - clone: a new id; the clone shares this volume's data key, which the storage processes know
+    ///   - tail: where the shared log ends
     ///   - nodes: see `obstacle`
-    ///   - progress: told whom it waits for
-    /// - Throws: `MergedAway`; or who has not done its part within a minute
+    ///   - progress: called with the node being waited for
+    /// - Throws: `MergedAway`, or an error naming a node that has not succeeded within a minute
     package func clone(
         to clone: VolumeID, upTo tail: VolumeTail, on nodes: [NodeID], progress: (String) -> Void
     ) throws {
         try holding(tail.lsn) {
             let map = try groups(upTo: tail, from: nodes).map { GroupPlacement(group: $0, nodes: nodes) }
             for group in map.map(\.group) {
-                // Revision 1 is that of a node which has forgotten all: see `reinstate`.
+                // Revision 1 is for a node that has lost all its state: see `reinstate`.
                 let tenure = Tenure(
                     membership: Membership(epoch: MembershipEpoch(1), sets: [nodes]),
                     groups: group == .namespace ? map : [], revision: 2)
@@ -70,7 +70,7 @@ extension VolumeReader {
         }
     }
 
-    /// The groups that have something, and those that files have room in: nothing need have been written there yet.
+    /// The groups that have records, plus those that chunks are mapped to, which may be unwritten so far.
     private func groups(upTo tail: VolumeTail, from nodes: [NodeID]) throws -> [GroupID] {
         let names = try namespace(at: tail.lsn, from: nodes, complete: tail.ends[.namespace] ?? .zero)
         var groups = Set(tail.ends.keys).union([.namespace])
@@ -78,7 +78,7 @@ extension VolumeReader {
         return groups.sorted()
     }
 
-    /// Asks nodes to do something until each has done it.
+    /// Retries a call until it has succeeded on every node.
     private func askEach(
         of nodes: [NodeID], at lsn: LSN, _ progress: (String) -> Void, to question: (NodeID) -> ServiceCall
     ) throws {
@@ -89,7 +89,7 @@ extension VolumeReader {
                 from: left, enough: left.count, beside: left.count, to: question, read: { node, _ in node })
             left.removeAll { found.good.contains($0) }
             guard let trouble = found.failures.first else { continue }
-            // A pin keeps it readable within images of a later LSN, which no clone can share.
+            // A pin can keep the LSN readable within images of a later LSN, which a clone cannot share.
             let mergedAway = LayerStoreError.notRetained(lsn).description
             if found.failures.contains(where: { $0.contains(mergedAway) }) { throw MergedAway() }
             let time = began.duration(to: .now)

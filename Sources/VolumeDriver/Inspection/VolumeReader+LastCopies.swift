@@ -7,23 +7,25 @@ package import VolumeModel
 
 /// Getting a write quorum back after three of six copies are lost for good.
 ///
-/// A node that has lost its disk stays out, for it has forgotten its promises, and its replacement takes a write quorum of the old
-/// members. But two write quorums share two nodes, so one that has forgotten all is no harm (Verbitski et al., SIGMOD 2017, section
-/// 2.1: the read quorum rebuilds the write quorum). Where three are left, one gets an empty segment under its old name, which gossip
-/// fills. That waits until the three have the same: then a second one, should another of them fail, hides nothing either.
+/// A node that has lost its disk may not rejoin, because it has forgotten its promises, and replacing it takes a write
+/// quorum of the old members. But any two write quorums share two nodes, so one such node is harmless (Verbitski et
+/// al., SIGMOD 2017, section 2.1: the read quorum rebuilds the write quorum). With three copies left, one lost node
+/// gets an empty segment under its old name, which gossip fills. This waits until the three copies agree, so that if
+/// one of them fails, reinstating a second node hides no records either.
 extension VolumeReader {
     /// A protection group of which only three copies are left.
     package struct LastCopies: Sendable {
         package var volume: VolumeID
         package var group: GroupID
         package var members: [NodeID]
-        /// Those of the others that run, on an empty disk.
+        /// The members without a copy that are running on an empty disk.
         package var empty: [NodeID]
-        /// Each of the three has what the others have.
+        /// Whether the three copies have the same SCL.
         package var agree: Bool
     }
 
-    /// Such groups, of whichever volume. Not those of which a member is merely away: it may come back with its copy.
+    /// The groups of any volume that are down to three copies. Excludes groups with a member that is merely
+    /// unreachable, which may return with its copy.
     package func lastCopies() -> [LastCopies] {
         let nodes = survey().nodes
         let up = nodes.filter { $0.state == "up" }
@@ -48,11 +50,12 @@ extension VolumeReader {
         }
     }
 
-    /// Has a node that is among their `empty` ones take part again, where they agree. It is not answered for: `lastCopies` tells.
+    /// Readmits a node to the groups that list it as `empty` and whose copies agree. Does not wait for a reply: check
+    /// `lastCopies`.
     package func reinstate(_ node: NodeID, in groups: [LastCopies]) {
         transport.send(
             groups.filter { $0.agree && $0.empty.contains(node) }.map { last in
-                // Older than any that a writer or a clone has made, so its peers send it theirs.
+                // Older than any tenure from a writer or a clone, so the node's peers send it theirs.
                 let tenure = Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [last.members]))
                 return SegmentOrder(
                     id: SegmentID(volume: last.volume, group: last.group, node: node), message: .install(tenure),

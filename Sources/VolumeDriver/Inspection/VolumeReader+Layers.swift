@@ -10,7 +10,7 @@ internal import StorageWire
 internal import Synchronization
 package import VolumeModel
 
-/// Up to where a volume's history is known, and where each group's last part ends there.
+/// The end of a volume's known history, and the end of each group's last part at that point.
 package struct VolumeTail: Sendable {
     package var lsn: LSN
     package var ends: [GroupID: LSN]
@@ -27,10 +27,10 @@ package struct VolumeTail: Sendable {
 
 /// Copying a volume as its storage nodes have it: for backups.
 extension VolumeReader {
-    /// What was known to be durable when this was called is at or below it.
+    /// A tail that covers everything known to be durable at the time of the call.
     package func tail() throws -> VolumeTail {
         let nodes = transport.nodes
-        // What is durable is on a write quorum, so one of these has it.
+        // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
         let enough = nodes.count - Membership.writeQuorum + 1
         let found = transport.answers(
             from: nodes, enough: enough, beside: nodes.count, to: { .tail(volume: volume, node: $0) },
@@ -41,8 +41,8 @@ extension VolumeReader {
         return newest
     }
 
-    /// The same, once it has got to what somebody knows to be durable. Connections take a moment, and the storage nodes
-    /// hear of that a moment after the writer.
+    /// Retries `tail()` until it reaches an LSN that the caller knows to be durable. Connecting takes a moment, and the
+    /// storage nodes learn the durable LSN shortly after the writer.
     package func tail(reaching lsn: LSN) throws -> VolumeTail {
         var trouble = DriverError("they do not have it up to \(lsn) yet")
         for _ in 0..<100 {
@@ -55,7 +55,7 @@ extension VolumeReader {
         throw trouble
     }
 
-    /// The volume's times around an LSN, from the first node that knows one at or after it; none if no node does.
+    /// The timestamps around an LSN, from the first node that has one at or after it. Empty if no node does.
     package func timeline(around lsn: LSN) -> [TimelinePoint] {
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> [TimelinePoint] {
             let timeline = try TimelinePoint.decode(answer)
@@ -72,11 +72,11 @@ extension VolumeReader {
     /// The oldest time that a node knows, microseconds since 1970.
     package func earliestTime() -> UInt64? { timeline(around: .zero).first?.microseconds }
 
-    /// Up to where the log is known, at or after an LSN, and all of its times up to there.
+    /// The log's tail, at or after `lsn`, and all timestamps up to it.
     package func history(reaching lsn: LSN) throws -> (tail: VolumeTail, timeline: [TimelinePoint]) {
         let tail = try tail(reaching: lsn)
         for node in transport.nodes {
-            // First: of a log that it has not got it does not know the times either.
+            // Check the node's log first: a node that is behind lacks the timestamps too.
             guard (try? transport.ends(of: volume, at: tail.lsn, from: [node])) != nil,
                 let times = try? TimelinePoint.decode(transport.call(.timeline(volume: volume, node: node), node: node))
             else { continue }
@@ -85,9 +85,11 @@ extension VolumeReader {
         throw DriverError("no storage node that answers has the log up to \(tail.lsn)")
     }
 
-    /// Begins to copy a group's layers from the first node that has got all up to `lsn`; what is not in layers yet is put there.
+    /// Starts copying a group's layers from the first node that is complete up to `lsn`, which cuts a layer if
+    /// necessary.
     ///
-    /// Always in the same order, for nodes may have merged their layers differently: but one that hangs is waited for once.
+    /// Nodes are tried in a fixed order, because they may have merged their layers differently. A node that has timed
+    /// out once goes last.
     package func copy(_ group: GroupID, atLeast lsn: LSN) throws -> SegmentCopy {
         var failures: [String] = []
         let silent = self.silent.withLock { $0 }
@@ -111,7 +113,7 @@ extension VolumeReader {
     }
 }
 
-/// The layers of a segment at one moment. The node keeps them for two minutes after the last question.
+/// A snapshot of a segment's layers. The node keeps them for two minutes after the last request.
 package struct SegmentCopy: Sendable {
     private static let pieceBytes: UInt32 = 1 << 20
 

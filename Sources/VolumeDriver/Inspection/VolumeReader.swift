@@ -18,7 +18,7 @@ package final class VolumeReader: Sendable {
     /// How long connections to other processes may take.
     private static let connectionLimit: Duration = .seconds(1)
 
-    /// Returns when all nodes can be asked, or when those that are not there have had their time.
+    /// Returns once all nodes are connected or `connectionLimit` has passed.
     package init(volume: VolumeID, access: StorageAccess) throws {
         self.volume = volume
         let news = EventCount()
@@ -35,10 +35,10 @@ package final class VolumeReader: Sendable {
 
     package func close() { transport.close() }
 
-    /// All that there are, whether they answer or not.
+    /// All nodes, reachable or not.
     package var nodes: [NodeID] { transport.nodes }
 
-    /// Asks all nodes at once, so that those that hang are waited for together, and gives the good answers.
+    /// Asks all nodes in parallel, so that their timeouts overlap, and returns the valid answers.
     private func askAll<Answer>(
         _ question: (NodeID) -> ServiceCall, read: (NodeID, ByteBuffer) throws -> Answer
     ) -> [Answer] {
@@ -54,12 +54,12 @@ package final class VolumeReader: Sendable {
         return try body()
     }
 
-    /// Takes or renews a lease on an LSN; 0 seconds give it up.
+    /// Takes or renews a lease on an LSN. Zero seconds releases it.
     func pin(_ lsn: LSN, holder: UInt64, seconds: UInt32) {
         _ = askAll({ .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) }, read: { $1 })
     }
 
-    /// What each node that answers says of itself, and the nodes that do not answer.
+    /// The status of each node that answers, and the nodes that do not.
     package func survey() -> (nodes: [NodeStatus], silent: [NodeID]) {
         func status(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus? {
             try HostInventory(decoding: answer).nodes.first { $0.node == node }
@@ -73,12 +73,12 @@ package final class VolumeReader: Sendable {
         nodes.copies.filter { $0.segment.volume == volume.description }
     }
 
-    /// What a node has to be complete to, by group, before it is asked for anything as of `lsn`.
+    /// For each group, the SCL that a node needs to serve reads as of `lsn`.
     package func ends(at lsn: LSN) throws -> [GroupID: LSN] {
         try transport.ends(of: volume, at: lsn, from: transport.nodes)
     }
 
-    /// The namespace as of an LSN, from the first node that can tell.
+    /// The namespace as of an LSN, from the first node that has it.
     package func namespace(at lsn: LSN, from nodes: [NodeID], complete: LSN) throws -> Namespace {
         try transport.namespace(of: volume, at: lsn, complete: complete, from: nodes)
     }
@@ -97,10 +97,10 @@ package final class VolumeReader: Sendable {
         return digests
     }
 
-    /// Has a node authenticate all that it has of a group in layers, as it is on its disk.
+    /// Makes a node authenticate all of a group's layers on its disk.
     ///
-    /// - Parameter progress: told the bytes read so far; false ends it
-    /// - Returns: how many layers are damaged; they are being replaced by a peer's
+    /// - Parameter progress: called with the bytes read so far; return false to stop
+    /// - Returns: the number of damaged layers, which the node replaces from a peer
     package func scrub(group: GroupID, node: NodeID, progress: (UInt64) -> Bool) throws -> Int {
         var bytes: UInt64 = 0
         var at: (layer: UInt32, chunk: UInt32) = (0, 0)
@@ -112,13 +112,13 @@ package final class VolumeReader: Sendable {
                     endianness: .little, as: (UInt64, UInt32, UInt8, UInt32, UInt32).self)
             else { throw DriverError("\(node) answered a scrub with too few bytes") }
             bytes += read
-            // The node copies the segment anew now; there is no point in reading on.
+            // After finding damage, the node recopies the segment, so there is no point in reading on.
             if damaged > 0 || hasMore == 0 || !progress(bytes) { return Int(damaged) }
             at = (layer, chunk)
         }
     }
 
-    /// Parts of the log that a node's journal holds because no layer does: those that are sound, and those that are not.
+    /// Counts the intact and the missing parts among those that a node keeps in its journal because no layer has them.
     package func audit(node: NodeID) throws -> (sound: Int, missing: Int) {
         var body = try transport.call(.audit(volume: volume, node: node), node: node)
         guard let (sound, missing) = body.readMultipleIntegers(endianness: .little, as: (UInt32, UInt32).self) else {

@@ -10,7 +10,7 @@ package import VolumeModel
 /// The nodes keep that LSN readable under a lease, which reading renews and which runs out by itself.
 package struct VolumeView: Sendable {
     private static let leaseSeconds: UInt32 = 600
-    /// A node that lacks something may be catching up, or starting.
+    /// How long to retry: a node that lacks the blocks may be catching up or starting.
     private static let patience: Duration = .seconds(30)
 
     package let lsn: LSN
@@ -20,7 +20,7 @@ package struct VolumeView: Sendable {
     private let ends: [GroupID: LSN]
     private let holder = UInt64.random(in: 1 ... .max)
     private var renewed = ContinuousClock.now
-    /// The one that has answered last comes first.
+    /// The node that answered last comes first.
     private var nodes: [NodeID]
 
     /// - Throws: if no node has the volume as of that LSN
@@ -35,9 +35,9 @@ package struct VolumeView: Sendable {
         namespace = try reader.namespace(at: lsn, from: nodes, complete: ends[.namespace] ?? .zero)
     }
 
-    /// Of a file's content, up to the end of the range or of the chunk in which that begins.
+    /// Reads a file's content up to the end of the range or of the range's first chunk, whichever comes first.
     ///
-    /// - Parameter range: bytes, from a multiple of the block size on
+    /// - Parameter range: in bytes, with a block-aligned start
     package mutating func read(_ file: FileID, _ range: Range<UInt64>) throws -> [UInt8] {
         if renewed.duration(to: .now) > .seconds(Self.leaseSeconds / 10) {
             reader.pin(lsn, holder: holder, seconds: Self.leaseSeconds)

@@ -4,7 +4,7 @@ internal import CBorealis
 internal import Glibc
 internal import VolumeModel
 
-/// Reading entries, telling who waits, and sleeping.
+/// Reading entries, waking waiters, and sleeping.
 extension Ring {
     // MARK: Positions
 
@@ -13,14 +13,14 @@ extension Ring {
     var wanted: UInt64 { bx_load64(wantedField) }
     var nextFileID: UInt64 { bx_load64(nextFileField) }
 
-    /// Counters of the shim, for status. Sums of them are safe, whatever somebody has written there.
+    /// The shim's counters, for status. Clamped, so that sums cannot overflow even if the values are forged.
     var counters: (writes: UInt64, writeBytes: UInt64, syncs: UInt64, wakes: UInt64) {
         let c = control.pointee
         let most: UInt64 = 1 << 60
         return (min(c.writes, most), min(c.write_bytes, most), min(c.syncs, most), min(c.wakes, most))
     }
 
-    /// Somebody waits for this position; see `borealis_ring.h`.
+    /// Registers a wait for this position; see `borealis_ring.h`.
     func want(_ position: UInt64) { bx_max64(wantedField, position) }
 
     // MARK: Entries
@@ -54,8 +54,8 @@ extension Ring {
         }
     }
 
-    /// The process that has begun the entry at the consumer's position and will never finish it; nil if there is none, 0 if it has not
-    /// said who it is. That takes it a few instructions, so it is believed dead after seconds.
+    /// The dead process that left the head entry unfinished, or nil. Zero if the producer has not recorded its pid:
+    /// that takes only a few instructions, so it is presumed dead after some seconds.
     func deadProducer() -> Int32? {
         guard head < tail, !isHeadFinished else { return nil }
         let entry = (log + Int(head & mask)).assumingMemoryBound(to: bx_entry.self)
@@ -64,20 +64,20 @@ extension Ring {
             if unsigned?.position != head { unsigned = (head, .now) }
             return unsigned.flatMap { $0.since.duration(to: .now) > .seconds(3) ? 0 : nil }
         }
-        // Its last deed may have been to finish it.
+        // The process may have finished the entry just before it exited.
         return bx_has_ended(process) && !isHeadFinished ? process : nil
     }
 
-    /// Watches the entry at the consumer's position until its producer has finished it.
-    /// - Returns: false if that takes longer
+    /// Spins until the head entry is finished.
+    /// - Returns: false on timeout
     func isHeadFinished(within nanoseconds: Int64) -> Bool {
         let end = bx_monotonic_ns() + nanoseconds
         repeat { if isHeadFinished { return true } } while bx_monotonic_ns() < end
         return false
     }
 
-    /// How long the entry at the consumer's position is. Whoever administers the engine can write anything there: an entry never
-    /// reaches beyond the log, into memory that is others'.
+    /// The size of the head entry. The engine's administrator can forge it, so it is clamped to keep the entry within
+    /// the log area.
     @inline(__always)
     func size(of entry: UnsafeMutablePointer<bx_entry>) -> Int {
         let unit = Int(BX_ALIGN)
@@ -85,7 +85,7 @@ extension Ring {
         return min(max(Int(entry.pointee.size) / unit * unit, unit), left)
     }
 
-    /// Goes past the entry and clears its place.
+    /// Zeroes the entry and advances past it.
     @inline(__always)
     func advance(past entry: UnsafeMutablePointer<bx_entry>) {
         let size = self.size(of: entry)
@@ -105,18 +105,18 @@ extension Ring {
 
     // MARK: Durability
 
-    /// Everything that ended at or below `position` is durable: whoever waits for it goes on.
+    /// Marks everything that ends at or below `position` as durable, and wakes the waiters.
     func publish(durable position: UInt64) {
         bx_store64(durableField, position)
         _ = bx_add32(durableSequence, 1)
         if bx_load32(durableWaiters) > 0 { bx_futex_wake(durableSequence, Int32.max) }
     }
 
-    /// Whether there are zeros in place of the ring (`bx_map_shared`). While this is false, all that was read until now stood there.
+    /// Whether the mapping has been replaced by zeros (`bx_map_shared`). If not, all reads so far saw the real ring.
     var isLost: Bool { bx_load64(&control.pointee.magic) != BX_MAGIC }
 
-    /// Somebody has called `fail`, or a process of the engine could not undo a write: its file is not what the log says. So it may be
-    /// too when the ring is lost.
+    /// True if `fail` was called, or if a local file may differ from the log because an engine process could not undo a
+    /// write or the ring is lost.
     var isFailed: Bool { isLost || bx_load32(stateField) == UInt32(BX_FAILED) }
 
     /// Every later operation and every wait ends with EIO: the engine stops.
@@ -131,10 +131,10 @@ extension Ring {
 
     // MARK: Sleeping
 
-    /// Announces that the consumer is about to sleep, looks once more for work, and sleeps until somebody rouses it.
+    /// Announces that the consumer is about to sleep, checks once more for work, and sleeps until woken.
     /// - Parameters:
-    ///   - wakeForAny: for every entry, not only for who waits
-    ///   - hasWork: called after the announcement: what arrives later rouses
+    ///   - wakeForAny: wake for every entry, not only for waiters
+    ///   - hasWork: called after the announcement; work that arrives later wakes the consumer
     func sleep(wakeForAny: Bool, milliseconds: Int32, unless hasWork: () -> Bool) {
         let value: UInt32 = wakeForAny ? 2 : 1
         bx_store32(asleepField, value)

@@ -20,7 +20,7 @@ extension Ring {
         (0..<Self.fetchSlots).contains { state(of: $0) == BX_FETCH_ASKED || state(of: $0) == BX_FETCH_TAKEN }
     }
 
-    /// Takes every hint, whose slot is free again then.
+    /// Takes all hints and frees their slots.
     func takeHints() -> [Hints.Chunk] {
         (0..<Self.fetchSlots).compactMap { slot in
             guard let hint = take(slot, if: BX_FETCH_HINTED) else { return nil }
@@ -29,10 +29,10 @@ extension Ring {
         }
     }
 
-    /// Takes a slot's request unless somebody has; whoever takes it finishes it.
+    /// Takes a slot's request unless another thread has. The caller must finish it.
     func takeFetch(_ slot: Int) -> Fetch? { take(slot, if: BX_FETCH_ASKED) }
 
-    /// In one step: a request that is answered twice fills the buffer of the slot's next one.
+    /// Atomic, because a second answer to a request would overwrite the buffer of the slot's next request.
     private func take(_ slot: Int, if expected: Int) -> Fetch? {
         guard state(of: slot) == expected,
             bx_compare_exchange32(&fetches[slot].state, UInt32(expected), UInt32(BX_FETCH_TAKEN))
@@ -42,7 +42,7 @@ extension Ring {
 
     private func state(of slot: Int) -> Int { Int(bx_load32(&fetches[slot].state)) }
 
-    /// The engine's account can write any numbers there.
+    /// Clamps the values, which the engine's account can forge.
     private func request(in slot: Int) -> Fetch {
         Fetch(
             slot: slot, file: FileID(fetches[slot].file), offset: min(fetches[slot].offset, UInt64(BX_FILE_MAX)),

@@ -3,7 +3,7 @@
 internal import CBorealis
 internal import Glibc
 
-/// What keeps the engine away from blocks while the driver fills or evicts them.
+/// Locks that keep the engine away from blocks while the driver fills or evicts them.
 extension Ring {
     /// Takes a chunk's range lock if it is free. Never waits: its holder may be waiting for the consumer.
     func tryLock(inode: UInt64, offset: UInt64) -> Bool {
@@ -19,10 +19,11 @@ extension Ring {
         locks + Int(bx_lock_index(inode, offset))
     }
 
-    /// From here until `endEviction` readers of the file take range locks. False if the file is gone, or read through a mapping.
+    /// From here until `endEviction` readers of the file take range locks. False if the file is gone, or read through a
+    /// mapping.
     func beginEviction(inode: UInt64) -> Bool {
         guard let slot = slot(inode: inode) else { return false }
-        // Marked first, looked at then: the shim sets its flag first and looks for the mark then.
+        // Mark the eviction, then check the flag. The shim does the reverse: it sets the flag, then checks the mark.
         _ = bx_add32(&files[slot].evictions, 1)
         guard bx_load32(&files[slot].flags) & UInt32(BX_FILE_MAPPED) == 0 else {
             endEviction(inode: inode)

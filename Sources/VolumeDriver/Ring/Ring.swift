@@ -7,18 +7,19 @@ internal import VolumeModel
 
 /// The consumer's side of the shared-memory ring; see `borealis_ring.h` for the layout and the protocol.
 ///
-/// One thread consumes. Any thread may publish durability or fail the ring. The mapping lives as long as the object; the
-/// file is in shared memory, not on disk, and goes when the object goes.
+/// One thread consumes. Any thread may publish durability or fail the ring. The mapping lives as long as the object;
+/// the file is in shared memory, not on disk, and goes when the object goes.
 ///
-/// Who touches a page for which there is no memory gets SIGBUS. An engine is killed by it, so memory is taken first: for a large file
-/// table, of which little is used, page by page as the driver enters files, for the rest at once. But the engine's account can give it
-/// back, or truncate the file. Then the ring is lost (`isLost`), and not this process, which may have the storage of every engine.
+/// Touching a page that has no backing memory raises SIGBUS, which kills an engine. Memory is therefore preallocated:
+/// page by page for a large, mostly unused file table as the driver enters files, and up front for the rest. The
+/// engine's account can still deallocate it or truncate the file. The ring is then lost (`isLost`), but this process,
+/// which may host every engine's storage, survives.
 final class Ring: @unchecked Sendable {  // Fields are written by `init` only; shared memory is accessed atomically.
     static let fetchSlots = 32
     private static let fileSlotsMax = 1 << 20
     /// The file table and the log each take no more than this share of `/dev/shm`, which has 64 MiB in a container.
     private static let share = 16
-    /// A file table of up to so much has all its memory from the start.
+    /// A file table up to this size is fully preallocated.
     private static let smallBytes = 4 << 20
 
     let path: String
@@ -51,14 +52,14 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
 
     /// The consumer's position; only the consuming thread touches it.
     var head: UInt64 = 0
-    /// Where `deadProducer` has found an entry without its producer's name last, and since when; only that touches it.
+    /// Where `deadProducer` last found an entry without a pid, and since when. Only `deadProducer` touches it.
     var unsigned: (position: UInt64, since: ContinuousClock.Instant)?
     /// Pages of the file table that have memory; only `enter` touches it.
     private var tablePages: Set<Int> = []
     private static let pageBytes = 4096
 
     /// - Parameters:
-    ///   - logBytes: size of the log area, a power of two, where there is room for it
+    ///   - logBytes: size of the log area, a power of two; reduced if `/dev/shm` is small
     ///   - owner: account that the engine runs under; (-1, -1) keeps the caller's
     init(
         path: String, logBytes: Int, mode: UInt32, nextFile: FileID, owner: (uid: Int32, gid: Int32)
@@ -76,9 +77,9 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         unlink(path)
         let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard fd >= 0 else { throw Self.failed("create", path) }
-        // Nobody writes to the log of a mount.
+        // A mount never writes to the log area.
         let used = mode & UInt32(BX_MODE_LOCAL) == 0 ? bytes : logAt + Self.pageBytes
-        // The lock says that it is in use: containers may have one `/dev/shm`, and the same paths.
+        // The lock marks the ring as in use: containers may share `/dev/shm` and have the same paths.
         guard flock(fd, LOCK_EX) == 0, ftruncate(fd, off_t(bytes)) == 0,
             bx_preallocate(fd, 0, Int64(room <= Self.smallBytes ? fetchAt : tableAt)) == 0,
             bx_preallocate(fd, Int64(fetchAt), Int64(used - fetchAt)) == 0,
@@ -148,14 +149,14 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         return 1 << (Int.bitWidth - 1 - bytes.leadingZeroBitCount)
     }
 
-    /// Removes a ring's file, unless a driver has it.
+    /// Removes a ring's file unless a driver is using it.
     static func removeIfLeft(_ path: String) {
         let fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
         defer { close(fd) }
         if fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0 { unlink(path) }
     }
 
-    /// Whether its file has lost its name.
+    /// Whether the ring's file has been unlinked.
     var isRemoved: Bool {
         var info = stat()
         return fstat(descriptor, &info) == 0 && info.st_nlink == 0
@@ -189,7 +190,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     }
 
     /// Tells the shim which volume file a local inode is. Before the engine starts only.
-    /// - Throws: if there is no room, which half a million files leave, or no memory
+    /// - Throws: if memory runs out or the table is full; it has room for half a million files
     func enter(inode: UInt64, file: FileID, holes: Bool) throws(DriverError) {
         var slot = Int(bx_file_hash(inode) & UInt64(fileSlots - 1))
         for _ in 0..<Int(BX_FILE_PROBE) {

@@ -8,18 +8,18 @@ internal import VolumeModel
 /// How long the first node is waited for before the next one is asked as well. Few reads take longer.
 private let firstPause: Duration = .milliseconds(300)
 
-/// Hedged requests (Dean and Barroso, The Tail at Scale, 2013): a storage process that hangs, because it is stopped or its disk
-/// does not answer, costs whoever asks a moment, and not the time limit of a call.
+/// Hedged requests (Dean and Barroso, The Tail at Scale, 2013): a storage process that hangs, because it is stopped or
+/// its disk is unresponsive, costs the caller a short delay instead of a full timeout.
 extension StorageTransport {
-    /// Asks nodes until `enough` have given a good answer. None is put together from two nodes'.
+    /// Asks nodes until `enough` have given a valid answer. Answers from different nodes are never combined.
     ///
     /// - Parameters:
-    ///   - nodes: in the order of asking
-    ///   - beside: so many are asked at first. Another one follows when one fails, and when there is no answer for a while, each time
-    ///     twice as long: nodes that are merely slow would not get quicker by all of them doing the same work
-    ///   - limit: how long the last one that is asked is waited for
-    ///   - read: makes of an answer what it says; throws if it is not good
-    /// - Returns: the good answers, the first one first, and what was wrong with others
+    ///   - nodes: in the order in which to ask them
+    ///   - beside: how many to ask initially. Another is asked after each failure, and after a delay that doubles each
+    ///     time: duplicating work does not help nodes that are merely slow
+    ///   - limit: the timeout for the last node asked
+    ///   - read: decodes an answer; throws if it is invalid
+    /// - Returns: the valid answers in order of arrival, and the other nodes' errors
     func answers<Answer>(
         from nodes: [NodeID], enough: Int = 1, beside: Int = 1, limit: Duration = PendingCall.limit,
         to question: (NodeID) -> ServiceCall,

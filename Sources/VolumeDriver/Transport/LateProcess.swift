@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Which storage process hears of batches a few at a time, and those it has not heard of yet.
+/// Tracks which storage process gets its batches several at a time, and the batches withheld from it.
 ///
-/// A commit needs four copies, and two zones have them. A third one that hears of each batch at once is woken, flushes and answers
-/// while nobody waits for it: with 16 clients that took a fourteenth of the processor time. So one process is *late* by some batches.
-/// Where commits wait all the same, and soon again, all hear at once for a while, and then the next process is the late one: in the end
-/// that is the slowest. A single wait says nothing of any process: a machine or a disk that all share stands still now and then.
+/// A commit needs four copies, which two zones provide. Sending each batch to the third immediately makes it wake,
+/// flush and reply although no commit needs it: with 16 clients, that took a fourteenth of the CPU time. So one process
+/// is *late* by a few batches. If commits stall twice in quick succession, all processes get batches immediately for a
+/// while, and then the next process becomes the late one. Eventually the slowest is late. A single stall proves
+/// nothing, because a shared machine or disk pauses occasionally.
 ///
 /// Times are monotonic, nanoseconds.
 package struct LateProcess<Batch> {
-    /// How far behind it may be.
+    /// How far the late process may lag.
     private static var lag: (batches: Int, time: Int64) { (16, 10_000_000) }
-    /// A wait within so many batches of the one before is no accident.
+    /// A stall within this many batches of the previous one counts as recurring.
     private static var recurrence: Int { 8 }
     private static var alarm: Int64 { 200_000_000 }
 
-    /// Of all processes, by their index.
+    /// The index of the late process.
     package private(set) var index: Int
     private let processes: Int
     private var held: [Batch] = []
@@ -36,7 +37,7 @@ package struct LateProcess<Batch> {
         held.count >= Self.lag.batches || isBehind && now - heldSince >= Self.lag.time
     }
 
-    /// False if it has to hear of the batch at once, and of all those before.
+    /// Withholds a batch. False if the late process must get it immediately, along with all earlier ones.
     package mutating func keepsWaiting(_ batch: Batch, now: Int64) -> Bool {
         guard now >= promptUntil else { return false }
         if held.isEmpty { heldSince = now }
@@ -45,14 +46,14 @@ package struct LateProcess<Batch> {
         return true
     }
 
-    /// What it has to hear of, in order.
+    /// Removes and returns the withheld batches, in order.
     package mutating func catchUp() -> [Batch] {
         defer { held.removeAll(keepingCapacity: true) }
         return held
     }
 
-    /// Commits wait for a process that has heard of them.
-    /// - Parameter sent: when the oldest of their batches was
+    /// Records that commits are stalled on a process that already has their batches.
+    /// - Parameter sent: when the oldest of those batches was sent
     package mutating func commitsWait(since sent: Int64, now: Int64) {
         if let lastWait, sent <= lastWait.seen { return }
         let isRecurring = lastWait?.batches ?? .max <= Self.recurrence

@@ -6,14 +6,14 @@ internal import StorageWire
 package import Synchronization
 internal import VolumeModel
 
-/// A switch that cuts a driver off its storage nodes, both ways, as a network does that has failed: nothing arrives, and
-/// nobody is told.
+/// A switch that simulates a network partition between a driver and its storage nodes: messages are silently dropped in
+/// both directions.
 package final class NetworkFault: Sendable {
     package let isCut = Atomic(false)
     package init() {}
 }
 
-/// A transport with such a switch in it.
+/// A transport that obeys a `NetworkFault`.
 final class FaultyTransport: StorageTransport {
     private let fault: NetworkFault
     private let inner: any StorageTransport

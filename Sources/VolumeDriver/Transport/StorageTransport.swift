@@ -17,37 +17,39 @@ package enum StorageAccess: Sendable {
     case remote(PeerDirectory, TransportSecurity)
 }
 
-/// What a driver has to say to one segment.
+/// A message from a driver to one segment.
 struct SegmentOrder: Sendable {
     var id: SegmentID
     var message: SegmentMessage
-    /// The part's, if the message is about one.
+    /// The part's payload, if the message carries a part.
     var payload: ByteBuffer?
-    /// The node is to make the segment if it has none.
+    /// Whether the node should create the segment if it is missing.
     var create = false
 }
 
 /// The one interface between a driver and its storage nodes, whichever process those are in.
 ///
-/// Messages may be lost; what repeats them is above. Replies come on any thread.
+/// Messages may be lost, and retries are up to the caller. Replies arrive on any thread.
 protocol StorageTransport: Sendable {
-    /// Nodes that there are, whether reachable or not.
+    /// All nodes, reachable or not.
     var nodes: [NodeID] { get }
-    /// From here on there are events.
+    /// Starts delivering events.
     func start()
-    /// The commit path: one batch's parts, each to all nodes that it names. May wait for layers, so not for a reply's sake.
+    /// The commit path: sends each part of a batch to the nodes that it names. May block on layer writes, so do not
+    /// call it while handling a reply.
     func append(_ parts: [StorageHost.AppendedPart], vdl: LSN)
-    /// Whether a storage process has not heard of all batches yet: see `LateProcess`.
+    /// Whether batches are being withheld from a storage process: see `LateProcess`.
     var isAnyLate: Bool { get }
-    /// Has it hear of them.
-    /// - Parameter awaited: if commits have waited for the other ones for too long, since when: monotonic, nanoseconds
+    /// Sends the withheld batches.
+    /// - Parameter awaited: if commits are stalled on the other processes, since when, in monotonic nanoseconds
     func catchUp(awaitedSince awaited: Int64?)
-    /// In their order, and with few writes and flushes: to take a large volume over takes thousands.
+    /// Sends messages in order, with few writes and flushes: the takeover of a large volume needs thousands of
+    /// messages.
     func send(_ orders: [SegmentOrder])
-    /// Asks; not on the commit path.
+    /// Starts a call. Not for the commit path.
     /// - Parameter onAnswer: called on any thread, unless the call has its answer when this returns
     func ask(_ question: ServiceCall, node: NodeID, onAnswer: @escaping @Sendable () -> Void) -> PendingCall
-    /// Whether there is no connection to the node, or more is under way than it takes.
+    /// Whether the node is disconnected or its connection is backed up.
     func isCongested(_ node: NodeID) -> Bool
     /// Whether the node is on another machine.
     func isRemote(_ node: NodeID) -> Bool
@@ -66,11 +68,11 @@ extension StorageTransport {
         try ask(question, node: node, onAnswer: {}).wait()
     }
 
-    /// Up to where a segment of each group has to be complete to answer as of `lsn`; a group without a part is left out.
+    /// The SCL that each group's segments need to serve reads as of `lsn`. Groups without a part are omitted.
     ///
-    /// Group 0 lists every group's parts. The groups' own SCLs would not do: where a takeover has been missed they count parts that
-    /// are annulled, and once all have heard of it, nobody is complete to there until the group is written to again.
-    /// - Parameter nodes: asked one after the other for the volume's history
+    /// Group 0 lists every group's parts. The groups' own SCLs would not do: a segment that missed a takeover counts
+    /// annulled parts, and once all have learned of the takeover, none reaches that SCL until the group's next write.
+    /// - Parameter nodes: asked in turn for the volume's history
     /// - Throws: if none of them has it up to `lsn`
     func ends(of volume: VolumeID, at lsn: LSN, from nodes: [NodeID]) throws -> [GroupID: LSN] {
         func tail(_ node: NodeID, _ answer: ByteBuffer) throws -> VolumeTail {
@@ -85,7 +87,7 @@ extension StorageTransport {
         return tail.ends
     }
 
-    /// The namespace as of an LSN, from the first node that can tell.
+    /// The namespace as of an LSN, from the first node that has it.
     func namespace(of volume: VolumeID, at lsn: LSN, complete: LSN, from nodes: [NodeID]) throws -> Namespace {
         let found = answers(
             from: nodes, to: { .namespace(volume: volume, node: $0, at: lsn, complete: complete) },
@@ -128,7 +130,7 @@ final class LocalTransport: StorageTransport {
 
     func catchUp(awaitedSince awaited: Int64?) {}
 
-    /// About so much is journaled with one flush; others commit in between.
+    /// Roughly how much is journaled per flush, so that other drivers can commit in between.
     private static let flushBytes = 1 << 20
 
     func send(_ orders: [SegmentOrder]) {
@@ -156,7 +158,7 @@ final class LocalTransport: StorageTransport {
     func close() { host.disconnect(connection) }
 }
 
-/// One connection a storage process; a batch is sent to each process once, for all its nodes.
+/// One connection per storage process. A batch is sent to each process once, for all its nodes.
 final class RemoteTransport: StorageTransport {
     private struct Batch {
         var parts: [StorageHost.AppendedPart]
@@ -193,8 +195,8 @@ final class RemoteTransport: StorageTransport {
         if late.withLock({ $0.isFarBehind(now: now) }) { catchUp(awaitedSince: nil) }
     }
 
-    /// Whether a batch can become durable without a process, and no later for that. Other machines take no processor from this one,
-    /// and the quicker of two is to count.
+    /// Whether a batch can become durable just as fast without a process. Never true across machines: they use none of
+    /// this machine's CPU, and a commit should wait only for the faster of two.
     private func canSpare(_ spared: Int, _ batch: Batch) -> Bool {
         guard !clients.contains(where: \.isRemote) else { return false }
         let nodes = directory.nodes(at: spared)
