@@ -8,17 +8,16 @@ internal import NIOFoundationCompat
 package import ObjectStore
 package import VolumeModel
 
-/// What an object store holds of a region's volumes, and under which names. All that is needed to restore is there, but for the key
-/// ring.
+/// The layout of a region's backups in an object store. The store holds everything a restore needs except the key ring.
 ///
-///     store                            its own name, by which a region knows it again
+///     store                            the store's id, by which a region recognizes it
 ///     snapshots/NAME.json              a named restore point
-///     clusters/VOLUME.json             what makes a cluster of it
+///     clusters/VOLUME.json             the metadata of the volume's cluster
 ///     VOLUME/points/LSN.json           a restore point
 ///     VOLUME/gN/manifest-LSN           a group's layers at that restore point
 ///     VOLUME/gN/layer-NUMBER           a layer, as on a storage node's disk
 ///
-/// An object is written after those that it names, and removed before them.
+/// An object is written after those that it refers to, and removed before them.
 package struct BackupCatalog: Sendable {
     package let store: any ObjectStore
 
@@ -54,7 +53,7 @@ package struct BackupCatalog: Sendable {
 
     // MARK: - Volumes
 
-    /// Those that there is something of.
+    /// The volumes that have any objects in the store.
     package func volumes() throws -> [VolumeID] {
         try store.list("clusters/").compactMap { name in
             VolumeID(text: String(name.dropFirst("clusters/".count).dropLast(".json".count)))
@@ -66,10 +65,10 @@ package struct BackupCatalog: Sendable {
     package func note(of volume: VolumeID) throws -> ClusterNote? { try read(Self.name(volume)) }
     package func save(_ note: ClusterNote, of volume: VolumeID) throws { try write(note, to: Self.name(volume)) }
 
-    /// Who backs it up; nil: there is nothing of it.
+    /// The region that backs the volume up; nil if the store has nothing of the volume.
     func owner(of volume: VolumeID) throws -> String? { try note(of: volume)?.region }
 
-    /// Of its restore points, ascending.
+    /// The LSNs of the volume's restore points, ascending.
     func lsns(of volume: VolumeID) throws -> [UInt64] {
         try store.list("\(volume)/points/").compactMap { name in
             name.split(separator: "/").last.flatMap { UInt64($0.prefix(16), radix: 16) }
@@ -111,12 +110,12 @@ package struct BackupCatalog: Sendable {
         try store.put(Self.name(volume, group, manifest: manifest), Data(buffer: segment.encoded))
     }
 
-    /// Removes restore points of a volume, and what only they needed. Nobody backs the volume up meanwhile.
+    /// Removes restore points and the objects that only they needed. No backup of the volume may run concurrently.
     ///
     /// - Parameters:
-    ///   - points: all of them, ascending; then those that stay, also if not all others can be removed
-    ///   - unfinished: stays as well
-    ///   - choose: told all of them; gives the LSNs of those that stay
+    ///   - points: all restore points, ascending; on return, those to keep, even if removing the others fails
+    ///   - unfinished: its objects are kept too
+    ///   - choose: given all restore points, returns the LSNs of those to keep
     package func expire(
         _ points: inout [RestorePoint], sparing unfinished: UnfinishedBackup = UnfinishedBackup(), of volume: VolumeID,
         keeping choose: ([RestorePoint]) throws -> Set<UInt64>
@@ -126,10 +125,10 @@ package struct BackupCatalog: Sendable {
         try removeAll(but: points, and: unfinished, of: volume)
     }
 
-    /// Removes a volume's restore points but for some, and all that neither these nor the next backup needs. Nobody backs the volume up
-    /// meanwhile.
+    /// Removes all restore points except `points`, and every object that neither these nor the next backup needs. No
+    /// backup of the volume may run concurrently.
     ///
-    /// - Parameter points: without any, and without an unfinished backup, nothing is left of the volume
+    /// - Parameter points: if empty, and there is no unfinished backup, nothing is left of the volume
     package func removeAll(
         but points: [RestorePoint], and unfinished: UnfinishedBackup = UnfinishedBackup(), of volume: VolumeID
     ) throws {
@@ -144,13 +143,13 @@ package struct BackupCatalog: Sendable {
         for (group, segment) in unfinished.segments { need(segment, of: group) }
         for entry in points.flatMap(\.groups) + unfinished.groups.values {
             let group = GroupID(entry.group)
-            // Groups at rest have the same one in many restore points.
+            // An idle group shares one manifest across many restore points.
             guard needed.insert(Self.name(volume, group, manifest: entry.manifest)).inserted else { continue }
             need(try segment(volume, group, manifest: entry.manifest), of: group)
         }
         // Manifests before layers.
         for name in try store.list("\(volume)/g").reversed() where !needed.contains(name) { try store.remove(name) }
-        // The last, for `volumes` goes by it: what a removal that was interrupted has left is found.
+        // The note goes last: `volumes` lists the notes, so the remains of an interrupted removal can still be found.
         if needed.isEmpty { try store.remove(Self.name(volume)) }
     }
 }

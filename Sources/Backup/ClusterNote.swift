@@ -2,7 +2,7 @@
 
 package import Keyring
 
-/// What makes a cluster of a volume. There is no secret in it that the region's key ring does not seal.
+/// The metadata needed to create a cluster from a volume. Every secret in it is sealed by the region's key ring.
 package struct ClusterNote: Codable, Sendable, Equatable {
     package var cluster: String
     package var engine: String
@@ -12,7 +12,7 @@ package struct ClusterNote: Codable, Sendable, Equatable {
     package var dataKey: WrappedKey
     package var chunkBytes: UInt64
     package var settings: [String: String]
-    /// Whoever backs it up: another name at each start of a region.
+    /// Identifies the region that backs the volume up. Changes at each start of the region.
     package var region: String
 
     package init(

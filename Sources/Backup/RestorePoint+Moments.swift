@@ -3,23 +3,24 @@
 package import LayerCore
 package import VolumeModel
 
-/// Which moment is which place in the log. Times are microseconds since 1970, and the log has one a second at the most.
+/// Maps times to LSNs. Times are microseconds since 1970, and the log records at most one timestamp per second.
 extension RestorePoint {
     /// Whether a moment can be restored from it.
     package func holds(time moment: UInt64) -> Bool { fromTime <= moment && moment <= time }
 
-    /// The end of the newest state that has nothing of what came after a moment. Up to a second of what came before may be missing, but
-    /// nothing if the log was at rest by then.
+    /// The LSN of the newest state that contains no write made after `moment`. Up to a second of earlier writes may be
+    /// missing, or none if the log was idle by then.
     ///
-    /// - Parameter timeline: the volume's, from before `from` on
+    /// - Parameter timeline: the volume's, starting before `from`
     package func place(of moment: UInt64, in timeline: [TimelinePoint]) -> LSN {
         guard moment < time else { return LSN(lsn) }
         return max(timeline.place(of: moment, before: LSN(lsn)) ?? LSN(from), LSN(from))
     }
 
-    /// Where a history begins of which every LSN from `oldest` on can be read: with a batch, so that no write is cut in two.
+    /// The start of the restorable history, given that every LSN from `oldest` on is readable. It lies on a batch
+    /// boundary, so that no write is split.
     ///
-    /// - Returns: nil if no later time is known; else the LSN, and since when the log has been as long
+    /// - Returns: the LSN and the time by which the log had reached it; nil if the timeline ends before `oldest`
     package static func beginning(of oldest: LSN, in timeline: [TimelinePoint]) -> TimelinePoint? {
         guard let index = timeline.firstIndex(where: { $0.lsn >= oldest }) else { return nil }
         var found = timeline[index]
@@ -31,14 +32,15 @@ extension RestorePoint {
 }
 
 extension [TimelinePoint] {
-    /// The end of the newest state that has nothing of what came after a moment, as `RestorePoint.place` has it.
+    /// The LSN of the newest state that contains no write made after `moment`, as in `RestorePoint.place`.
     ///
-    /// - Parameter end: of the log; all times up to there are known
-    /// - Returns: nil if the moment is before all of them
+    /// - Parameter end: the end of the log; the timeline is complete up to there
+    /// - Returns: nil if `moment` precedes the timeline
     package func place(of moment: UInt64, before end: LSN) -> LSN? {
-        // A clock that has been put back shows some moments twice: the last time counts.
+        // If the clock was set back, some times occur twice: use the last occurrence.
         guard let index = lastIndex(where: { $0.microseconds <= moment }) else { return nil }
-        // All up to a point was written before its time, and the rest up to the next one within a second of it.
+        // The log up to a point was written before the point's time, and the log up to the next point within a second
+        // of that time.
         let isAtRest = moment - self[index].microseconds >= TimelinePoint.spacing
         let next = isAtRest ? index + 1 : index
         return Swift.min(next < count ? self[next].lsn : end, end)

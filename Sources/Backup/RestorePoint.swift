@@ -1,28 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A volume at one moment as the object store has it, with as much of its history as the storage nodes had then.
+/// A backup of a volume at one moment, with as much history as the storage nodes retained at the time.
 package struct RestorePoint: Codable, Sendable, Equatable {
     package struct Group: Codable, Sendable, Equatable {
         package var group: UInt32
-        /// Where its last part ended.
+        /// The LSN at which the group's last part ended.
         package var end: UInt64
-        /// The restore point that wrote its manifest: a group that nobody writes to keeps one.
+        /// The LSN of the restore point that wrote the group's manifest. An idle group keeps its manifest.
         package var manifest: UInt64
-        /// From here on it can be read at every LSN.
+        /// The group is readable at every LSN from here on.
         package var from: UInt64
-        /// Of its layers.
+        /// The total size of the group's layers.
         package var bytes: UInt64
     }
 
     /// Every LSN from `from` to `lsn`, both included, can be restored.
     package var from: UInt64
     package var lsn: UInt64
-    /// What was acknowledged up to `time` is in it, and every moment since `fromTime` can be restored; microseconds since 1970.
+    /// Includes all writes acknowledged up to `time`, and can restore every moment since `fromTime`. Both are
+    /// microseconds since 1970.
     package var fromTime: UInt64
     package var time: UInt64
-    /// The LSN of the volume's first restore point, before which it may not have been filled completely.
+    /// The LSN of the volume's first restore point, before which the volume may not have been filled completely.
     package var first: UInt64
-    /// Of the layers that it needs; others need them as well.
+    /// The total size of its layers, including those shared with other restore points.
     package var bytes: UInt64
     package var groups: [Group]
 }
@@ -30,8 +31,9 @@ package struct RestorePoint: Codable, Sendable, Equatable {
 extension RestorePoint {
     /// Which restore points are needed to restore any moment since `moment`.
     ///
-    /// Each holds some history, and the newest as much as any: so most of the older ones are superfluous a moment later. Goes back from
-    /// the newest, each time to the one that reaches back furthest without a gap, or over the gap to the next.
+    /// Each holds some history, and the newest as much as any, so most older ones soon become redundant. Walks back
+    /// from the newest, each time choosing the point that reaches back furthest without a gap, or else the newest
+    /// before the gap.
     ///
     /// - Parameters:
     ///   - points: ascending
@@ -51,7 +53,7 @@ extension RestorePoint {
         return needed
     }
 
-    /// Since when every moment can be restored, without a gap; microseconds since 1970.
+    /// The start of the gapless restore window, in microseconds since 1970.
     ///
     /// - Parameter points: ascending
     package static func earliest(_ points: [RestorePoint]) -> UInt64? {

@@ -2,15 +2,15 @@
 
 package import VolumeModel
 
-/// A restore point that somebody has named: it is kept until somebody removes it, also when its cluster is gone.
+/// A named restore point. It is kept until explicitly deleted, even after its cluster is gone.
 package struct Snapshot: Codable, Sendable, Equatable {
     package var name: String
     package var volume: String
-    /// The restore point's.
+    /// The LSN of the restore point.
     package var lsn: UInt64
-    /// What it has: the cluster as it was then; microseconds since 1970.
+    /// The time that the snapshot captures, in microseconds since 1970.
     package var time: UInt64
-    /// The same, if that is not all that the restore point has.
+    /// Equal to `time` if the snapshot is of a moment within the restore point; nil if it is of the point's end.
     package var moment: UInt64?
     package var bytes: UInt64
     package var cluster: ClusterNote
@@ -27,7 +27,7 @@ package struct Snapshot: Codable, Sendable, Equatable {
         self.cluster = cluster
     }
 
-    /// As AWS has it: a letter first, then letters, digits and single hyphens, none at the end.
+    /// AWS's rule: a letter first, then letters, digits and single hyphens, none at the end.
     package static func isName(_ text: String) -> Bool {
         text.utf8.count <= 63 && text.wholeMatch(of: /[a-z][a-z0-9]*(-[a-z0-9]+)*/) != nil
     }

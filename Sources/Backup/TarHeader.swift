@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What stands before a member of a tar archive: POSIX.1-2017, pax, "ustar Interchange Format" and "pax Extended Header".
+/// The header of a member of a tar archive: POSIX.1-2017, pax, "ustar Interchange Format" and "pax Extended Header".
 package struct TarHeader: Sendable {
     /// The raw value is the `typeflag`.
     package enum Kind: UInt8, Sendable {
@@ -16,14 +16,14 @@ package struct TarHeader: Sendable {
     /// Eleven octal digits.
     private static let sizeMax: UInt64 = 1 << 33 - 1
 
-    /// After the last member.
+    /// The end-of-archive marker.
     package static let end = [UInt8](repeating: 0, count: 2 * blockBytes)
 
     package var kind: Kind
     package var path: String
     package var mode: UInt32
     package var size: UInt64
-    /// What a link leads to.
+    /// The target of a link.
     package var target: String
 
     package init(_ kind: Kind, _ path: String, mode: UInt32 = 0o777, size: UInt64 = 0, target: String = "") {
@@ -34,12 +34,12 @@ package struct TarHeader: Sendable {
         self.target = target
     }
 
-    /// What follows so many bytes of content.
+    /// The padding that follows `size` bytes of content.
     package static func padding(after size: UInt64) -> [UInt8] {
         [UInt8](repeating: 0, count: (blockBytes - Int(size % UInt64(blockBytes))) % blockBytes)
     }
 
-    /// One block, after an extended header with what does not fit into it.
+    /// One block, preceded by an extended header for any fields that do not fit.
     ///
     /// - Parameter time: seconds since 1970
     package func bytes(time: UInt64) -> [UInt8] {
@@ -52,7 +52,7 @@ package struct TarHeader: Sendable {
         return extended.block(time: time) + records + Self.padding(after: extended.size) + block(time: time)
     }
 
-    /// It begins with its length, which counts its own digits.
+    /// A record begins with its length, which includes the digits of the length itself.
     private static func record(_ keyword: String, _ value: String) -> [UInt8] {
         let rest = " \(keyword)=\(value)\n".utf8
         let length = rest.count + "\(rest.count + "\(rest.count)".count)".count
@@ -70,14 +70,14 @@ package struct TarHeader: Sendable {
         }
         put(path, at: 0)
         put(UInt64(mode & 0o7777), at: 100, digits: 7)
-        // The owner and his group.
+        // uid and gid.
         for offset in [108, 116] { put(0, at: offset, digits: 7) }
         put(size > Self.sizeMax ? 0 : size, at: 124, digits: 11)
         put(time, at: 136, digits: 11)
         block[156] = kind.rawValue
         put(target, at: 157)
         put("ustar\000", at: 257)
-        // The checksum is of the block with blanks in its place.
+        // The checksum is computed with its own field set to spaces.
         put("        ", at: 148)
         put(block.reduce(0) { $0 + UInt64($1) }, at: 148, digits: 6)
         return block

@@ -13,21 +13,21 @@ package struct VolumeArchive: Sendable {
 
     private var view: VolumeView
     private let time: UInt64
-    /// What is still to come, the last one first; nil after the end.
+    /// The remaining items in reverse order; nil once the archive has ended.
     private var items: [Namespace.Item]?
     /// The file that is being read.
     private var open: (id: FileID, offset: UInt64, size: UInt64)?
     /// The first name of each file so far.
     private var names: [FileID: String] = [:]
 
-    /// - Parameter time: what all members are dated, seconds since 1970
+    /// - Parameter time: the modification time of all members, in seconds since 1970
     package init(_ view: VolumeView, time: UInt64) {
         self.view = view
         self.time = time
         items = view.namespace.items.reversed()
     }
 
-    /// Some megabytes at most; nil after the last ones. Blocks while storage nodes are asked.
+    /// The next piece, a few megabytes at most; nil at the end. Blocks on reads from the storage nodes.
     package mutating func next() throws -> [UInt8]? {
         var piece: [UInt8] = []
         while piece.count < Self.pieceBytes, items != nil {

@@ -9,27 +9,28 @@ internal import Synchronization
 package import VolumeDriver
 package import VolumeModel
 
-/// What a backup that has failed has sent, and no restore point names yet: the next one goes on from there.
+/// What a failed backup uploaded that no restore point refers to yet. The next backup resumes from it.
 package struct UnfinishedBackup: Sendable {
-    /// Those that are archived completely.
+    /// Groups that are fully archived.
     var groups: [GroupID: RestorePoint.Group] = [:]
-    /// Those that were being copied.
+    /// Groups that were partly copied.
     var segments: [GroupID: ArchivedSegment] = [:]
 
     package init() {}
 }
 
-/// Brings a volume to the object store, again and again: each time the layers that are not there yet.
+/// Backs a volume up incrementally: each backup uploads the layers that the object store lacks.
 ///
-/// A backup is to the storage nodes what a peer is that copies their segments (`SegmentCopy`), and what it keeps is what they keep
-/// (`ArchivedSegment`). As they retain a stretch of history in which every LSN can be read, so does each restore point.
+/// To the storage nodes, a backup looks like a peer that copies their segments (`SegmentCopy`), and it stores what they
+/// store (`ArchivedSegment`). Like the nodes, each restore point therefore retains a stretch of history in which every
+/// LSN can be read.
 ///
-/// Thread-safe: one call at a time does something, the others wait.
+/// Thread-safe: calls are serialized.
 package final class VolumeBackup: Sendable {
     private struct State {
-        /// Who backed the volume up last: ourselves, by the note that is beside the backups.
+        /// The region that last backed the volume up, according to the cluster note in the store. Normally this one.
         var owner: String?
-        /// Ascending; nil until they have been looked for.
+        /// Ascending; nil until loaded.
         var points: [RestorePoint]?
         var unfinished = UnfinishedBackup()
     }
@@ -44,8 +45,8 @@ package final class VolumeBackup: Sendable {
     private let state = Mutex(State())
 
     /// - Parameters:
-    ///   - staging: a directory for layers on their way; made when it is needed, and removed
-    ///   - historyBytes: of the log, that storage nodes retain
+    ///   - staging: a directory for layers awaiting upload; created on demand and removed afterwards
+    ///   - historyBytes: how much log the storage nodes retain
     package init(
         _ volume: VolumeID, dataKey: DataKey, to catalog: BackupCatalog, staging: String, historyBytes: UInt64
     ) {
@@ -56,14 +57,14 @@ package final class VolumeBackup: Sendable {
         self.staging = staging
     }
 
-    /// Makes a restore point of what the volume is now, unless the newest one is that already.
+    /// Creates a restore point of the volume's current state, unless the newest one is already current.
     ///
     /// - Parameters:
-    ///   - lsn: what somebody knows to be durable, and wants in it
-    ///   - claim: called before anything is written; throws if somebody else backs the volume up
-    ///   - progress: told the bytes that were sent so far
+    ///   - lsn: an LSN known to be durable, which the restore point must include
+    ///   - claim: called before anything is written; throws if another region backs the volume up
+    ///   - progress: called with the number of bytes uploaded so far
     /// - Returns: all restore points, ascending
-    /// - Throws: what was sent by then need not be sent again
+    /// - Throws: on failure; a retry skips what was already uploaded
     package func take(
         _ reader: VolumeReader, atLeast lsn: LSN = .zero, claim: () throws -> Void = {},
         progress: (UInt64) -> Void = { _ in }
@@ -82,27 +83,28 @@ package final class VolumeBackup: Sendable {
         }
     }
 
-    /// Removes restore points, and what only they needed.
+    /// Removes restore points and the objects that only they needed.
     ///
-    /// - Parameter choose: told all of them, ascending; gives the LSNs of those that stay
-    /// - Returns: those, ascending
+    /// - Parameter choose: given all restore points, ascending, returns the LSNs of those to keep
+    /// - Returns: the remaining restore points, ascending
     package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws -> [RestorePoint] {
         try state.withLock { state in
             var points = try points(&state)
-            // Also after a failure. Whoever finds others than these reads them anew, and forgets the unfinished backup.
+            // Even on failure: if the cache differs from the store, `points` reloads it and forgets the unfinished
+            // backup.
             defer { state.points = points }
             try catalog.expire(&points, sparing: state.unfinished, of: volume, keeping: choose)
             return points
         }
     }
 
-    /// All restore points, ascending. They are read if others are there than are known.
+    /// All restore points, ascending. Reloads them if the store no longer matches the cache.
     private func points(_ state: inout State) throws -> [RestorePoint] {
         let owner = try catalog.owner(of: volume)
         if let known = state.points, try owner == state.owner && known.map(\.lsn) == catalog.lsns(of: volume) {
             return known
         }
-        // Where the store was emptied, or is another one by now, as where a disk was not mounted, nothing is there that was sent.
+        // The store may have been emptied or replaced (an unmounted disk, for example), losing earlier uploads.
         let found = try catalog.points(of: volume)
         state = State(owner: owner, points: found)
         return found
@@ -113,17 +115,18 @@ package final class VolumeBackup: Sendable {
         _ state: inout State, _ progress: (UInt64) -> Void
     ) throws -> RestorePoint {
         let time = Date().microseconds
-        // The node that knew most then may be down now. And what comes after a volume has gone back would be mixed up with what has been.
+        // Never end below the last restore point. The node that was furthest ahead then may be down now, and if the
+        // volume was rolled back, its new history would be mixed up with the old.
         let tail = try Self.tail(reader, atLeast: max(lsn, LSN(last?.lsn ?? 0)))
         try claim()
         state.owner = try catalog.owner(of: volume)
         if var last, last.lsn == tail.lsn.value {
-            // Nothing has happened since. The clock may have been put back.
+            // No writes since the last restore point. The clock may have been set back.
             last.time = max(time, last.fromTime)
             try catalog.save(last, of: volume)
             return last
         }
-        // It may take hours: what the storage nodes merge meanwhile has to be readable there still.
+        // The upload may take hours. This LSN must stay readable while the storage nodes merge layers.
         let groups = try reader.holding(tail.lsn) {
             try archive(tail, after: last, reader, &state.unfinished, progress)
         }
@@ -140,7 +143,7 @@ package final class VolumeBackup: Sendable {
         let point = RestorePoint(
             from: begin.lsn.value, lsn: tail.lsn.value, fromTime: min(time, begin.microseconds), time: time,
             first: first, bytes: groups.reduce(0) { $0 + $1.bytes }, groups: groups)
-        // Whoever has claimed the volume or emptied the store meanwhile has not left what this one needs.
+        // If another region claimed the volume or the store was emptied meanwhile, this point's objects may be gone.
         guard try catalog.owner(of: volume) == state.owner else {
             throw ObjectStoreError("somebody else has changed the backups of \(volume)", remedy: "it is tried again")
         }
@@ -148,7 +151,7 @@ package final class VolumeBackup: Sendable {
         return point
     }
 
-    /// Sends what is not there yet of each group.
+    /// Uploads the missing layers of each group.
     private func archive(
         _ tail: VolumeTail, after last: RestorePoint?, _ reader: VolumeReader, _ unfinished: inout UnfinishedBackup,
         _ progress: (UInt64) -> Void
@@ -165,7 +168,7 @@ package final class VolumeBackup: Sendable {
                 groups.append(before)
                 continue
             }
-            // Only what has no manifest yet stays in memory: a volume may have thousands of groups.
+            // Only segments without a manifest stay in memory: a volume may have thousands of groups.
             var segment =
                 try unfinished.segments.removeValue(forKey: group)
                 ?? before.map { try catalog.segment(volume, group, manifest: $0.manifest) }
@@ -189,8 +192,9 @@ package final class VolumeBackup: Sendable {
         return groups
     }
 
-    /// Storage nodes collect what was dropped in a group at rest some time after it has left their history. So such a group is copied
-    /// again whenever it has rested twice as long, which sends no more than its manifest if nothing has changed.
+    /// Storage nodes garbage-collect an idle group's dropped data some time after it leaves their history. Such a group
+    /// is therefore copied again whenever its idle period has doubled. If nothing has changed, only its manifest is
+    /// uploaded.
     private func isLookedAtAgain(_ group: RestorePoint.Group, at lsn: LSN) -> Bool {
         let rest = (then: group.manifest - min(group.manifest, group.end), now: lsn.value - min(lsn.value, group.end))
         return rest.now / 2 >= max(rest.then, historyBytes)
@@ -237,8 +241,8 @@ package final class VolumeBackup: Sendable {
                     return bytes
                 }
             } catch {
-                // A node gives a copy up when it is not asked for long, as while a large layer is on a slow line. What has been sent by
-                // then need not be sent again.
+                // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry
+                // skips the layers already uploaded.
                 failures += 1
                 guard failures < Self.attempts else { throw error }
             }

@@ -12,12 +12,12 @@ internal import ObjectStore
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Which state of which volume a new one is filled with.
+/// The source volume and the state of it to restore into a new volume.
 package struct RestoreOrder: Codable, Hashable, Sendable {
     /// The object store's address.
     package var store: String
     package var volume: String
-    /// The restore point's LSN, which is also the state that is wanted unless there is a `time`.
+    /// The restore point's LSN, which is also the LSN to restore unless `time` is set.
     package var point: UInt64
     /// Microseconds since 1970.
     package var time: UInt64?
@@ -36,8 +36,8 @@ package struct RestoreOrder: Codable, Hashable, Sendable {
 
 /// Writes the files of a volume, as they were at one LSN, into a directory.
 ///
-/// Where the directory is the root of a new volume and this program runs under the shim, the volume is filled with them: as `initdb`
-/// fills one. The engine then recovers there, as from any prefix of its log.
+/// If the directory is the root of a new volume and this program runs under the shim, the volume is filled with them,
+/// as it would be by `initdb`. The engine then recovers there, as from any prefix of its log.
 package struct VolumeRestore {
     private static let readBlocks: UInt64 = 128
 
@@ -48,7 +48,7 @@ package struct VolumeRestore {
     private let staging: String
     private let cache = ChunkCache(bytesMax: 64 << 20)
 
-    /// - Parameter staging: a directory for the layers; made, and removed in the end
+    /// - Parameter staging: a directory for the layers; created here and removed afterwards
     package init(_ order: RestoreOrder, keys: any KeyProvider, environment: [String: String], staging: String) throws {
         guard let volume = VolumeID(text: order.volume) else {
             throw ObjectStoreError("there is no volume `\(order.volume)`", remedy: "see `borealis backup list`")
@@ -62,8 +62,9 @@ package struct VolumeRestore {
 
     /// - Parameters:
     ///   - root: an empty directory
-    ///   - owner: account that the files are written as, so that no link of its leads to a file of ours; -1 keeps the caller's
-    ///   - progress: told a sentence now and then
+    ///   - owner: the account to write files as, so that its links cannot redirect writes to our files; -1 keeps the
+    ///     caller's
+    ///   - progress: called periodically with a status message
     package func run(into root: String, owner: (uid: Int32, gid: Int32), progress: (String) -> Void) throws {
         defer { try? FileManager.default.removeItem(atPath: staging) }
         guard let point = try catalog.point(order.point, of: volume) else {
@@ -120,7 +121,7 @@ package struct VolumeRestore {
         var written: UInt64 = 0
         var names: [FileID: String] = [:]
         var last: String?
-        /// Only names are made and looked up with the owner's rights: the layers are not his.
+        /// Only path operations run with the owner's permissions: the layers belong to our account.
         @discardableResult
         func perform(_ action: String, _ path: String, _ call: () -> Int32) throws -> Int32 {
             try asAccount(owner) {
@@ -157,7 +158,7 @@ package struct VolumeRestore {
         guard fsync(fd) == 0 else { throw failure("sync", last) }
     }
 
-    /// - Returns: how many bytes it has that are not zeros
+    /// - Returns: the number of bytes written, which excludes holes
     private func write(
         _ id: FileID, of namespace: Namespace, at lsn: LSN, _ stores: [GroupID: LayerStore], to fd: Int32,
         _ path: String
@@ -181,7 +182,7 @@ package struct VolumeRestore {
                 guard run.readableBytes > 0, content == nil || index == blocks.count - 1 else { continue }
                 let after = (block + UInt64(index) + (content == nil ? 0 : 1)) * UInt64(BX_BLOCK)
                 let start = after - UInt64(run.readableBytes)
-                // The last block is a whole one wherever the file ends.
+                // The last block is full-sized even if the file ends within it.
                 let count = min(UInt64(run.readableBytes), file.size - start)
                 try run.withUnsafeReadableBytes { bytes in
                     try write(UnsafeRawBufferPointer(rebasing: bytes[..<Int(count)]), to: fd, at: start, path)

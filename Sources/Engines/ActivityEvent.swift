@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a client has done: an entry of an activity stream's `databaseActivityEventList`.
+/// One client action: an entry of an activity stream's `databaseActivityEventList`.
 ///
 /// The fields are those of
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/DBActivityStreams.AuditLog.databaseActivityEventList.html>.
 struct ActivityEvent {
-    /// Longer texts are cut: a statement may have a gigabyte, and a record of Kinesis has one megabyte.
+    /// Longer text is truncated: a statement can be a gigabyte long, but a Kinesis record holds one megabyte.
     static let textBytesMax = 64 << 10
 
-    /// Of PostgreSQL `READ`, `WRITE`, `DDL` and so on, of MariaDB always `MAIN`.
+    /// `READ`, `WRITE`, `DDL` and so on for PostgreSQL; always `MAIN` for MariaDB.
     var kind = "MISC"
     var command = ""
     var text: String?
-    /// As `2026-12-20 14:03:00.123+00`.
+    /// Formatted as `2026-12-20 14:03:00.123+00`.
     var time = ""
     var database: String?
     var user: String?
@@ -26,7 +26,7 @@ struct ActivityEvent {
     var objectType: String?
     var objectName: String?
     var parameters: [String]?
-    /// Nil: the engine does not say.
+    /// Nil if the engine does not report it.
     var rows: Int?
     var exitCode: String?
     var error: String?
@@ -42,11 +42,12 @@ struct ActivityServer {
     var dbProtocol: String
 }
 
-/// Events as JSON, on their way to a stream. Written without an encoder, which would take longer than a short statement.
+/// Events serialized as JSON for a stream. Written by hand, because an encoder would take longer than a short
+/// statement.
 package struct ActivityText: Sendable {
-    /// Objects with a comma between them.
+    /// Comma-separated JSON objects.
     package private(set) var events: [UInt8] = []
-    /// What the engine has to say to its operator: lines for its log.
+    /// Ordinary engine messages, destined for the engine's log.
     package private(set) var messages: [UInt8] = []
 
     package init() {}
@@ -67,7 +68,7 @@ package struct ActivityText: Sendable {
         add("command", event.command)
         add("commandText", event.text)
         add("logTime", event.time)
-        // The engines tell when something was done, not when it began.
+        // The engines report when an action finished, not when it began.
         add("startTime", nil as String?)
         add("databaseName", event.database)
         add("dbUserName", event.user)
@@ -125,7 +126,7 @@ package struct ActivityText: Sendable {
         var rest = ActivityEvent.textBytesMax
         for byte in value.utf8 {
             rest -= 1
-            // Not within a character.
+            // Truncate only at a character boundary.
             if rest < 0, byte & 0xC0 != 0x80 { break }
             switch byte {
             case 34, 92: events += [92, byte]

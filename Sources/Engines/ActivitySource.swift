@@ -3,30 +3,30 @@
 package import Foundation
 internal import Glibc
 
-/// Where an engine tells what its clients do, while its cluster has an activity stream.
+/// Where an engine records client activity while its cluster has an activity stream.
 package struct ActivitySource: Sendable {
-    /// The engine appends to it and never shortens it. A record is a line, with the lines behind it that begin with a tab.
+    /// The engine only appends to this file. A record is a line plus any following lines that begin with a tab.
     package var path: String
-    /// Where lines go that are no activity.
+    /// The log for lines that are not client activity.
     package var log: String
     package var reader: any ActivityReader
 }
 
-/// Understands an engine's records. A value of its own for each run of an engine: it remembers who is connected.
+/// Parses an engine's activity records. It tracks connected sessions, so each run of the engine needs a new reader.
 package protocol ActivityReader: Sendable {
-    /// - Parameter record: without the end of its last line
+    /// - Parameter record: without its final newline
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText)
-    /// The engine has written nothing more for a moment: what the last record said is complete.
+    /// Called when the engine has been quiet for a moment, so the last record can be considered complete.
     mutating func finish(into text: inout ActivityText)
-    /// How much of what it has read last is in no event yet, because more about it may follow.
+    /// The number of trailing bytes read but not yet emitted as an event, because related records may follow.
     var waitingBytes: Int { get }
 }
 
-/// Of whom a stream's records speak: `DbClusterResourceId` and `DbiResourceId`.
+/// The cluster and instance that a stream's records belong to: `DbClusterResourceId` and `DbiResourceId`.
 package struct ActivityIdentity: Sendable, Equatable {
-    /// The setting by which the control plane has an engine watched. No engine is told of it.
+    /// The setting with which the control plane enables auditing. It is never passed to the engine.
     package static let setting = "rds.activity_stream"
-    /// Why nobody else gives it.
+    /// Why users may not set it.
     static let reason = "`aws rds start-activity-stream` starts a stream"
 
     package let cluster: String
@@ -48,15 +48,15 @@ package struct ActivityIdentity: Sendable, Equatable {
 }
 
 extension EngineSettings {
-    /// Nil: what clients do is nobody's business.
+    /// Nil if there is no activity stream.
     package var activity: ActivityIdentity? { overrides[ActivityIdentity.setting].flatMap { ActivityIdentity($0) } }
 
-    /// Where the engine itself writes it down.
+    /// The file to which the engine writes its activity records.
     var activityFile: String { "\(directory)/activity.log" }
 }
 
 extension EngineKind {
-    /// What has to be installed for an engine with these programs to tell what its clients do; nil: it is.
+    /// The audit library that must be installed for these binaries to report activity; nil if it is present.
     package func missingAuditLibrary(binaries: String) -> String? {
         let name = self == .postgres ? "pgaudit.so" : "server_audit.so"
         let base = (binaries as NSString).deletingLastPathComponent
@@ -66,7 +66,7 @@ extension EngineKind {
     }
 }
 
-/// Some of an instance's activity: a `DatabaseActivityMonitoringRecord`, gzipped.
+/// A batch of an instance's activity: a `DatabaseActivityMonitoringRecord`, gzipped.
 package struct ActivityBatch: Codable, Sendable {
     package var name: String
     package var data: Data

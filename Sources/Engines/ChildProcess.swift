@@ -15,13 +15,13 @@ package struct Launch: Sendable {
     package var account: EngineAccount?
     /// stdout and stderr are appended to this file, which with an `account` must not be a link; nil inherits both.
     package var outputFile: String?
-    /// A descriptor of this process that the program has as well, under the same number.
+    /// A descriptor of this process that the child inherits under the same number.
     package var keptDescriptor: Int32?
     /// SIGKILL when the *thread* that spawned it ends: spawn from one that waits for it.
     package var diesWithParent = true
     /// Out of reach of the terminal's ^C.
     package var newSession = true
-    /// `SCHED_BATCH` (sched(7)): what wakes up waits for its turn, and interrupts nobody who runs.
+    /// `SCHED_BATCH` (sched(7)): on waking, the process does not preempt running ones.
     package var isBatch = false
 
     package init(path: String, arguments: [String] = [], environment: [String: String] = [:]) {
@@ -47,7 +47,7 @@ package final class ChildProcess: Sendable {
     }
 
     package let pid: Int32
-    /// Nil while it runs. Guards `signal` against a process id that was already given away again.
+    /// Nil while the process runs. Guards `signal` against process id reuse.
     private let ended = Mutex<Exit?>(nil)
 
     private init(pid: pid_t) { self.pid = pid }
@@ -73,8 +73,8 @@ package final class ChildProcess: Sendable {
         return ChildProcess(pid: pid)
     }
 
-    /// Has this process go on as another program, with its process id, environment and output. Its threads end, and what was to die with
-    /// them.
+    /// Replaces this process with another program (exec), keeping its process id, environment and output. Its threads
+    /// end, and so do the children that were set to die with them.
     package static func become(_ path: String, arguments: [String]) throws -> Never {
         closeDescriptorsOnExec()
         withCStrings([path] + arguments) { _ = execv(path, $0) }
@@ -95,7 +95,7 @@ package final class ChildProcess: Sendable {
         return fd
     }
 
-    /// Marks every descriptor of this process, so that a program inherits none but what it is given.
+    /// Marks every descriptor close-on-exec, so that a child inherits only those passed explicitly.
     ///
     /// NIO does not mark its sockets: an engine that outlives a storage process would keep that process's port.
     private static func closeDescriptorsOnExec() {
@@ -126,14 +126,14 @@ package final class ChildProcess: Sendable {
         while true {
             if let exit = ended.withLock({ $0 }) { return exit }
             var info = siginfo_t()
-            // Looks without reaping, so that the process id stays ours until the lock is held.
+            // Wait without reaping, so that the process id cannot be reused before the lock is held.
             let found = waitid(P_PID, id_t(pid), &info, WEXITED | WNOWAIT)
             if found != 0 && errno == EINTR { continue }
             return ended.withLock { reap(&$0) }
         }
     }
 
-    /// How it ended, or nil while it runs. Does not block.
+    /// The exit status, or nil while the process runs. Does not block.
     package func poll() -> Exit? {
         ended.withLock { exit in
             if let exit { return exit }

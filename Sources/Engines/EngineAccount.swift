@@ -16,9 +16,9 @@ package struct EngineAccount: Codable, Hashable, Sendable {
         self.gid = gid
     }
 
-    /// The one with this name in the machine's list.
+    /// Looks the account up in the system's user database.
     ///
-    /// - Parameter engine: whose package may make it
+    /// - Parameter engine: the engine whose package may create the account
     package init(named name: String, for engine: EngineKind) throws {
         self.init(name: name, uid: -1, gid: -1)
         guard bx_user_ids(name, &uid, &gid) == 0 else {
@@ -33,7 +33,7 @@ package struct EngineAccount: Codable, Hashable, Sendable {
         }
     }
 
-    /// Whose a directory is; nil if it is the caller's own, or not there.
+    /// The owner of a directory; nil if that is the caller or the directory does not exist.
     package init?(owning directory: String) {
         var status = stat()
         guard lstat(directory, &status) == 0, status.st_uid != geteuid(), let uid = Int32(exactly: status.st_uid),
@@ -42,7 +42,7 @@ package struct EngineAccount: Codable, Hashable, Sendable {
         self.init(name: "\(uid)", uid: uid, gid: gid)
     }
 
-    /// What an engine calls the account of this process: the shim has a name for one that has none.
+    /// The name under which an engine sees this process's account. The shim supplies one if the account has none.
     static var nameOfProcess: String {
         var (entry, buffer) = (passwd(), [CChar](repeating: 0, count: 4096))
         return buffer.withUnsafeMutableBufferPointer { buffer in
@@ -68,8 +68,8 @@ package struct EngineAccount: Codable, Hashable, Sendable {
 }
 
 extension EngineAccount? {
-    /// Runs `body` with the account's rights to files, which include those to what `/proc` has of its processes. Root in a container
-    /// lacks these (`CAP_SYS_PTRACE`). It does not nest.
+    /// Runs `body` with the account's file permissions. These give access to its processes in `/proc`, which root in a
+    /// container lacks (`CAP_SYS_PTRACE`). Calls do not nest.
     func withRights<T>(_ body: () -> T) -> T {
         guard let self else { return body() }
         bx_files_as(self.uid, self.gid)

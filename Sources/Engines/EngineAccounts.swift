@@ -4,20 +4,21 @@ internal import Glibc
 
 /// Which accounts the engines of a machine run under.
 ///
-/// Whoever administers a cluster can do all that its engine's account can: PostgreSQL runs programs for him. So each cluster has an account
-/// of its own, and Linux keeps him from the files, the memory and the processes of all others. It is a number, which no list of the
-/// machine's has; the shim answers programs that ask for its name (`Shim/account.c`).
+/// A cluster's administrator can do anything that the engine's account can, because PostgreSQL runs programs on
+/// request. Each cluster therefore has its own account, and Linux isolates it from the files, memory and processes of
+/// other clusters. The account is a numeric id with no entry in the user database; the shim answers programs that ask
+/// for its name (`Shim/account.c`).
 package enum EngineAccounts: Equatable, Sendable {
     case oneEach
-    /// Nil: the caller's own.
+    /// Nil means the caller's account.
     case shared(EngineAccount?)
 
-    /// What clusters' numbers are drawn from. Nobody gives these out: systemd.io/UIDS-GIDS.
+    /// The range of per-cluster account ids. It is otherwise unallocated: systemd.io/UIDS-GIDS.
     package static let numbers: ClosedRange<Int32> = 0x7000_0000...0x7FFD_FFFF
 
-    /// One each, unless that cannot be, or one is asked for.
+    /// Chooses one account per cluster, unless that is impossible or a shared account is requested.
     ///
-    /// - Parameter requested: the name of an account for all
+    /// - Parameter requested: the name of the shared account
     package init(requested: String?, for engine: EngineKind) throws {
         if getuid() != 0 {
             guard requested == nil || requested == getpwuid(getuid()).map({ String(cString: $0.pointee.pw_name) })
@@ -35,7 +36,7 @@ package enum EngineAccounts: Equatable, Sendable {
         }
     }
 
-    /// A cluster's; nil: the caller's own.
+    /// A cluster's account; nil means the caller's.
     ///
     /// - Parameter number: one of `numbers`
     package func account(_ number: Int32) -> EngineAccount? {
@@ -45,8 +46,8 @@ package enum EngineAccounts: Equatable, Sendable {
         }
     }
 
-    /// Whether a user namespace has all `numbers`; a container's may have 65,536 only. Lines of a map are a first id, what that is outside, and
-    /// a count: user_namespaces(7).
+    /// Whether a user namespace maps all of `numbers`; a container may map only 65,536 ids. Each line of a map has the
+    /// first id inside, the first id outside, and a count: user_namespaces(7).
     package static func covers(_ map: String) -> Bool {
         map.split(separator: "\n").contains { line in
             let fields = line.split(separator: " ").compactMap { Int($0) }

@@ -15,7 +15,7 @@ extension EngineAdapter {
         if fchmod(fd, 0o700) != 0 { throw failure("set the mode of \(path)") }
     }
 
-    /// Where the shim finds `EngineSettings.guests` for each connection; nil: there are none.
+    /// The file from which the shim reads `EngineSettings.guests` for each connection; nil if that is not set.
     package var guestList: String? { settings.guests.map { _ in "\(settings.directory)/guests" } }
 
     package func writeGuestList() throws {
@@ -23,7 +23,7 @@ extension EngineAdapter {
         try writeOwn(guests.map { "\($0)\n" }.joined(), to: guestList)
     }
 
-    /// The engine's account may have put a link to a directory of root's in its place, which is refused.
+    /// Refuses symlinks: the engine's account may have replaced the directory with a link to one owned by root.
     private func openDirectory(_ path: String) throws -> Int32 {
         let fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
         guard fd >= 0 else { throw failure("open the directory \(path)") }
@@ -49,7 +49,7 @@ extension EngineAdapter {
         guard renameat(directory, temporary, directory, name) == 0 else { throw failure("write \(path)") }
     }
 
-    /// Makes a link, in the place of an older one.
+    /// Creates a symlink, replacing any existing one.
     func linkOwn(_ target: String, from path: String) throws {
         let directory = try openDirectory((path as NSString).deletingLastPathComponent)
         defer { close(directory) }
@@ -58,7 +58,7 @@ extension EngineAdapter {
         guard symlinkat(target, directory, name) == 0 else { throw failure("make the link \(path)") }
     }
 
-    /// Where the engine has its own copies of its certificate, its key and the authority's certificate.
+    /// The paths of the engine's own copies of its certificate, its key and the authority's certificate.
     var ownIdentity: EngineSettings.Identity? {
         settings.identity.map { identity in
             EngineSettings.Identity(
@@ -67,7 +67,7 @@ extension EngineAdapter {
         }
     }
 
-    /// Makes these copies.
+    /// Creates the copies named by `ownIdentity`.
     func copyIdentity() throws -> EngineSettings.Identity? {
         guard let identity = settings.identity, let own = ownIdentity else { return nil }
         for (source, copy) in zip(identity.files, own.files) {
@@ -82,9 +82,9 @@ extension EngineAdapter {
     /// The certificate that a writer of another region is checked against.
     var sourceAuthority: String { "\(settings.directory)/source.pem" }
 
-    /// Writes it down, if there is such a writer.
+    /// Writes `sourceAuthority` if the source is in another region.
     ///
-    /// - Returns: whether there is
+    /// - Returns: whether the file was written
     @discardableResult
     func copySourceAuthority() throws -> Bool {
         guard let authority = settings.replication?.source?.authority else { return false }

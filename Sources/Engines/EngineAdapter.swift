@@ -3,7 +3,7 @@
 internal import Foundation
 internal import Glibc
 
-/// What an engine of one instance needs to know that is not in its volume.
+/// The configuration of an instance's engine that is not stored in its volume.
 package struct EngineSettings: Codable, Hashable, Sendable {
     package var engine: EngineKind
     /// The directory of the engine's programs.
@@ -16,28 +16,29 @@ package struct EngineSettings: Codable, Hashable, Sendable {
     package var port: Int
     package var superuser: String
     package var password: String
-    /// Settings that somebody asked for with `--set`.
+    /// User settings given with `--set`.
     package var overrides: [String: String]
-    /// Addresses beside `host` that it listens on.
+    /// Addresses to listen on besides `host`.
     package var otherHosts: [String]?
-    /// The addresses of the region's machines, from which its endpoints lead clients here, and other instances replicate over TLS; nil: all
-    /// of them are on this one.
+    /// The addresses of the region's machines, from which endpoints forward clients and other instances replicate over
+    /// TLS. Nil in a single-machine region.
     package var machines: [String]?
-    /// Who may connect to `host` itself, where that is a machine's: ranges as `10.0.0.0/8`. Nil: it is on loopback.
+    /// The ranges, such as `10.0.0.0/8`, that may connect directly to `host`. Nil if `host` is a loopback address.
     package var guests: [String]?
     /// The instance's name.
     package var name: String?
-    /// What it shows to clients that want TLS; nil: they cannot have it.
+    /// The engine's TLS identity; nil if TLS is unavailable.
     package var identity: Identity?
-    /// Its part in its cluster; nil: it is alone and nobody replicates from it.
+    /// The instance's role in its cluster; nil if it is standalone, with no replicas.
     package var replication: ReplicationSettings?
-    /// Whether a commit wakes several storage processes, so that few large ones cost less than many small ones; nil: no.
+    /// Whether a commit wakes several storage processes, so that a few large batches cost less than many small ones.
+    /// Nil means false.
     package var gathersCommits: Bool?
-    /// Whether endpoints bring it clients of other machines; nil: they do not.
+    /// Whether endpoints route clients from other machines to the engine. Nil means false.
     package var isPublic: Bool?
-    /// Who logs in with IAM tokens; nil: nobody.
+    /// Who may log in with IAM tokens; nil if token login is off.
     package var logins: TokenLogins?
-    /// Who checks these for the engine: whoever runs it says so. Nil: nobody, and no token lets anybody in.
+    /// Verifies tokens for the engine. Set by the instance runner. If nil, all tokens are rejected.
     package var verifier: TokenVerifier?
 
     package init(
@@ -61,7 +62,7 @@ extension EngineSettings {
     package struct Identity: Codable, Hashable, Sendable {
         package var certificate: String
         package var key: String
-        /// Whose certificates the other instances of its cluster show; nil: they are not asked for any.
+        /// The CA of the cluster's other instances; nil if their certificates are not checked.
         package var authority: String?
 
         package init(certificate: String, key: String, authority: String?) {
@@ -73,13 +74,13 @@ extension EngineSettings {
         package var files: [String] { [certificate, key] + (authority.map { [$0] } ?? []) }
     }
 
-    /// Where an engine with this local directory gets the clients of endpoints: see `borealis_client.h`.
+    /// Where an engine with this local directory receives client connections from endpoints: see `borealis_client.h`.
     package static func mailbox(in directory: String) -> String { "\(directory)/run/clients" }
 
     /// Every address that it listens on, its own first.
     var hosts: [String] { [host] + (otherHosts ?? []) }
 
-    /// `user:password` as a URL has it.
+    /// `user:password`, encoded for a URL.
     var credentials: String { "\(Self.encoded(superuser)):\(Self.encoded(password))" }
 
     /// RFC 3986: everything but unreserved characters is percent-encoded.
@@ -102,79 +103,80 @@ package struct EngineMount: Sendable {
     }
 }
 
-/// What an engine answers to a client that knocks.
+/// The result of probing an engine.
 package enum EngineReadiness: Sendable, Equatable {
     /// Connections are accepted.
     case ready
-    /// It answers, but recovers, starts or stops.
+    /// The engine responds, but is recovering, starting or stopping.
     case notYet(String)
-    /// Nobody answers.
+    /// The engine does not respond.
     case silent(String)
 }
 
-/// Everything that is particular to one database engine. Nothing below it knows one from another.
+/// Everything specific to one database engine. The layers below are engine-agnostic.
 ///
-/// An adapter describes; whoever runs the instance spawns, watches and kills. All calls block for milliseconds at most,
-/// bar `readiness`, which is bounded by its time limit.
+/// An adapter only describes processes; the instance runner spawns, monitors and kills them. All calls block for
+/// milliseconds at most, except `readiness`, which is bounded by its timeout.
 package protocol EngineAdapter: Sendable {
     var settings: EngineSettings { get }
     /// fnmatch(3) patterns of file names that stay local: they are never shipped and may be lost.
     var localNames: [String] { get }
-    /// fnmatch(3) patterns of paths within the volume whose blocks a size cap of the cache leaves alone: logs that are read
-    /// once more at most, and go as a whole soon.
+    /// fnmatch(3) patterns of paths within the volume whose blocks the cache's size cap does not evict: logs that are
+    /// read at most once more and soon deleted whole.
     var logPaths: [String] { get }
-    /// Extended fnmatch(3) patterns of the files of which a reader has the same pages as its writer: 8 KiB each, beginning with their LSN.
-    /// Nil if readers replay rows.
+    /// Extended fnmatch(3) patterns of the files whose pages are identical on a reader and its writer: 8 KiB each,
+    /// beginning with their LSN. Nil if readers replay rows.
     var replayedPaths: [String]? { get }
-    /// Directories in `settings.directory` that rows get into, and that may be emptied while no engine runs.
+    /// Directories in `settings.directory` that may contain row data, and can be emptied while no engine runs.
     var scratchDirectories: [String] { get }
     /// The engine's data directory within the volume's root.
     var dataDirectory: String { get }
-    /// Where the running engine's messages go, and those of the program that fills a volume.
+    /// The logs of the running engine and of the program that fills a volume.
     var logFile: String { get }
     var creationLogFile: String { get }
 
-    /// Where an engine that was launched with these settings tells what its clients do; nil: it does not.
+    /// Where an engine launched with these settings records client activity; nil if it records none.
     var activity: ActivitySource? { get }
 
-    /// Makes the local directory and writes the configuration into it. Repeatable; run before each start.
+    /// Creates the local directory and writes the configuration into it. Idempotent; run before each start.
     func prepare() throws
     /// The program that fills an empty volume. Exit code 0 means that all of it is synced.
     func creation(_ mount: EngineMount) throws -> Launch
-    /// The program that takes over a volume which was filled from a backup: recovers it, gives the administrator the password that he has
-    /// by `settings`, whatever he had then, and shuts down. Exit code 0 means that all of it is synced. One that serves (`readiness`)
-    /// has failed, and does not end by itself.
+    /// The program that adopts a volume filled from a backup: it runs recovery, resets the administrator's password to
+    /// the one in `settings`, and shuts down. Exit code 0 means that everything is synced. If it starts serving
+    /// (`readiness`), it has failed and will not exit by itself.
     func adoption(_ mount: EngineMount) throws -> Launch
     /// The program to start on a filled volume.
     func launch(_ mount: EngineMount) -> Launch
-    /// Removes what a killed engine leaves beside its data: the files by which it keeps others off, and shared memory. No
-    /// engine of the instance runs.
+    /// Removes the lock files and shared memory left by a killed engine. The instance's engine must not be running.
     func removeLeftovers(root: String)
-    /// Whether clients would be served, found out as they do: by knocking.
+    /// Probes the engine as a client would, to see whether it accepts connections.
     func readiness(root: String, timeoutMilliseconds: Int) -> EngineReadiness
-    /// What was changed in the running engine so that it acknowledges commits too early; nil: nothing, or it does not answer.
+    /// Describes a runtime change that makes the engine acknowledge commits before they are durable. Nil if there is
+    /// none or the engine does not respond.
     func weakness(timeoutMilliseconds: Int) -> String?
-    /// Whether the settings have it refuse clients that come over TCP without TLS.
+    /// Whether the settings require TLS for TCP connections.
     var demandsTLS: Bool { get }
     /// A complete URL for clients, password included, that works as it is.
     var url: String { get }
-    /// A reader, before it is mounted: calls `find`, which finds an LSN, at a moment at which the writer's files are a state that
-    /// the reader can replicate from exactly; nil, and without calling it, if every durable LSN is one.
+    /// Chooses the LSN at which to mount a reader. Calls `find` while the writer's files are in a state from which the
+    /// reader can replicate exactly. Returns nil without calling `find` if any durable LSN will do.
     ///
-    /// - Returns: what was found, and why it is not such a moment (the mount may prove dead, or differ in what has no
-    ///   transactions); an `obstacle` of nil: it is
+    /// - Returns: the result of `find`, and an `obstacle` if that state was not reached. The mount may then prove dead,
+    ///   or differ in non-transactional data.
     func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)?
-    /// A reader (`settings.replication` has a source): changes what has to be changed in a fresh mount before the engine
-    /// starts on it. What is written there stays local.
+    /// Prepares the fresh mount of a reader (`settings.replication` has a source) before the engine starts on it. The
+    /// changes stay local.
     func prepareReader(root: String) throws
-    /// The instance that has the volume, in a secondary cluster: has the engine that is started next replicate and take no writes.
+    /// On the instance that owns a secondary cluster's volume, sets the engine up to start as a read-only replica.
     func prepareSecondary(root: String) throws
-    /// A session with the running engine that needs no password of the user's.
+    /// Opens a session with the running engine that does not depend on a user's password.
     func openLink(timeoutMilliseconds: Int) throws -> any EngineLink
-    /// Why a running engine with the old settings has to be restarted to serve as these say; the same part in the cluster is
-    /// given. Nil: it need not. What users set waits for a restart that they ask for, and does not count.
+    /// Why an engine running with `old` must restart to apply these settings, given the same role in the cluster; nil
+    /// if it need not. User settings do not count: they wait until the user requests a restart.
     func restartReason(from old: EngineSettings) -> String?
-    /// What has an engine that runs with other overrides go by these, if it does not read its configuration again.
+    /// The statements that change the overrides from `old` to the current ones, for an engine that cannot reload its
+    /// configuration.
     func statements(after old: [String: String]) -> [String]
     /// Asks for a clean shutdown that ends sessions.
     var stopSignal: Int32 { get }
@@ -185,7 +187,7 @@ package protocol EngineAdapter: Sendable {
 }
 
 extension EngineAdapter {
-    /// As `restartReason`, of an engine that took writes and is to take none any more.
+    /// The `restartReason` of an engine that accepted writes and must no longer do so.
     func demotion(from old: EngineSettings) -> String? {
         let isDemoted = settings.replication?.isSecondary == true && old.replication?.isSecondary != true
         return isDemoted ? "the primary cluster is in another region" : nil

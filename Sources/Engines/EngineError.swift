@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A problem with a database engine that an operator can do something about: one line, with what to do.
+/// An engine problem that an operator can act on: one line, including the remedy.
 package struct EngineError: Error, CustomStringConvertible, Equatable {
     package var problem: String
     package var remedy: String

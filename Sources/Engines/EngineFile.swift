@@ -4,14 +4,14 @@ internal import CBorealis
 package import Foundation
 internal import Glibc
 
-/// Files in a directory of an engine's account, used by a process that may be root.
+/// Safe access to files in a directory owned by an engine's account, from a process that may be root.
 ///
-/// Whoever administers the engine can put anything there: a link to a file of root's, another name of one, a pipe that nobody
-/// writes to. So only a regular file with a single name is opened.
+/// The engine's administrator can put anything there: a symlink or hard link to a file owned by root, or a FIFO with no
+/// writer. Only regular files with a single link are therefore opened.
 package enum EngineFile {
-    /// A descriptor that the caller closes. A file that `flags` has made (`O_CREAT`) is its owner's alone.
+    /// The caller closes the descriptor. A file created by `O_CREAT` is accessible only to its owner.
     package static func open(_ path: String, _ flags: Int32) throws -> Int32 {
-        // O_NONBLOCK: a pipe's other end is not waited for.
+        // O_NONBLOCK avoids waiting for the other end of a FIFO.
         let fd = Glibc.open(path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0o600)
         guard fd >= 0 else {
             throw errno == ELOOP ? refusal(path) : failure(path)
@@ -24,7 +24,7 @@ package enum EngineFile {
         return fd
     }
 
-    /// To read from; nil if there is no such file, or one that is refused.
+    /// Nil if the file does not exist or `open` refuses it.
     package static func handle(forReadingAtPath path: String) -> FileHandle? {
         guard let fd = try? open(path, O_RDONLY) else { return nil }
         return FileHandle(fileDescriptor: fd, closeOnDealloc: true)
@@ -36,9 +36,10 @@ package enum EngineFile {
         return String(decoding: (try? file?.read(upToCount: 4096)) ?? Data(), as: UTF8.self)
     }
 
-    /// As `LocalSocket.connect`, but not through a link: root is let in without a password, also by another cluster's engine.
+    /// Like `LocalSocket.connect`, but refuses symlinks: another cluster's engine would also admit root without a
+    /// password.
     ///
-    /// - Parameter path: in a directory of the engine's local one
+    /// - Parameter path: in a subdirectory of the engine's local directory
     static func connect(_ path: String, timeoutMilliseconds: Int) -> Int32? {
         let place = bx_open_place(path)
         guard place >= 0 else { return nil }
@@ -46,7 +47,8 @@ package enum EngineFile {
         return LocalSocket.connect("/proc/self/fd/\(place)", timeoutMilliseconds: timeoutMilliseconds)
     }
 
-    /// Removes files of the account, with no more rights than it has: any directory on the way may be a link by now.
+    /// Removes files with only the account's permissions: any directory on the path may have been replaced by a
+    /// symlink.
     package static func remove(_ paths: [String], of account: EngineAccount?) {
         account.withRights { for path in paths { unlink(path) } }
     }
@@ -66,7 +68,7 @@ package enum EngineFile {
         }
     }
 
-    /// Of the call that has just failed.
+    /// The error for the current `errno`.
     static func failure(_ path: String) -> EngineError {
         EngineError(
             "cannot open \(path): \(String(cString: strerror(errno)))", remedy: "check its directory and the free space"

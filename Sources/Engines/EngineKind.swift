@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The database engines there are adapters for; the raw value is what configurations and the metadata say.
+/// The supported database engines. Configurations and the metadata store the raw value.
 package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
     case postgres
     case mariadb
 
-    /// As people write it.
+    /// The display name.
     package var title: String {
         switch self {
         case .postgres: "PostgreSQL"
@@ -13,7 +13,7 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// The account it runs under when root starts it, which its Debian package makes.
+    /// The account it runs under when root starts it, which its Debian package creates.
     package var standardAccount: String {
         switch self {
         case .postgres: "postgres"
@@ -29,7 +29,8 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// Finds the directory of its programs: what was asked for, or else the environment's, or else where packages put it.
+    /// Finds the engine's binary directory: from `requested`, else from the environment, else in the standard
+    /// locations.
     package func locateBinaries(requested: String?, environment: [String: String]) throws -> String {
         switch self {
         case .postgres: try PostgresEngine.locateBinaries(requested: requested, environment: environment)
@@ -37,7 +38,7 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// A setting's name in the form that is remembered.
+    /// The canonical form of a setting's name, as it is stored.
     package func settingName(_ text: String) -> String {
         self == .mariadb ? text.lowercased().replacing("-", with: "_") : text.lowercased()
     }

@@ -4,15 +4,15 @@ internal import CBorealis
 internal import Foundation
 internal import Glibc
 
-/// Finds and ends every process of an engine, also those whose parent is gone.
+/// Finds and kills every process of an engine, also those whose parent is gone.
 ///
-/// A backend that outlives its postmaster still writes into the local cache, so nothing may be attached again before the
-/// last one is gone. A process belongs to the engine if it has the ring mapped, or runs one of the engine's programs with
-/// its working directory inside the instance's directory; neither depends on who its parent is now.
+/// A backend that outlives its postmaster still writes into the local cache, so nothing may be attached again before
+/// the last one is gone. A process belongs to the engine if it has the ring mapped, or runs one of the engine's
+/// programs with its working directory inside the instance's directory; neither depends on who its parent is now.
 package struct EngineProcesses: Sendable {
     package let directory: String
     package let ring: String?
-    /// File names of the engine's programs, so that a shell that happens to stand in the directory is left alone.
+    /// File names of the engine's programs, so that a shell working in the directory is left alone.
     package static let programs: Set = ["postgres", "initdb", "mariadbd", "mysqld"]
     /// Processes of other accounts are not looked at; nil looks at the caller's own.
     package let account: EngineAccount?
@@ -23,9 +23,9 @@ package struct EngineProcesses: Sendable {
         self.account = account
     }
 
-    /// Sends SIGKILL to all of them until none is left. Returns how many were found first.
+    /// Sends SIGKILL to all of them until none is left. Returns how many were found initially.
     ///
-    /// Throws when one is still there at the time limit: it hangs in the kernel.
+    /// Throws if a process survives until the timeout, which means it is stuck in the kernel.
     @discardableResult
     package func killAll(timeoutMilliseconds: Int = 10_000) throws -> Int {
         let first = list()
@@ -46,7 +46,7 @@ package struct EngineProcesses: Sendable {
         return first.count
     }
 
-    /// All of them now.
+    /// The engine's current processes.
     package func list() -> [Int32] {
         let own = getpid()
         let uid = account.map { uid_t($0.uid) } ?? getuid()
@@ -61,7 +61,7 @@ package struct EngineProcesses: Sendable {
         }
     }
 
-    /// The name that the kernel has for the directory, to which a symbolic link may lead.
+    /// The directory's path with symlinks resolved, as the kernel reports it.
     private var canonicalDirectory: String {
         guard let found = realpath(directory, nil) else { return directory }
         defer { free(found) }
@@ -85,11 +85,12 @@ package struct EngineProcesses: Sendable {
 
     private func hasRing(_ pid: pid_t) -> Bool {
         guard let ring, let maps = Self.read("/proc/\(pid)/maps") else { return false }
-        // Foundation's search takes 2 ms for each session of any engine on the machine, while a crashed one waits to be started.
+        // Foundation's search takes 2 ms per session of any engine on the machine, which delays the restart after a
+        // crash.
         return strstr(maps, ring) != nil
     }
 
-    /// Whether the process has a file mapped whose path ends so: to see that a preloaded library is there.
+    /// Whether the process has mapped a file whose path ends in `suffix`. Used to check for a preloaded library.
     package static func hasMapped(_ pid: Int32, of account: EngineAccount?, suffix: String) -> Bool {
         account.withRights { read("/proc/\(pid)/maps") ?? "" }.split(separator: "\n").contains { $0.hasSuffix(suffix) }
     }

@@ -2,12 +2,12 @@
 
 internal import Glibc
 
-/// Which file a path leads to: the same for every name of it, another after it was replaced (stat(2)).
+/// Identifies a file (stat(2)): equal for all its hard links, different once it is replaced.
 package struct FileIdentity: Equatable, Sendable {
     package let device: UInt64
     package let inode: UInt64
 
-    /// Nil if the path cannot be looked at.
+    /// Nil if `stat` fails.
     package init?(_ path: String) {
         var file = stat()
         guard stat(path, &file) == 0 else { return nil }

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a cluster is in a global cluster, whose members are in several regions and have the same data.
+/// A cluster's role in a global cluster, whose members are in several regions and have the same data.
 package struct GlobalPart: Codable, Hashable, Sendable {
     /// Whether it takes writes. If not, it replicates from `source`.
     package var isPrimary: Bool
-    /// Nil: nobody knows yet where the primary cluster is, or this one is about to hand over. It takes no writes all the same.
+    /// Nil if the primary cluster's location is not yet known, or this cluster is about to hand over. It accepts no
+    /// writes in either case.
     package var source: GlobalSource?
     /// The addresses from which other regions replicate.
     package var followers: [String]
-    /// How many members there are in other regions, whether or not their addresses are known yet; nil: an older version has not said.
+    /// How many members there are in other regions, whether or not their addresses are known yet. Nil if written by an
+    /// older version.
     package var otherMembers: Int?
-    /// Stands for the newest failover that may have lost writes. What a secondary cluster has from before may never have been so:
-    /// it is filled anew.
+    /// Identifies the latest failover that may have lost writes. A secondary cluster with data from before it may have
+    /// diverged, and is refilled.
     package var lossTerm: Int
 
     package init(isPrimary: Bool, source: GlobalSource? = nil, followers: [String] = [], lossTerm: Int = 0) {
@@ -21,13 +23,13 @@ package struct GlobalPart: Codable, Hashable, Sendable {
         self.lossTerm = lossTerm
     }
 
-    /// Whether another region counts on getting all that is written here.
+    /// Whether another region depends on receiving every write made here.
     package var isShared: Bool { (otherMembers ?? followers.count) > 0 }
 }
 
-/// What another region has to know to replicate from a cluster. Has passwords in it.
+/// What another region has to know to replicate from a cluster. Contains passwords.
 package struct GlobalSource: Codable, Hashable, Sendable {
-    /// Of the writer endpoint, for other machines.
+    /// The writer endpoint's address, as seen from other machines.
     package var host: String
     package var port: Int
     /// The region's certificate, PEM.
@@ -38,7 +40,7 @@ package struct GlobalSource: Codable, Hashable, Sendable {
     package var password: String
     /// As in `ReplicationSettings`.
     package var minimums: [String: Int]
-    /// Put in by the region that has asked, which knows how it reaches the other one.
+    /// Filled in by the requesting region, which knows how to reach the source region.
     package var volume: RemoteVolume?
 
     package init(
@@ -55,10 +57,10 @@ package struct GlobalSource: Codable, Hashable, Sendable {
     }
 }
 
-/// Where another region gives a cluster's volume as a tar archive.
+/// Where another region serves a cluster's volume as a tar archive.
 package struct RemoteVolume: Codable, Hashable, Sendable {
     package var url: String
-    /// The value of the header of that name.
+    /// The value of the `Authorization` header.
     package var authorization: String
 
     package init(url: String, authorization: String) {

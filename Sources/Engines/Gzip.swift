@@ -11,9 +11,9 @@ package enum Gzip {
         return packed.prefix(count)
     }
 
-    /// Nil if that is not gzip's, or gives more than so many bytes.
+    /// Nil if the data is not valid gzip or expands to more than `bytesMax`.
     package static func unpack(_ packed: Data, bytesMax: Int = 64 << 20) -> Data? {
-        // At most as long as deflate can make of it.
+        // Bounded by deflate's maximum compression ratio.
         var bytes = Data(count: min(bytesMax, packed.count * 1032))
         let count = bytes.withUnsafeMutableBytes { out in
             packed.withUnsafeBytes { bx_gunzip($0.baseAddress, $0.count, out.baseAddress, out.count) }

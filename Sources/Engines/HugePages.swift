@@ -2,19 +2,20 @@
 
 internal import Foundation
 
-/// Memory in pages of 2 MiB for what the engines keep their data's pages in: fewer misses when addresses are translated.
+/// 2 MiB pages for the engines' buffer pools, which reduce TLB misses.
 ///
-/// Linux gives such pages to whoever asks, up to a limit that is 0 unless somebody has raised it. They come from free memory and go
-/// back with the last process that has them: Documentation/admin-guide/mm/hugetlbpage.rst. An engine that gets none takes small ones.
+/// Linux allocates huge pages on demand, up to a limit that defaults to 0. They come from free memory and are released
+/// when the last process using them exits: Documentation/admin-guide/mm/hugetlbpage.rst. An engine that gets none falls
+/// back to normal pages.
 package enum HugePages {
     private static let reserved = "/proc/sys/vm/nr_hugepages"
     private static let limit = "/proc/sys/vm/nr_overcommit_hugepages"
 
-    /// Whether an engine may ask for them.
+    /// Whether an engine may request huge pages.
     static var areOffered: Bool { number(reserved) > 0 || number(limit) > 0 }
 
-    /// Raises the limit to half of the machine's memory, where nobody has set one.
-    /// - Returns: whether there is a limit above 0 now; to raise it takes root
+    /// Raises the limit to half of the machine's memory, unless one is already set.
+    /// - Returns: whether there is a limit above 0 now; raising it requires root
     package static func offer() -> Bool {
         if areOffered { return true }
         let pages = ProcessInfo.processInfo.physicalMemory / 2 / (2 << 20)

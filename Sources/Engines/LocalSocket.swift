@@ -2,16 +2,15 @@
 
 internal import Glibc
 
-/// Sockets by path or over IPv4. What gives a descriptor leaves it to the caller to close, and gives nil,
-/// with errno set, if that cannot be.
+/// Unix and IPv4 sockets. The caller closes any returned descriptor. Nil means failure, with errno set.
 package enum LocalSocket {
     /// The longest path, bytes, that an address can hold.
     package static let pathBytesMax = MemoryLayout.size(ofValue: sockaddr_un().sun_path) - 1
-    /// Where the region's own processes come from as clients of its endpoints, whomever those let in. No other machine
-    /// can have this address.
+    /// The source address with which the region's own processes connect to its endpoints, regardless of their access
+    /// rules. No other machine can have this address.
     package static let regionHost = "127.65.0.1"
 
-    /// A connection on which each call, this one included, blocks for the time limit at most.
+    /// Connects to a Unix socket. The timeout applies to this call and to each later call on the socket.
     package static func connect(_ path: String, timeoutMilliseconds: Int) -> Int32? {
         open(AF_UNIX) { fd in
             limit(fd, milliseconds: timeoutMilliseconds)
@@ -22,8 +21,8 @@ package enum LocalSocket {
     /// The same over TCP.
     ///
     /// - Parameters:
-    ///   - host: an IPv4 address, or a name that has one; the time limit does not bound how long that is looked up
-    ///   - source: an address of this machine that the connection is to come from; nil: any
+    ///   - host: an IPv4 address, or a host name; the timeout does not cover name resolution
+    ///   - source: the local address to connect from; nil for any
     package static func connect(
         host: String, port: Int, from source: String? = nil, timeoutMilliseconds: Int
     ) -> Int32? {
@@ -49,19 +48,19 @@ package enum LocalSocket {
         open(AF_INET) { fd in take(fd, host, port) && Glibc.listen(fd, 128) == 0 }
     }
 
-    /// Whether somebody could listen at a TCP port now.
+    /// Whether a TCP port can be bound now.
     package static func isFree(host: String, port: Int) -> Bool {
         guard let found = open(AF_INET, { fd in take(fd, host, port) }) else { return false }
         close(found)
         return true
     }
 
-    /// Whether somebody else has a TCP port; where this machine lacks the address, nobody does.
+    /// Whether a TCP port is in use. False if this machine does not have the address.
     package static func isTaken(host: String, port: Int) -> Bool {
         !isFree(host: host, port: port) && errno == EADDRINUSE
     }
 
-    /// A TCP port, by chance, that nobody has at any of the hosts; nil: none is left.
+    /// A random TCP port that is unused on all `hosts`; nil if there is none.
     package static func freePort(in range: ClosedRange<Int>, at hosts: [String], except taken: Set<Int>) -> Int? {
         range.shuffled().first { port in !taken.contains(port) && !hosts.contains { isTaken(host: $0, port: port) } }
     }
@@ -93,7 +92,7 @@ package enum LocalSocket {
 
     private typealias Call = (UnsafePointer<sockaddr>, socklen_t) -> Int32
 
-    /// Whether there is such an address, and the call with it returns 0.
+    /// Returns whether the address is valid and `call` returns 0 for it.
     private static func withAddress(_ path: String, _ call: Call) -> Bool {
         var address = sockaddr_un()
         guard path.utf8.count <= pathBytesMax else {

@@ -4,18 +4,18 @@ internal import Foundation
 internal import Glibc
 internal import Synchronization
 
-/// Keeps logs from filling the disk, which the storage nodes' journals may be on: what a large one has goes to `NAME.1`.
+/// Rotates large logs to `NAME.1` so that they do not fill the disk, which may hold the storage nodes' journals.
 ///
-/// Its writer has the file open (with O_APPEND) and goes on with it, so it is copied and then emptied. What is written between
-/// the two is lost.
+/// The logging process keeps the file open (with O_APPEND), so the file is copied and then truncated. Anything written
+/// between these steps is lost.
 package enum LogFile {
     private static let bytesMax = 16 << 20
-    /// Of a log that has become even larger since the last look only the end is kept.
+    /// If a log has grown beyond this since the last check, only its end is kept.
     private static let keptBytesMax = 64 << 20
-    /// Held while one is rotated: a second rotation beside it would replace the copy by what is left.
+    /// Held during a rotation: a concurrent one would overwrite the copy with the truncated log.
     private static let lock = Mutex(())
 
-    /// Whoever keeps logs calls this every few seconds; a log that is missing or small costs next to nothing.
+    /// Called every few seconds; a log that is missing or small costs next to nothing.
     package static func rotate(_ path: String) {
         lock.withLock { _ in
             guard let log = try? EngineFile.open(path, O_RDWR) else { return }
@@ -23,18 +23,18 @@ package enum LogFile {
             var status = stat()
             guard fstat(log, &status) == 0, status.st_size > bytesMax else { return }
             keep(log, status, as: rotated(path))
-            // Also if there was no room for a copy: then it is needed most.
+            // Truncate even if there was no room for a copy: that is when it matters most.
             ftruncate(log, 0)
         }
     }
 
-    /// Where a log has what it had before its last rotation.
+    /// The path of a log's rotated copy.
     static func rotated(_ path: String) -> String { path + ".1" }
 
-    /// The logs of a directory.
+    /// Rotates all logs in a directory.
     package static func rotateAll(in directory: String) { logs(in: directory).forEach(rotate) }
 
-    /// Has another account go on with the logs of a directory.
+    /// Transfers ownership of a directory's logs to another account.
     package static func giveAll(in directory: String, to account: EngineAccount) {
         for path in logs(in: directory) {
             guard let log = try? EngineFile.open(path, O_RDONLY) else { continue }
@@ -55,7 +55,7 @@ package enum LogFile {
         defer { close(kept) }
         fchown(kept, status.st_uid, status.st_gid)
         var offset = max(0, status.st_size - keptBytesMax)
-        // To the end of what is written meanwhile.
+        // Also copies what is appended in the meantime.
         while sendfile(kept, log, &offset, bytesMax) > 0 {}
     }
 }

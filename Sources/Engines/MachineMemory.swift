@@ -2,12 +2,13 @@
 
 internal import Foundation
 
-/// How much memory engines can have: the machine's, or less in a container (the kernel's admin-guide/cgroup-v2, "Memory").
+/// How much memory engines can have: the machine's, or less in a container (the kernel's admin-guide/cgroup-v2,
+/// "Memory").
 package enum MachineMemory {
     package static let bytes = limit(
         of: text("/proc/self/cgroup"), below: Int(clamping: ProcessInfo.processInfo.physicalMemory), read: text)
 
-    /// The lowest limit of a process's control groups and of those that they are in.
+    /// The lowest limit of a process's control groups and their ancestors.
     ///
     /// - Parameters:
     ///   - groups: as in `/proc/PID/cgroup`: a line of number, controllers and path for each

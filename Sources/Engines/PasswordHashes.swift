@@ -3,8 +3,8 @@
 internal import PostgresWire
 
 extension PostgresEngine {
-    /// What `PASSWORD` takes in place of an ASCII password, in the form of `pg_authid`. Any other would have to be
-    /// normalized first (SASLprep). Costs some milliseconds.
+    /// The verifier that `PASSWORD` accepts in place of an ASCII password, in `pg_authid` format. Other passwords would
+    /// have to be normalized first (SASLprep). Costs some milliseconds.
     package static func passwordVerifier(
         of password: String, salt: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
     ) -> String {
@@ -15,8 +15,8 @@ extension PostgresEngine {
 }
 
 extension MariaEngine {
-    /// What `IDENTIFIED VIA mysql_native_password USING` takes. Nil for MySQL, which makes its hashes itself and leaves
-    /// passwords out of its logs.
+    /// The hash that `IDENTIFIED VIA mysql_native_password USING` takes. Nil for MySQL, which computes its hashes
+    /// itself and leaves passwords out of its logs.
     package static func passwordHash(of password: String, binaries: String) -> String? {
         MySQLServer.find(in: binaries)?.server.flavour == .mysql ? nil : MariaAccounts.hash(of: password)
     }

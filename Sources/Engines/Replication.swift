@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// An instance's part in its cluster, as its engine has to know it.
+/// An instance's role in its cluster, as its engine sees it.
 ///
-/// A reader's files are a copy-on-write mount of the volume at a durable LSN, so they are what the writer's files would be
-/// after a crash at that moment: the engine recovers them as ever, and from there on replicates with its own means.
+/// A reader's files are a copy-on-write mount of the volume at a durable LSN, so they are what the writer's files would
+/// be after a crash at that moment: the engine recovers them as usual, and then uses its native replication.
 package struct ReplicationSettings: Codable, Hashable, Sendable {
-    /// Where the writer is reached; nil: this is the writer.
+    /// The writer's address; nil on the writer itself.
     package var source: ReplicationSource?
-    /// The account with which readers log in at the writer.
+    /// The account with which readers log in to the writer.
     package var account: ReplicationAccount
-    /// Whether the cluster has readers: an engine whose replication costs its writer something leaves it off without.
+    /// Whether the cluster has readers. If not, an engine whose replication burdens the writer leaves it off.
     package var hasReaders: Bool
-    /// A number from 1 that nobody else has who replicates from the same writer, or takes its place.
+    /// A number from 1, unique among the instances that replicate from the same writer or may replace it.
     package var serverNumber: Int
     /// Values of the cluster's other instances that a reader must not be below, by name (`EngineKind.sharedMinimums`).
     package var minimums: [String: Int]
-    /// Of the instance that has the volume, in a global cluster: whether it takes writes. If not, its source is in another region. Nil: it
-    /// never was in one.
+    /// For the instance that owns the volume in a global cluster: whether it accepts writes. If not, its source is in
+    /// another region. Nil if the cluster was never part of a global cluster.
     package var isPrimary: Bool?
     /// Ranges of addresses from which other regions replicate.
     package var remotes: [String]?
@@ -32,9 +32,10 @@ package struct ReplicationSettings: Codable, Hashable, Sendable {
         self.minimums = minimums
     }
 
-    /// Whether it has the volume and takes no writes, because the primary cluster is in another region or is about to be.
+    /// Whether the instance owns the volume but accepts no writes, because the primary cluster is in another region or
+    /// is about to be.
     package var isSecondary: Bool { isPrimary == false }
-    /// Whether it follows the instance that has the volume.
+    /// Whether the instance replicates from the one that owns the volume.
     package var isReader: Bool { source != nil && isPrimary == nil }
     package var isReplica: Bool { isReader || isSecondary }
 }
@@ -42,13 +43,13 @@ package struct ReplicationSettings: Codable, Hashable, Sendable {
 package struct ReplicationSource: Codable, Hashable, Sendable {
     package var host: String
     package var port: Int
-    /// Whether it offers TLS, which a reader then insists on; nil: nobody knows.
+    /// Whether the source offers TLS, which a reader then requires; nil if unknown.
     package var hasTLS: Bool?
-    /// Whose certificate it shows, PEM; nil: the region's own authority's.
+    /// The source's CA certificate, as PEM; nil for the region's own CA.
     package var authority: String?
-    /// What it is logged in at with; nil: the cluster's own account.
+    /// The account to log in with; nil for the cluster's own.
     package var account: ReplicationAccount?
-    /// Nil: it is in this region.
+    /// Nil if the source is in this region.
     package var volume: RemoteVolume?
 
     package init(host: String, port: Int, hasTLS: Bool? = nil) {
@@ -74,21 +75,21 @@ package struct ReplicationAccount: Codable, Hashable, Sendable {
     }
 }
 
-/// How far a reader is.
+/// A reader's replication progress.
 package struct ReplicaState: Sendable, Equatable {
     /// When the newest transaction that was replayed was committed, by the writer's clock: microseconds since 1970. Nil
     /// before the first.
     package var replayedMicroseconds: Int64?
     /// Whether a stream from the source is open.
     package var isReceiving: Bool
-    /// How far it has replayed, in the numbers that `beat` answers; nil where blocks that are read later than that must not
-    /// come from a newer state of the volume (`VolumeDriver.moveReadPoint`).
+    /// The replay position, on the scale that `beat` returns. Nil if blocks fetched later must not come from a newer
+    /// state of the volume (`VolumeDriver.moveReadPoint`).
     package var position: UInt64?
-    /// Whether that was all that it has of the log, when it had nobody to replicate from.
+    /// Whether the replica has replayed all the log it has, and has no source to replicate from.
     package var isAtEnd: Bool
-    /// Why this mount can never follow the writer again, so that a fresh one is needed; nil: it can.
+    /// Why this mount can never follow the writer again, so that a fresh one is needed; nil if it can.
     package var dead: String?
-    /// In a secondary cluster: what does not fit to the primary one; nil: nothing.
+    /// In a secondary cluster: how it has diverged from the primary; nil if it has not.
     package var divergence: String?
 
     package init(
@@ -102,46 +103,48 @@ package struct ReplicaState: Sendable, Equatable {
     }
 }
 
-/// How far an engine is with taking writes that has followed another region's.
+/// The progress of promoting an engine that replicated from another region.
 package enum Promotion: Sendable {
     case pending
-    /// It has replayed all that it was sent, and takes writes once it has started again.
+    /// The engine has replayed everything it received, and will accept writes after a restart.
     case needsRestart
     case done
 }
 
 /// The instance's own session with its engine, over the local socket. One thread uses it and keeps it open.
 ///
-/// Each call blocks for the time limit that the link was opened with at most. It throws `EngineSilence` when the engine does
-/// not answer in time or not at all, and any other error when it answers with one; the link is then closed and opened anew.
+/// Each call blocks for at most the link's timeout. It throws `EngineSilence` when the engine does not respond in time,
+/// and any other error when the engine reports one; the link is then closed and reopened.
 package protocol EngineLink: AnyObject {
     /// Runs one of `EngineAdapter.statements`.
     func execute(_ statement: String) throws
-    /// Writer: makes the account with which readers log in, with this password. Repeatable.
+    /// Writer: creates the account with which readers log in, with this password. Idempotent.
     func admitReaders(_ account: ReplicationAccount) throws
-    /// Writer: makes what accounts are marked with that log in with IAM tokens. Repeatable.
+    /// Writer: creates whatever marks an account as using IAM tokens. Idempotent.
     func admitTokens() throws
-    /// Writer: commits something small that readers replay. Returns when it is durable, with a position that a reader has
-    /// reached once it has replayed this and all that was written to the volume before; nil if there is no such number.
+    /// Writer: commits a small heartbeat that readers replay. Returns when it is durable, with a position that a reader
+    /// has reached once it has replayed this and all that was written to the volume before; nil if the engine has no
+    /// such positions.
     func beat() throws -> UInt64?
-    /// Writer: where a recovery would begin now, in the numbers that `beat` answers. Nil if there is no such number, and until that
-    /// is past the last recovery: replay can leave older pages in the volume than were there before.
+    /// Writer: where a recovery would begin now, on the scale that `beat` returns. Nil if the engine has no such
+    /// positions, and until the checkpoint is past the last recovery: replay can leave older pages in the volume than
+    /// were there before.
     func checkpoint() throws -> UInt64?
     /// Writer: writes out what a shutdown would have to, while clients are served. May take seconds.
     func settle() throws
     /// Writer: ends replication from another region, if there is any. Waits for a second at most.
     func lead() throws -> Promotion
-    /// Reader: replicates from the source that the settings name, from where its files are. Called once the engine accepts
-    /// connections and whenever the source has changed; repeatable.
+    /// Reader: replicates from the source that the settings name, starting at the position of its files. Called once
+    /// the engine accepts connections and whenever the source has changed; idempotent.
     func follow(_ replication: ReplicationSettings) throws
-    /// Reader: how far it is.
+    /// Reader: the replication progress.
     func replicaState() throws -> ReplicaState
-    /// How many use the engine now, besides the region: clients, whoever replicates from it, and jobs of its own that a
-    /// shutdown would interrupt.
+    /// The number of sessions other than the region's own: clients, replicas, and background jobs that a shutdown would
+    /// interrupt.
     ///
-    /// - Parameter readers: the account by which the cluster's own readers are known
+    /// - Parameter readers: the account that identifies the cluster's own readers
     func users(besides readers: ReplicationAccount) throws -> Int
-    /// Those of clients, and of the engine's workers on tables, that are in a statement now.
+    /// The sessions of clients, and of the engine's table workers, that are currently in a statement.
     func activeSessions() throws -> [ActiveSession]
     func close()
 }
@@ -153,8 +156,8 @@ package struct EngineSilence: Error, CustomStringConvertible, Sendable {
 }
 
 extension EngineKind {
-    /// Whether its clusters can have readers. MariaDB's and MySQL's replication have little in common, and there is only the
-    /// former's here.
+    /// Whether its clusters can have readers. MariaDB's and MySQL's replication have little in common, and only
+    /// MariaDB's is supported.
     ///
     /// - Parameter binaries: the directory of the server's programs
     package func hasReaders(binaries: String) -> Bool {
@@ -164,7 +167,7 @@ extension EngineKind {
         }
     }
 
-    /// Whether replicas get every change of its files, so that they can have no accounts of their own.
+    /// Whether replication is physical, so that replicas cannot have accounts of their own.
     package var replicatesPages: Bool { self == .postgres }
 
     /// Whether clients of an engine with these settings can have TLS.

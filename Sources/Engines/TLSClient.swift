@@ -3,22 +3,23 @@
 internal import COpenSSL
 internal import Glibc
 
-/// TLS to a server that has a certificate of an authority for its address. For one thread, over a socket that blocks.
+/// A TLS client that verifies the server's certificate against a CA and an address. For one thread, over a blocking
+/// socket.
 package final class TLSClient {
     private let connection: OpaquePointer
 
-    /// Shakes hands; nil if the server is another one, or silent for longer than the socket waits.
+    /// Performs the handshake; nil if verification fails or the socket times out.
     ///
     /// - Parameters:
-    ///   - socket: stays the caller's
+    ///   - socket: remains owned by the caller
     ///   - host: the name or the address that was connected to
-    ///   - authority: the path of its certificate
+    ///   - authority: the path of the CA certificate
     package init?(over socket: Int32, host: String, authority: String) {
         bx_openssl_begin()
-        // libssl writes to sockets in a way that raises it.
+        // libssl's socket writes can raise SIGPIPE.
         signal(SIGPIPE, SIG_IGN)
         guard let context = SSL_CTX_new(TLS_client_method()) else { return nil }
-        // The connection keeps it for itself.
+        // The connection holds its own reference to the context.
         defer { SSL_CTX_free(context) }
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil)
         guard SSL_CTX_load_verify_locations(context, authority, nil) == 1, let connection = SSL_new(context) else {
@@ -31,14 +32,14 @@ package final class TLSClient {
 
     deinit { SSL_free(connection) }
 
-    /// How many bytes have come, one at least; none: the connection is of no more use.
+    /// Returns the number of bytes read; 0 if the connection is no longer usable.
     ///
     /// - Parameter room: not empty
     package func read(into room: UnsafeMutableRawBufferPointer) -> Int {
         max(0, Int(SSL_read(connection, room.baseAddress, Int32(clamping: room.count))))
     }
 
-    /// Whether all of it was taken.
+    /// Returns whether all bytes were written.
     package func write(_ bytes: [UInt8]) -> Bool {
         Int(SSL_write(connection, bytes, Int32(clamping: bytes.count))) == bytes.count
     }

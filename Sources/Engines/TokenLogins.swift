@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Who may log in at a cluster's engines with IAM tokens.
+/// Who may log in to a cluster's engines with IAM tokens.
 package struct TokenLogins: Codable, Hashable, Sendable {
     /// An access key that signs tokens, or that temporary ones are derived from.
     package struct Key: Codable, Hashable, Sendable {
         package var id: String
         package var secret: String
-        /// What its user may do, in IAM's language, which hold together; nil: everything.
+        /// The IAM policies of the key's user, evaluated together; nil allows everything.
         package var policies: [String]?
-        /// What condition keys say of the user.
+        /// The user's values for condition keys.
         package var context: [String: [String]]
 
         package init(id: String, secret: String, policies: [String]? = nil, context: [String: [String]] = [:]) {
@@ -20,10 +20,11 @@ package struct TokenLogins: Codable, Hashable, Sendable {
     }
 
     package var region: String
-    /// What a policy names, without the slash and the database user that follow: `arn:aws:rds-db:REGION:ACCOUNT:dbuser:CLUSTER`.
+    /// The resource that a policy names, without the slash and the database user that follow:
+    /// `arn:aws:rds-db:REGION:ACCOUNT:dbuser:CLUSTER`.
     package var resource: String
     package var keys: [Key]
-    /// Where clients of an instance connect, as tokens say it: `HOST:PORT`. The data plane knows.
+    /// The instance's client addresses as they appear in tokens: `HOST:PORT`. Filled in by the data plane.
     package var hosts: [String] = []
 
     package init(region: String, resource: String, keys: [Key]) {
@@ -33,13 +34,13 @@ package struct TokenLogins: Codable, Hashable, Sendable {
     }
 }
 
-/// Where an engine asks its instance whether a password is a good token: by an LDAP bind for `cn=USER`.
+/// Where an engine asks its instance whether a password is a valid token: by an LDAP bind for `cn=USER`.
 package struct TokenVerifier: Codable, Hashable, Sendable {
     static let host = "127.0.0.1"
     static let namePrefix = "cn="
 
     package var port: Int
-    /// MariaDB's plugin that asks: a path.
+    /// The path of the MariaDB plugin that sends the bind.
     package var plugin: String
 
     package init(port: Int, plugin: String) {
@@ -47,7 +48,7 @@ package struct TokenVerifier: Codable, Hashable, Sendable {
         self.plugin = plugin
     }
 
-    /// Whom a bind is for; nil: nobody, as it is none of an engine's.
+    /// The user that a bind names; nil if the name is not in the form that engines send.
     package static func user(of name: String) -> String? {
         name.hasPrefix(namePrefix) && name.count > namePrefix.count ? String(name.dropFirst(namePrefix.count)) : nil
     }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A session that works on a statement, or waits in one, at the moment of a look. Those that are alike are equal.
+/// A session that is executing or waiting in a statement when sampled. Sessions with the same attributes are equal.
 package struct ActiveSession: Codable, Hashable, Sendable {
-    /// Stands for the wait event of a session that has none: it runs, or waits for a processor.
+    /// The wait event reported for a session that has none: it is running or waiting for a CPU.
     package static let running = "CPU"
     /// Bytes of a statement that are kept.
     static let statementBytesMax = 4096
@@ -16,12 +16,12 @@ package struct ActiveSession: Codable, Hashable, Sendable {
     package var host = ""
     package var database = ""
     package var application = ""
-    /// As it was sent; one that may have a password in it is as `digest`.
+    /// The text as sent, or `digest` if the text may contain a password.
     package var statement = ""
     /// The statement without its values: see `StatementDigest`.
     package var digest = ""
 
-    /// - Parameter wait: nil: it runs
+    /// - Parameter wait: nil if the session is running
     package init(wait: (type: String, name: String)?) {
         waitType = wait?.type ?? Self.running
         waitEvent = wait.map { "\($0.type):\($0.name)" } ?? Self.running

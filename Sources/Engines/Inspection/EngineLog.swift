@@ -5,7 +5,7 @@ package enum EngineLog: String, CaseIterable, Codable, Sendable {
     case postgresql, error, general
     case slowQuery = "slowquery"
 
-    /// - Parameter directory: the engine's
+    /// - Parameter directory: the engine's local directory
     package func path(in directory: String) -> String {
         switch self {
         case .postgresql: "\(directory)/postgres.log"

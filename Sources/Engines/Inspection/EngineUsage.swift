@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What the kernel has counted of an engine's processes: of its first one and of those that it has started.
+/// Kernel statistics for an engine's main process and its children.
 package struct EngineUsage: Codable, Sendable {
     package let pid: Int32
-    /// Processor time in seconds, with that of processes that have ended.
+    /// CPU time in seconds, including processes that have exited.
     package let processorSeconds: Double
-    /// Since the first process was started, seconds.
+    /// Seconds since the main process started.
     package let uptimeSeconds: Double
 
-    /// Nil if it is not among the processes.
+    /// Nil if `pid` is not in `processes`.
     ///
-    /// - Parameter uptime: the machine's, seconds
+    /// - Parameter uptime: the machine's uptime in seconds
     package init?(of pid: Int32, _ processes: [ProcessTimes], ticksPerSecond: Double, uptime: Double) {
         guard let first = processes.first(where: { $0.pid == pid }) else { return nil }
         let ticks = processes.filter { $0.parent == pid }.reduce(first.ticks) { $0 + $1.ticks }
@@ -26,10 +26,10 @@ package struct ProcessTimes: Sendable {
     package var parent: Int32
     /// Processor time, its own and that of children that it has waited for.
     package var ticks: UInt64
-    /// After the machine's start.
+    /// The start time, in ticks since boot.
     package var started: UInt64
 
-    /// Nil for a text that is cut off.
+    /// Nil if `stat` is truncated.
     package init?(pid: Int32, stat: String) {
         // The program's name is in parentheses, and may have anything in it.
         guard let end = stat.lastIndex(of: ")") else { return nil }

@@ -2,20 +2,20 @@
 
 package import Foundation
 
-/// What monitoring asks of an instance, on whichever machine that runs. No question changes anything, or wakes a paused engine.
+/// A monitoring request to an instance on any machine. Requests are read-only and never wake a paused engine.
 package enum InstanceQuestion: Codable, Sendable {
     case sessions
     case machine
     case logs(LogQuestion)
 }
 
-/// One that files answer, with or without an engine.
+/// A request that is answered from log files, whether or not the engine is running.
 package enum LogQuestion: Codable, Sendable {
     case files
     case portion(EngineLog, after: LogPortion.Place?)
     case excerpt(EngineLog, from: Int?, lines: Int)
 
-    /// - Parameter directory: the engine's
+    /// - Parameter directory: the engine's local directory
     package func answer(in directory: String) throws -> InstanceFacts {
         switch self {
         case .files:
@@ -35,7 +35,7 @@ package enum LogQuestion: Codable, Sendable {
     }
 }
 
-/// The answer to a question: the member of its name.
+/// The response to a request. Only the member named after the request is set.
 package struct InstanceFacts: Codable, Sendable {
     package struct File: Codable, Sendable {
         package var log: EngineLog

@@ -2,28 +2,28 @@
 
 internal import Foundation
 
-/// Whole lines of a log, for somebody who pages through it.
+/// One page of a log, in whole lines.
 package struct LogExcerpt: Codable, Sendable {
-    /// As AWS has it.
+    /// AWS's limit.
     private static let bytesMax = 1 << 20
 
     package var text: String
-    /// Where the next one starts, bytes from the file's start.
+    /// The byte offset at which the next excerpt starts.
     package var end: Int
     package var isMore: Bool
 
     /// Nil if there is no such file.
     ///
     /// - Parameters:
-    ///   - offset: nil: the file's last lines. One beyond the end is from before the log began anew.
-    ///   - lines: at most so many, above 0
+    ///   - offset: nil for the file's last lines. An offset beyond the end predates a rotation.
+    ///   - lines: the maximum number of lines, above 0
     init?(of path: String, from offset: Int?, lines: Int) throws {
         guard let file = EngineFile.handle(forReadingAtPath: path) else { return nil }
         let size = Int(try file.seekToEnd())
         let start = offset.map { $0 > size ? 0 : $0 } ?? max(0, size - Self.bytesMax)
         try file.seek(toOffset: UInt64(start))
         var data = try file.read(upToCount: Self.bytesMax) ?? Data()
-        // A line that is not complete comes with the next one, unless it alone is too long.
+        // Leave an incomplete line to the next excerpt, unless it exceeds the limit by itself.
         if start + data.count < size, let last = data.lastIndex(of: 10) { data = data[...last] }
         let ends = data.indices.filter { data[$0] == 10 }
         end = start + data.count

@@ -3,16 +3,16 @@
 internal import Crypto
 internal import Foundation
 
-/// The next lines of a log that somebody follows, also across its rotation by `LogFile`.
+/// The next lines of a log that is being tailed, including across a rotation by `LogFile`.
 package struct LogPortion: Codable, Sendable {
     /// How far a log has been read.
     package struct Place: Codable, Equatable, Sendable {
         var offset: UInt64
-        /// A hash of the last bytes before that. A file that has others there is not the one that was read.
+        /// A hash of the bytes just before `offset`. A mismatch means that this is not the file that was read.
         var mark: String
     }
 
-    /// Also the longest line: one that is longer comes in parts.
+    /// Also the maximum line length: longer lines are returned in pieces.
     private static let bytesMax = 1 << 20
     private static let markedBytes: UInt64 = 256
     private static let beginning = Place(offset: 0, mark: mark(of: Data()))
@@ -22,9 +22,9 @@ package struct LogPortion: Codable, Sendable {
     package var end = LogPortion.beginning
     package var isMore = false
 
-    /// A log that is not there has no lines.
+    /// A missing log has no lines.
     ///
-    /// - Parameter place: nil: its beginning
+    /// - Parameter place: nil to start at the beginning
     package init(of path: String, after place: Place?) throws {
         let place = place ?? Self.beginning
         if try read(path, after: place) { return }
@@ -35,7 +35,7 @@ package struct LogPortion: Codable, Sendable {
         _ = try read(path, after: Self.beginning)
     }
 
-    /// False if the file does not have that place.
+    /// Returns false if `place` does not match the file.
     private mutating func read(_ path: String, after place: Place) throws -> Bool {
         guard let file = EngineFile.handle(forReadingAtPath: path) else { return false }
         let known = Int(min(place.offset, Self.markedBytes))

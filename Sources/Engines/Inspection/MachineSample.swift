@@ -3,7 +3,7 @@
 internal import Foundation
 internal import Glibc
 
-/// What the kernel has counted so far of the machine that an instance runs on, and of its engine. The source is proc(5).
+/// Kernel statistics for an instance's machine and its engine, from proc(5).
 package struct MachineSample: Codable, Sendable {
     package struct Interface: Codable, Sendable {
         package var receivedBytes: Double
@@ -12,7 +12,7 @@ package struct MachineSample: Codable, Sendable {
 
     package struct FileSystem: Codable, Sendable {
         package var bytes: Double
-        /// For an account without privileges.
+        /// Available to unprivileged accounts.
         package var freeBytes: Double
         package var files: Double
         package var freeFiles: Double
@@ -20,25 +20,25 @@ package struct MachineSample: Codable, Sendable {
 
     package var uptimeSeconds: Double
     package var processors: Int
-    /// Of all processors: user, nice, system, idle, iowait, irq, softirq, steal, guest.
+    /// Summed over all processors: user, nice, system, idle, iowait, irq, softirq, steal, guest.
     package var ticks: [Double]
     /// Over 1, 5 and 15 minutes.
     package var loadAverages: [Double]
-    /// Threads that could run, and those that wait for a disk.
+    /// The numbers of runnable threads and of threads blocked on I/O.
     package var running: Double
     package var blocked: Double
-    /// By the names of `/proc/meminfo`: KiB, or numbers of huge pages.
+    /// Keyed as in `/proc/meminfo`: KiB, or numbers of huge pages.
     package var memory: [String: Double]
     /// By name.
     package var interfaces: [String: Interface]
-    /// That of the instance's local files.
+    /// The file system that holds the instance's local files.
     package var fileSystem: FileSystem?
-    /// Nil: it has none now.
+    /// Nil if no engine is running.
     package var engine: EngineUsage?
 
     /// - Parameters:
-    ///   - engine: its first process
-    ///   - directory: the instance's
+    ///   - engine: the engine's main process
+    ///   - directory: the instance's directory
     package init(engine: Int32?, directory: String) {
         let counters = Self.table("stat", separator: " ")
         uptimeSeconds = Self.numbers(Self.text("uptime")).first ?? 0
@@ -64,7 +64,7 @@ package struct MachineSample: Codable, Sendable {
             uptime: uptimeSeconds)
     }
 
-    /// A process and its children; all of the machine's where the kernel does not list those.
+    /// A process and its children, or all processes if the kernel does not list children.
     private static func processes(around pid: Int32) -> [ProcessTimes] {
         let list = "\(pid)/task/\(pid)/children"
         let others =
@@ -76,7 +76,7 @@ package struct MachineSample: Codable, Sendable {
         }
     }
 
-    /// The numbers of a file's lines, by what these begin with.
+    /// The numbers on each line of a file, keyed by the line's first field.
     private static func table(_ name: String, separator: Character) -> [String: [Double]] {
         var found: [String: [Double]] = [:]
         for line in text(name).split(separator: "\n") {

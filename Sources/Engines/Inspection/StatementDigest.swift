@@ -3,7 +3,7 @@
 /// A statement without its values, its comments and its layout, so that all runs of one query look alike:
 /// `SELECT * FROM t WHERE id IN (1, 2, 3)` becomes `SELECT * FROM t WHERE id IN (?, ...)`.
 ///
-/// It parses nothing, and takes a text that is cut off anywhere.
+/// The statement is not parsed, so it may be truncated anywhere.
 package struct StatementDigest {
     private var rest: ArraySlice<UInt8>
     private var digest: [UInt8] = []
@@ -42,7 +42,7 @@ package struct StatementDigest {
         }
     }
 
-    /// A number, a text or a placeholder, if that comes next.
+    /// Skips a number, string literal or placeholder, if one comes next.
     private mutating func skipValue() -> Bool {
         let (first, second) = (rest.first ?? 0, rest.dropFirst().first ?? 0)
         switch Unicode.Scalar(first) {
@@ -62,7 +62,7 @@ package struct StatementDigest {
             rest.removeFirst()
             _ = takeQuoted(hasEscapes: true)
         case "$" where isPostgres:
-            // `$1`, or a text between two of `$tag$`.
+            // `$1`, or a string quoted with `$tag$`.
             rest.removeFirst()
             let tag = take { Self.isOfWord($0) && $0 != first }
             if skip("$") { skip(past: [first] + tag + [first]) }
@@ -99,7 +99,7 @@ package struct StatementDigest {
         return taken
     }
 
-    /// From the quote that comes next to its partner. A doubled one is part of the text.
+    /// Consumes text from the opening quote to the closing one. A doubled quote is part of the text.
     private mutating func takeQuoted(hasEscapes: Bool) -> ArraySlice<UInt8> {
         let (whole, quote) = (rest, rest.removeFirst())
         while let byte = rest.popFirst() {

@@ -2,21 +2,21 @@
 
 internal import Crypto
 
-/// The accounts of a new cluster, as the SQL that makes them before any client is let in.
+/// The SQL that creates a new cluster's accounts before any client is admitted.
 ///
-/// As with Aurora's master user, nobody is almighty. Whoever may `SET GLOBAL innodb_flush_log_at_trx_commit`, or keep a
-/// session out of the binlog, can have commits acknowledged that are not durable; both take SUPER or BINLOG ADMIN, which no
-/// client's account has, nor can any grant what it lacks. FILE, SHUTDOWN, SET USER, BINLOG REPLAY and writes to the schema `mysql`
-/// are ways around that, and are held back too.
+/// Like Aurora's master user, the administrator is not all-powerful. An account that can
+/// `SET GLOBAL innodb_flush_log_at_trx_commit`, or keep a session out of the binlog, can have commits acknowledged that
+/// are not durable. Both require SUPER or BINLOG ADMIN, which no client account has or can grant. FILE, SHUTDOWN, SET
+/// USER, BINLOG REPLAY and writes to the schema `mysql` could circumvent this, and are withheld too.
 struct MariaAccounts {
-    /// What the health check logs in as. It may do nothing.
+    /// The health check's user. It has no privileges.
     static let watcher = "borealis"
 
     let administrator: String
     let password: String
     var flavour = MySQLFlavour.mariadb
 
-    /// For `init_file`: a statement a line.
+    /// For `init_file`: one statement per line.
     var statements: String { flavour == .mariadb ? mariaStatements : mysqlStatements }
 
     /// What the administrator may do to the server as a whole, and grant to others.
@@ -27,10 +27,10 @@ struct MariaAccounts {
 
     private var hash: String { Self.hash(of: password) }
 
-    /// Passwords go in as hashes: their text is nowhere but in the sealed metadata.
+    /// Passwords are given as hashes: the plaintext exists only in the sealed metadata.
     ///
-    /// Of two grants on databases the one with the plainer name counts, so the administrator can read `mysql` and no more.
-    /// Accounts that the package's script makes (root and mysql, by the machine's account) are removed.
+    /// Of two database grants the more specific one applies, so the administrator can only read `mysql`. The accounts
+    /// that the package's script creates (root and mysql, authenticated by OS account) are removed.
     private var mariaStatements: String {
         """
         DELETE FROM mysql.global_priv WHERE User <> 'mariadb.sys';
@@ -51,9 +51,9 @@ struct MariaAccounts {
         """
     }
 
-    /// MySQL: on every database, partially revoked on `mysql`. The variables that durability rests on take SUPER,
-    /// SYSTEM_VARIABLES_ADMIN or SESSION_VARIABLES_ADMIN, which are not here; FILE, SHUTDOWN, SET_USER_ID and BINLOG_ADMIN
-    /// are held back as MariaDB's are.
+    /// MySQL: granted on every database, partially revoked on `mysql`. The variables that durability depends on require
+    /// SUPER, SYSTEM_VARIABLES_ADMIN or SESSION_VARIABLES_ADMIN, which are not here; FILE, SHUTDOWN, SET_USER_ID and
+    /// BINLOG_ADMIN are withheld as for MariaDB.
     private static let mysqlPrivileges = [
         "SELECT", "INSERT", "UPDATE", "DELETE", "CREATE", "DROP", "REFERENCES", "INDEX", "ALTER",
         "CREATE TEMPORARY TABLES",
@@ -67,8 +67,8 @@ struct MariaAccounts {
         "ALTER ROUTINE", "EVENT", "TRIGGER",
     ]
 
-    /// For the `init_file` of a server on files from a backup, which may be older than the password: a statement a line. After one that
-    /// fails none is run, and the server serves.
+    /// The `init_file` for files restored from a backup, which may predate the current password: one statement per
+    /// line. If a statement fails, the rest are skipped and the server starts serving.
     var adoption: String {
         let proof =
             flavour == .mariadb
@@ -83,8 +83,8 @@ struct MariaAccounts {
         return (accounts + (flavour == .mariadb ? [mariaGrants] : []) + ["SHUTDOWN;\n"]).joined(separator: "\n")
     }
 
-    /// MySQL's hash of a password takes thousands of rounds, and the server makes it: so the text stands in the file, which
-    /// only the engine's account may read and which is removed before the first start.
+    /// MySQL's hash of a password takes thousands of rounds, and the server computes it. The plaintext is therefore in
+    /// the file, which only the engine's account may read and which is removed before the first start.
     private var mysqlStatements: String {
         let text = Self.literal(password)
         return """
@@ -98,12 +98,12 @@ struct MariaAccounts {
             """
     }
 
-    /// A text within SQL.
+    /// An SQL string literal.
     static func literal(_ text: String) -> String {
         "'\(text.replacing("\\", with: "\\\\").replacing("'", with: "''"))'"
     }
 
-    /// As mysql.global_priv has it: the hash of the hash, in capitals, after an asterisk.
+    /// The format of mysql.global_priv: an asterisk, then the double SHA-1 in uppercase hex.
     static func hash(of password: String) -> String {
         "*"
             + Insecure.SHA1.hash(data: Array(Insecure.SHA1.hash(data: Array(password.utf8))))

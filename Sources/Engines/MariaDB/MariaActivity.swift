@@ -2,7 +2,7 @@
 
 internal import Glibc
 
-/// What MariaDB's clients do, read from the file of its plugin `server_audit`.
+/// Parses MariaDB's client activity from the file of the `server_audit` plugin.
 ///
 /// <https://mariadb.com/kb/en/mariadb-audit-plugin-log-format/>
 struct MariaActivity: ActivityReader {
@@ -16,11 +16,11 @@ struct MariaActivity: ActivityReader {
         ].map { "--\($0)" }
     }
 
-    /// Whom readers log in as.
+    /// The user that readers log in as.
     let replicationUser: String?
     let server: ActivityServer
     let waitingBytes = 0
-    /// The last time that was read, as the file has it and as events do.
+    /// The last timestamp parsed, in the file's format and in the events' format.
     private var moment = (local: "", utc: "")
 
     init(host: String, version: String, replicationUser: String?) {
@@ -36,7 +36,7 @@ struct MariaActivity: ActivityReader {
         var event = ActivityEvent()
         event.kind = "MAIN"
         guard fields.count == 9, Int(fields[4]) != nil, let comma = fields[8].lastIndex(of: ",") else {
-            // Names may have commas and line breaks. What is there is better than nothing.
+            // Names may contain commas and line breaks. Emit the raw record rather than nothing.
             event.text = String(decoding: record, as: UTF8.self)
             event.time = moment.utc
             return text.add(event, of: server)
@@ -55,14 +55,14 @@ struct MariaActivity: ActivityReader {
 
     func finish(into text: inout ActivityText) {}
 
-    /// Whether it is the region that looks after the engine, through the local socket, or a reader. Who fails to log in is neither.
+    /// Whether the session is the region's own, over the local socket, or a reader's. A failed login is neither.
     private func isOwn(user: String, host: String, code: String) -> Bool {
         guard code == "0" else { return false }
         return user == replicationUser
             || host == "localhost" && [MariaAccounts.watcher, MariaReplication.link].contains(user)
     }
 
-    /// The file has the time of the server's zone, which is this process's.
+    /// The file uses the server's time zone, which is also this process's.
     private mutating func utc(_ local: String) -> String {
         guard local != moment.local else { return moment.utc }
         let numbers = local.split(whereSeparator: { " :".contains($0) }).compactMap { Int32($0) }

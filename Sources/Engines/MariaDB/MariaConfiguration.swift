@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The settings MariaDB and MySQL run with on a volume, each with the reason why it is safe. What only one of them knows is in
-/// tables of its own.
+/// The settings MariaDB and MySQL run with on a volume, each with the reason why it is safe. Settings specific to one
+/// of them are in separate tables.
 ///
-/// As in `PostgresConfiguration`: `pinned` ones carry durability or keep the engine inside the shim's view, and are given
-/// on the command line, which outranks every file; `defaults` suit a log-structured volume and may be overridden.
+/// As in `PostgresConfiguration`: `pinned` ones ensure durability or keep the engine inside the shim's view, and are
+/// given on the command line, which overrides every file; `defaults` suit a log-structured volume and may be
+/// overridden.
 package struct MariaConfiguration: Sendable {
     package var overrides: [String: String]
     package let flavour: MySQLFlavour
-    /// The instance's part in its cluster; nil: it is alone.
+    /// The instance's role in its cluster; nil if it is standalone.
     private let replication: MariaReplication?
 
     package init(
@@ -21,8 +22,8 @@ package struct MariaConfiguration: Sendable {
 
     private typealias Setting = EngineSetting
 
-    /// Whether the cluster writes a binary log: only readers need it, so it is off without them unless `--set log_bin=on` says
-    /// otherwise.
+    /// Whether the cluster writes a binary log: only readers need it, so it is off without them unless
+    /// `--set log_bin=on` says otherwise.
     package var hasBinlog: Bool {
         overrides["log_bin"] == "on" || replication?.settings.hasReaders == true || isReplica
     }
@@ -105,7 +106,7 @@ package struct MariaConfiguration: Sendable {
             ]
     }
 
-    /// MariaDB's 3 syncs at the prepare and at the commit, MySQL's 1 does.
+    /// Syncing at both prepare and commit is value 3 in MariaDB and 1 in MySQL.
     private var redoSettingBesideBinlog: Setting {
         let name = "innodb_flush_log_at_trx_commit"
         let strict = flavour == .mariadb ? "3" : "1"
@@ -146,7 +147,7 @@ package struct MariaConfiguration: Sendable {
         Setting(name: "gtid_strict_mode", value: "1", reason: "it is filled anew rather than go on from a wrong place"),
     ]
 
-    /// For a reader and for a secondary cluster, as are the next ones.
+    /// These and `replicaSettings` apply to readers and secondary clusters.
     private static let replicaPinned = [
         Setting(name: "read_only", value: "1", reason: "the writer would not have what is written here"),
         Setting(
@@ -167,7 +168,7 @@ package struct MariaConfiguration: Sendable {
             reason: "a source that is silent for so long is gone: it sends a heartbeat each second"),
     ]
 
-    /// What was in the buffer pool at the last shutdown. The server's own name for it could be a database's.
+    /// The buffer pool dump from the last shutdown. Its default file name could also be a database's name.
     static let bufferPoolDump = "ib_buffer_pool.dump"
 
     private static let sharedDefaults = [
@@ -200,7 +201,7 @@ package struct MariaConfiguration: Sendable {
         Setting(name: "tcp_keepalive_probes", value: "3", reason: "not every packet arrives"),
     ]
 
-    /// Where there are none, the server would say so at each start.
+    /// Set only if huge pages are available; otherwise the server would warn at each start.
     private static let hugePages = Setting(
         name: "large_pages", value: "1", reason: "the buffer pool in pages of 2 MiB: addresses are translated sooner")
 
@@ -237,7 +238,7 @@ package struct MariaConfiguration: Sendable {
             name: "enforce_gtid_consistency", value: "ON", reason: "GTIDs take statements that are one transaction"),
     ]
 
-    /// What suits a log-structured volume, unless it is pinned or somebody has asked for another value.
+    /// Defaults that suit a log-structured volume. They apply unless pinned or overridden.
     private var defaultSettings: [Setting] {
         let isMaria = flavour == .mariadb
         return Self.sharedDefaults + (isMaria ? Self.mariaDefaults : Self.mysqlDefaults)
@@ -247,7 +248,8 @@ package struct MariaConfiguration: Sendable {
             + (isReplica ? Self.replicaSettings : [])
     }
 
-    /// Values of pinned settings that mean no less than what is pinned, so that a copied my.cnf is not refused for them.
+    /// Values of pinned settings that are no weaker than the pinned ones. They are accepted so that a copied my.cnf
+    /// works.
     private static let harmless: [String: Set<String>] = [
         "innodb_use_native_aio": ["0", "off", "false"],
         "innodb_flush_method": ["fsync", "o_direct", "o_dsync"],
@@ -305,20 +307,20 @@ package struct MariaConfiguration: Sendable {
         ActivityIdentity.setting: ActivityIdentity.reason,
     ].merging(filters.map { ($0, "a replica would differ from the writer") }) { $1 }
 
-    /// By which a replica leaves something out, or does it otherwise.
+    /// Settings that make a replica skip or alter changes.
     private static let filters = [
         "slave_skip_errors", "slave_exec_mode", "replicate_do_db", "replicate_do_table", "replicate_wild_do_table",
         "replicate_ignore_db", "replicate_ignore_table", "replicate_wild_ignore_table", "replicate_rewrite_db",
         "replicate_events_marked_for_skip",
     ]
 
-    /// Whole names, although those of the logs' files begin with them.
+    /// These are complete names, even though they are prefixes of the log file options.
     private static let logSwitches = ["general_log", "slow_query_log", "log_slow_query"]
 
-    /// Whose values `weakness` judges, in this order.
+    /// The variables that `weakness` checks, in this order.
     static let durabilityVariables = ["log_bin", "innodb_flush_log_at_trx_commit", "sync_binlog"]
 
-    /// What was changed in a running server so that it acknowledges commits too early; nil: nothing.
+    /// Describes a runtime change that makes the server acknowledge commits before they are durable; nil if none.
     package static func weakness(_ row: [String]) -> String? {
         guard row.count == 3 else { return nil }
         let (hasBinlog, flush, sync) = (row[0] == "1", row[1], row[2])
@@ -331,7 +333,8 @@ package struct MariaConfiguration: Sendable {
 
     /// Reads `name=value`; `log_bin` is `on` or `off`.
     ///
-    /// Throws, with the reason, for a name that durability rests on. MariaDB itself judges other values at its start.
+    /// Throws, with the reason, for a name that durability depends on. MariaDB itself validates other values at its
+    /// start.
     package static func parse(_ text: String) throws -> (name: String, value: String) {
         guard let equals = text.firstIndex(of: "=") else {
             throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
@@ -369,7 +372,7 @@ package struct MariaConfiguration: Sendable {
         if let reason = managed[name] ?? managed["skip_\(name)"] {
             throw EngineError("\(name) cannot be set: \(reason)", remedy: "leave --set \(name) out")
         }
-        // The server takes any beginning of a name that is the beginning of no other.
+        // The server accepts any unambiguous prefix of a name.
         let guarded = (Array(managed.keys) + Array(harmless.keys)).sorted()
         if !logSwitches.contains(name), let whole = guarded.first(where: { $0.hasPrefix(name) }) {
             throw EngineError("\(name) is short for \(whole)", remedy: "write the whole name of what you mean")
@@ -409,7 +412,7 @@ package struct MariaConfiguration: Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// What has a server that runs with other overrides go by these, as far as it can without a restart.
+    /// The statements that change a running server's overrides from `old` to these, where possible without a restart.
     package func statements(after old: [String: String]) -> [String] {
         Set(old.keys).union(overrides.keys).sorted().compactMap { name in
             guard old[name] != overrides[name], isSettable(name), MariaVariables.isDynamic(name) else { return nil }
@@ -418,13 +421,13 @@ package struct MariaConfiguration: Sendable {
         }
     }
 
-    /// An older version may have remembered what cannot be set any more.
+    /// An older version may have stored settings that are no longer allowed.
     private func isSettable(_ name: String) -> Bool {
         name != "log_bin" && Self.harmless[name] == nil && Self.managed[name] == nil
             && !pinnedSettings.contains { $0.name == name }
     }
 
-    /// In an option file a comment in the line of a value would be part of some values, so it stands above.
+    /// The reason goes on the line above, because an inline comment would become part of some values.
     private static func lines(_ setting: Setting) -> [String] {
         ["# \(setting.reason)", setting.value.isEmpty ? setting.name : "\(setting.name) = \(setting.value)"]
     }

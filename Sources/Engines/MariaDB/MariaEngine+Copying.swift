@@ -2,13 +2,14 @@
 
 /// Filling a secondary cluster's volume.
 ///
-/// MariaDB cannot send its files, and a dump is no copy: it rounds a `FLOAT` to six digits, leaves out what is prepared, and is exact
-/// for InnoDB alone. So the primary cluster's region sends its volume, at an LSN at which a reader would be mounted.
+/// MariaDB cannot send its files, and a dump is not an exact copy: it rounds a `FLOAT` to six digits, leaves out
+/// prepared transactions, and is exact for InnoDB alone. So the primary cluster's region sends its volume, at an LSN at
+/// which a reader would be mounted.
 extension MariaEngine {
-    /// What `curl` logs in with.
+    /// The file with the authorization header for `curl`.
     var copyHeaderFile: String { "\(settings.directory)/source-header" }
 
-    /// `$0` is the volume's root, the rest are curl's arguments. A stream that stands still for five minutes is given up.
+    /// `$0` is the volume's root, the rest are curl's arguments. A transfer that stalls for five minutes is aborted.
     private static let copyScript = """
         set -o pipefail
         curl --disable --silent --show-error --fail --connect-timeout 30 --speed-limit 1 --speed-time 300 "$@" |
@@ -16,7 +17,7 @@ extension MariaEngine {
             exec sync "$0/mydata/ibdata1"
         """
 
-    /// The program that does it. Exit code 0 means that all of it is synced.
+    /// The program that copies the volume. Exit code 0 means that everything is synced.
     func copying(from source: ReplicationSource?, _ mount: EngineMount) throws -> Launch {
         guard let volume = source?.volume else { throw EngineError.sourceUnknown }
         try writeOwn("Authorization: \(volume.authorization)\n", to: copyHeaderFile)

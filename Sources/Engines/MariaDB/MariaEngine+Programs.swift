@@ -10,14 +10,14 @@ extension MariaEngine {
     /// MariaDB's script that fills a data directory; MySQL's server does it by itself.
     static let installer = "mariadb-install-db"
 
-    /// A program in the directory or in those beside it: Debian's server is in sbin and its script in bin, a tarball has
-    /// the script in scripts.
+    /// Finds a program in the directory or its siblings: Debian's server is in sbin and its script in bin, a tarball
+    /// has the script in scripts.
     static func program(_ name: String, in directory: String) -> String? {
         ["", "/../sbin", "/../bin", "/../libexec", "/../scripts"].map { "\(directory)\($0)/\(name)" }
             .first { access($0, X_OK) == 0 }
     }
 
-    /// Finds the directory of MariaDB's or MySQL's server: what was asked for, or else $BOREALIS_MARIADB_BIN, Debian's.
+    /// Finds the directory of MariaDB's or MySQL's server: `requested`, else $BOREALIS_MARIADB_BIN, else Debian's.
     ///
     /// Throws an error that says what to install.
     package static func locateBinaries(requested: String?, environment: [String: String]) throws -> String {

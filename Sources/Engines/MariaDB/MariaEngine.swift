@@ -3,11 +3,11 @@
 internal import Foundation
 internal import Glibc
 
-/// Stock MariaDB or MySQL on a volume: the server program says which.
+/// Stock MariaDB or MySQL on a volume, depending on the server binary.
 ///
 /// The data directory is `mydata` in the volume: tables of all engines, redo and undo logs, the binlog if there is one.
-/// Configuration, socket, pid file, temporary files and the error log are outside it. `MariaAccounts` are made while the
-/// volume is filled, before any client is let in.
+/// Configuration, socket, pid file, temporary files and the error log are outside it. `MariaAccounts` are created while
+/// the volume is filled, before any client is admitted.
 package struct MariaEngine: EngineAdapter {
     package let settings: EngineSettings
 
@@ -15,10 +15,10 @@ package struct MariaEngine: EngineAdapter {
 
     package let dataDirectory = "mydata"
 
-    /// Temporary tables, and what a server writes down to start warm: of no use to another one. Files of users' tables and
-    /// databases have no such names: in theirs a dot and a `#` are encoded, and `ibtmp1` is there whenever a server runs.
+    /// Temporary tables and warm-start files, which are useless to another server. User tables and databases cannot
+    /// match: dots and `#` are encoded in their file names, and `ibtmp1` always exists while a server runs.
     package let localNames = ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1", "#innodb_temp"]
-    /// None: InnoDB's log stays for good, and binlogs for long.
+    /// None: InnoDB's log file is permanent, and binlogs are long-lived.
     package let logPaths: [String] = []
     package let replayedPaths: [String]? = nil
     package var scratchDirectories: [String] { [temporaryDirectory, relayDirectory] }
@@ -41,9 +41,9 @@ package struct MariaEngine: EngineAdapter {
     private var pidFile: String { "\(runDirectory)/mariadb.pid" }
     private var pluginDirectory: String { "\(settings.directory)/plugins" }
     private var optionFile: String { "\(settings.directory)/my.cnf" }
-    /// For commits in two phases by several engines; MariaDB 11.2 and newer open one because they count the log of an online
-    /// `ALTER TABLE` as an engine. It is a writable mapping, which the shim refuses in the volume. No commit is decided by
-    /// it: only InnoDB takes part in one with two phases, and with the binlog that is what decides.
+    /// The log for two-phase commits across storage engines. MariaDB 11.2 and newer open one because they count the log
+    /// of an online `ALTER TABLE` as an engine. It is a writable mapping, which the shim refuses in the volume. It
+    /// never decides a commit: InnoDB is the only two-phase participant, and if the binlog is on, the binlog decides.
     private var coordinatorLog: String { "\(settings.directory)/tc.log" }
     private var relayDirectory: String { "\(settings.directory)/relay" }
     private var initFile: String { "\(settings.directory)/init.sql" }
@@ -52,7 +52,7 @@ package struct MariaEngine: EngineAdapter {
             overrides: settings.overrides, replication: settings.replication,
             flavour: server?.server.flavour ?? .mariadb)
     }
-    /// Nil: it was removed since `locateBinaries` found it.
+    /// Nil if the binary was removed after `locateBinaries` found it.
     private var server: MySQLServer.Program? { MySQLServer.find(in: settings.binaries) }
     private var isMySQL: Bool { server?.server.flavour == .mysql }
     private var isReader: Bool { settings.replication?.isReader == true }
@@ -68,7 +68,7 @@ package struct MariaEngine: EngineAdapter {
 
     package func prepare() throws {
         for directory in [settings.directory, runDirectory] + scratchDirectories { try makeOwnDirectory(directory) }
-        // The last start's would be recovered from, and refused if it knew another number of engines.
+        // The server would recover from the previous run's log, and reject it if the number of engines differed.
         unlink(coordinatorLog)
         try copySourceAuthority()
         if let replication = settings.replication, !isMySQL {
@@ -84,15 +84,15 @@ package struct MariaEngine: EngineAdapter {
         try writeOwn(configuration.file(local: local), to: optionFile)
     }
 
-    /// What an earlier mount was sent is of no use to this one.
+    /// Discards the relay logs of an earlier mount.
     package func prepareReader(root: String) throws {
         EngineFile.emptyDirectory(relayDirectory, of: settings.account)
     }
 
-    /// The binlog says how far it is, and nothing else does.
+    /// The replication position comes from the binlog alone.
     package func prepareSecondary(root: String) throws { try prepareReader(root: root) }
 
-    /// Clients that ask for TLS get it; others are not asked.
+    /// TLS is offered to clients, but not required by these options.
     private func identityFiles() throws -> [(name: String, value: String)] {
         guard let identity = try copyIdentity() else { return [] }
         return [("ssl_cert", identity.certificate), ("ssl_key", identity.key)]
@@ -105,7 +105,7 @@ package struct MariaEngine: EngineAdapter {
         ]
     }
 
-    /// MariaDB's own script or MySQL's own server, and then a sync, so that its last words are durable as well.
+    /// Runs MariaDB's install script or MySQL's server, then syncs so that the final writes are durable too.
     package func creation(_ mount: EngineMount) throws -> Launch {
         if isSecondary { return try copying(from: settings.replication?.source, mount) }
         let accounts = "\(settings.directory)/accounts.sql"
@@ -140,8 +140,8 @@ package struct MariaEngine: EngineAdapter {
             + (baseDirectory.map { ["--basedir=\($0)"] } ?? []) + ["--initialize-insecure", "--init-file=\(accounts)"]
     }
 
-    /// What was prepared when the volume was as it is now is decided by the binlog, which the program that fills volumes leaves alone:
-    /// so it is an ordinary server, without a network, that ends with the last statement of its init file.
+    /// The binlog decides the outcome of transactions left prepared in the volume, but the install program ignores it.
+    /// This is therefore an ordinary server, without networking, that exits at the last statement of its init file.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let made = MariaAccounts(
             administrator: settings.superuser, password: settings.password, flavour: server?.server.flavour ?? .mariadb)
@@ -170,7 +170,7 @@ package struct MariaEngine: EngineAdapter {
     private func launch(_ mount: EngineMount, more: [String]) -> Launch {
         let data = "\(mount.root)/\(dataDirectory)"
         let found = server
-        // The volume's files can only be read through the shim, so it is a script that looks whether they fit the server.
+        // The volume's files can only be read through the shim, so a script checks that they match the server.
         var arguments = [
             "-c", Self.guardScript, data, found?.server.flavour.title ?? "MariaDB", "\(found?.server.number ?? .max)",
             found?.path ?? "\(settings.binaries)/mariadbd",
@@ -184,13 +184,14 @@ package struct MariaEngine: EngineAdapter {
         return base("/bin/sh", mount, arguments: arguments, output: logFile)
     }
 
-    /// `$0` is the data directory, `$1` whose server it is, `$2` the newest version that the directory may be of, the rest the
-    /// server's command line. Only MySQL 8 has a `mysql.ibd`. A MariaDB server notes its version when it has made or upgraded
-    /// its files; started on files of a newer one it may ruin them. (MySQL itself refuses those of a newer one.)
+    /// `$0` is the data directory, `$1` the server's flavour, `$2` the newest allowed version of the directory, the
+    /// rest the server's command line. Only MySQL 8 has a `mysql.ibd`. A MariaDB server records its version when it
+    /// creates or upgrades its files; started on files of a newer version, it may corrupt them. (MySQL itself refuses
+    /// such files.)
     ///
-    /// A server that ended without closing its binlog has transactions of which only the binlog says whether they are
-    /// committed, and does not start without it. So where it was turned off since, it is on until the next start. The flag is in
-    /// the file's first event: mariadb.com/kb/en/2-binlog-event-header, LOG_EVENT_BINLOG_IN_USE_F.
+    /// If a server exited without closing its binlog, only the binlog says whether some transactions committed, and the
+    /// server does not start without it. So if the binlog has since been turned off, it stays on for one more run. The
+    /// flag is in the file's first event: mariadb.com/kb/en/2-binlog-event-header, LOG_EVENT_BINLOG_IN_USE_F.
     private static let guardScript = """
         flavour=$1
         limit=$2
@@ -244,16 +245,18 @@ package struct MariaEngine: EngineAdapter {
             ? nil : (settings.binaries as NSString).deletingLastPathComponent
     }
 
-    /// Passwords by Ed25519 signatures, where the package has them (mariadb.com/kb/en/authentication-plugin-ed25519), and IAM tokens.
+    /// Loads the plugins for Ed25519 passwords, if packaged (mariadb.com/kb/en/authentication-plugin-ed25519), and IAM
+    /// tokens.
     ///
-    /// A server looks for all plugins in one directory. So this one has its own, with links to the package's and to ours.
+    /// A server looks for all plugins in one directory. The instance therefore has its own, with links to the package's
+    /// plugins and ours.
     private func authenticationPlugins() throws -> [(name: String, value: String)] {
         let base = baseDirectory ?? "/usr"
         let places = ["lib/mysql/plugin", "lib/plugin", "lib/mariadb/plugin"].map { "\(base)/\($0)" }
         let found = places.first { access($0, R_OK) == 0 }
         let packaged = try found.map(FileManager.default.contentsOfDirectory(atPath:)) ?? []
         let ed25519 = packaged.contains("auth_ed25519.so") ? [("plugin_load_add", "auth_ed25519")] : []
-        // Whoever names another directory, or has his server's in an unusual place, keeps it.
+        // Keep the plugin directory if the user has overridden it or it is in an unusual location.
         guard let own = settings.verifier?.plugin, !isMySQL, settings.overrides["plugin_dir"] == nil,
             found != nil || baseDirectory == nil, access(own, R_OK) == 0
         else { return ed25519 }
@@ -305,8 +308,8 @@ package struct MariaEngine: EngineAdapter {
         return MariaLink(session, replication, authority: isSecondary ? sourceAuthority : ownIdentity?.authority)
     }
 
-    /// A writer makes what readers need at its start, and turns its binlog on there. Off again it is with a restart that
-    /// something else is the reason for.
+    /// A writer sets up what readers need, including the binlog, at startup. Turning the binlog off waits until it
+    /// restarts for another reason.
     package func restartReason(from old: EngineSettings) -> String? {
         if let reason = demotion(from: old) { return reason }
         guard let new = settings.replication, !new.isReader else { return nil }
@@ -320,7 +323,7 @@ package struct MariaEngine: EngineAdapter {
 
     package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? {
         guard let replication = settings.replication, let source = replication.source else { return nil }
-        // The engine's own copy is made at its start, which comes later.
+        // Use the original CA certificate: the engine's copy is not made until it starts.
         return try MariaHold(source: source, account: replication.account, authority: settings.identity?.authority)
             .run(find)
     }

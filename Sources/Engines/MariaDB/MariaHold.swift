@@ -2,26 +2,26 @@
 
 internal import Glibc
 
-/// Has the writer's commits wait for some milliseconds, so that a reader can be mounted between two of them.
+/// Blocks the writer's commits for a few milliseconds, so that a reader can be mounted between two of them.
 ///
-/// `BACKUP STAGE BLOCK_COMMIT` lets what runs come to an end and holds back what comes next: commits, XA, DDL, accounts,
-/// tables without transactions. `FLUSH BINARY LOGS` then syncs, so that all of it is durable. At an LSN of this moment,
-/// whatever is in the binlog is in the tables and the reverse. The server lets go when the session ends, however it ends.
+/// `BACKUP STAGE BLOCK_COMMIT` lets running operations finish and blocks new ones: commits, XA, DDL, account changes,
+/// writes to non-transactional tables. `FLUSH BINARY LOGS` then syncs, so that all of it is durable. At an LSN of this
+/// moment, the binlog and the tables agree. The server releases the hold when the session ends for any reason.
 struct MariaHold {
-    /// How long the writer may take to come to rest, seconds, while other statements wait behind the hold: a long statement on
-    /// a table without transactions is not waited for.
+    /// How many seconds the writer may take to quiesce while other statements queue behind the hold. A long statement
+    /// on a non-transactional table is not waited for.
     private static let restSeconds = 1
-    /// How long a writer that starts is waited for: one that gets its first reader restarts to turn its binlog on.
+    /// How long to wait for the writer to start: it restarts to turn its binlog on when it gets its first reader.
     private static let startPatience: Duration = .seconds(5)
 
     let source: ReplicationSource
     let account: ReplicationAccount
-    /// The path of the certificate of who vouches for the writer: see `MariaReplication.following`.
+    /// The path of the writer's CA certificate: see `MariaReplication.following`.
     let authority: String?
 
-    /// Runs `body`, while the writer is held if it came to rest in time.
+    /// Runs `body`, with the writer held if it quiesced in time.
     ///
-    /// - Returns: what `body` found, and why the writer was not held; nil: it was
+    /// - Returns: the result of `body`, and why the writer was not held (nil if it was)
     func run<R>(_ body: () throws -> R) throws -> (found: R, obstacle: String?) {
         let session = try open()
         defer { session.leave() }
@@ -50,7 +50,7 @@ struct MariaHold {
         }
     }
 
-    /// Why the writer does not come to rest; nil: it is held.
+    /// Holds the writer. Returns the reason on failure, nil on success.
     private func stop(_ session: MariaSession) -> String? {
         do {
             try session.run("SET SESSION lock_wait_timeout = \(Self.restSeconds)")

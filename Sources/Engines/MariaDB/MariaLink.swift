@@ -2,20 +2,21 @@
 
 /// The instance's own session with its MariaDB.
 ///
-/// **Where a reader starts.** Its files are a prefix of the writer's log, and crash recovery makes binlog and tables agree:
-/// a transaction that is complete in the binlog is committed, one that is not is undone. So `gtid_binlog_pos` after recovery
-/// names exactly the transactions that the reader has, and replication goes on after it. What recovery cannot make agree
-/// (accounts, XA, DDL and tables without transactions in mid-statement) is kept out by `MariaHold`.
+/// **Where a reader starts.** Its files are a prefix of the writer's log, and crash recovery makes binlog and tables
+/// agree: a transaction that is complete in the binlog is committed, one that is not is undone. So `gtid_binlog_pos`
+/// after recovery names exactly the transactions that the reader has, and replication resumes after it. What recovery
+/// cannot reconcile (accounts, XA, DDL and non-transactional tables in mid-statement) is kept out by `MariaHold`.
 ///
-/// What that does not keep out is noticed. An ALTER TABLE that copies is not waited for by the hold, and if it has only the
-/// renaming left, recovery does that and logs it: then the reader's own server id is in its binlog. And what was done already fails
-/// when it is done again. Such a mount is dead, and a fresh one takes its place.
+/// Cases that escape the hold are detected. The hold does not wait for a copying ALTER TABLE. If only the rename is
+/// left, recovery performs and logs it, which puts the reader's own server id in its binlog. A change that was already
+/// applied fails when it is replayed. Such a mount is dead, and a fresh one takes its place.
 ///
-/// **When the writer has started again.** MariaDB logs an `XA PREPARE`, and sends it, before InnoDB has it. A writer that ends
-/// between the two leaves a transaction that only its readers know. Nobody will ever finish it there, and replay would wait for
-/// its locks. So a reader that holds anything prepared when it comes to the start of a writer is mounted anew.
+/// **When the writer has restarted.** MariaDB logs an `XA PREPARE`, and sends it, before InnoDB has it. A writer that
+/// dies between the two leaves a transaction that only its readers know. It will never be resolved there, and replay
+/// would wait for its locks. So a reader that holds a prepared transaction when it replays a writer's start is
+/// remounted.
 final class MariaLink: EngineLink {
-    /// Of a row of the process list: whether it is neither the server's own nor the instance's.
+    /// A condition on the process list that excludes the server's and the instance's own sessions.
     static let isClient = """
         command <> 'Daemon' AND user <> 'system user' \
         AND NOT (user IN ('\(MariaAccounts.watcher)', '\(MariaReplication.link)') AND host = 'localhost')
@@ -23,9 +24,9 @@ final class MariaLink: EngineLink {
 
     private let session: MariaSession
     private let replication: MariaReplication
-    /// Who vouches for the writer: see `MariaReplication.following`.
+    /// The path of the writer's CA certificate: see `MariaReplication.following`.
     private let authority: String?
-    /// Reader: the newest start of a writer that it has replayed.
+    /// Reader: the time of the latest writer start that has been replayed.
     private var writerStart: String?
     private var secondary: MariaSecondary
 
@@ -38,10 +39,10 @@ final class MariaLink: EngineLink {
 
     func execute(_ statement: String) throws { try session.run(statement) }
 
-    /// The server has made the account at its start (`MariaReplication`).
+    /// The server creates the account at startup (`MariaReplication`).
     func admitReaders(_ account: ReplicationAccount) throws {}
 
-    /// Accounts name the plugin.
+    /// Nothing to do: each account names the authentication plugin itself.
     func admitTokens() throws {}
 
     func checkpoint() throws -> UInt64? { nil }
@@ -50,7 +51,7 @@ final class MariaLink: EngineLink {
         try session.run(
             "UPDATE \(MariaReplication.heartbeat) SET at = \(MariaReplication.now) WHERE id = \(MariaReplication.beatRow)"
         )
-        // A reader's pages are its own: what the volume has later is of no use to it.
+        // A reader's pages differ from the writer's, so it cannot use later states of the volume.
         return nil
     }
 
@@ -64,10 +65,10 @@ final class MariaLink: EngineLink {
         guard settings.isReader else { return try secondary.follow(source) }
         if let now = try session.progress() {
             if now.isAt(source), now.isApplying, now.isReceiving || now.isTrying { return }
-            // The SQL thread ends with the transaction that it is in. What it has not come to is sent again by the source.
+            // The SQL thread stops after its current transaction. The source resends whatever was not yet applied.
             try session.run("STOP SLAVE")
         } else if try problemOfRecovery() != nil {
-            // `replicaState` says so.
+            // `replicaState` reports the problem.
             return
         }
         if writerStart == nil { writerStart = try heartbeat().start }
@@ -102,8 +103,9 @@ final class MariaLink: EngineLink {
         return count
     }
 
-    /// MariaDB has wait events in its performance schema alone, which is off: a thread's state stands for them
-    /// (mariadb.com/kb/en/general-thread-states). That does not show a wait for a row, which InnoDB's transactions do.
+    /// MariaDB has wait events only in its performance schema, which is off, so thread states are used instead
+    /// (mariadb.com/kb/en/general-thread-states). Row lock waits do not appear there, and come from InnoDB's
+    /// transaction list.
     func activeSessions() throws -> [ActiveSession] {
         try session.run(
             """
@@ -122,7 +124,7 @@ final class MariaLink: EngineLink {
         }
     }
 
-    /// By PostgreSQL's names; nil: it is no wait.
+    /// Maps a thread state to a PostgreSQL wait type; nil if the thread is not waiting.
     private static func waitType(of state: String) -> String? {
         switch state.lowercased() {
         case "commit": "IO"
@@ -150,7 +152,7 @@ final class MariaLink: EngineLink {
         return nil
     }
 
-    /// What recovery put into the binlog is in no other server's.
+    /// Anything that recovery wrote to the binlog exists on no other server.
     private func problemOfRecovery() throws -> String? {
         let position = try session.position("gtid_binlog_pos")
         guard position.ends(with: replication.serverID) else { return nil }

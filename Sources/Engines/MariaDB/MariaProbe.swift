@@ -3,10 +3,10 @@
 internal import Glibc
 internal import MySQLWire
 
-/// Knocks at a MariaDB or MySQL server as a client does: a whole login and a goodbye.
+/// Probes a MariaDB or MySQL server as a client does: a full login and a clean disconnect.
 ///
-/// Format: mariadb.com/kb/en/connection (initial handshake packet, handshake response packet). A packet is its length (3
-/// bytes, little-endian), a sequence number (1 byte) and the payload.
+/// Format: mariadb.com/kb/en/connection (initial handshake packet, handshake response packet). A packet is its length
+/// (3 bytes, little-endian), a sequence number (1 byte) and the payload.
 package enum MariaProbe {
     /// Longer packets are not part of a login.
     static let packetBytesMax = 4096
@@ -14,12 +14,12 @@ package enum MariaProbe {
     /// CLIENT_LONG_PASSWORD, PROTOCOL_41, SECURE_CONNECTION, PLUGIN_AUTH.
     private static let capabilities: UInt32 = 1 | 0x200 | 0x8000 | 0x80000
 
-    /// Each call on the socket blocks for the time limit at most.
+    /// The timeout applies to each call on the socket.
     package static func knock(
         socket path: String, user: String, password: String, timeoutMilliseconds: Int
     ) -> EngineReadiness {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
-            // It makes its socket last, once its log is replayed.
+            // The server creates its socket last, once its log is replayed.
             return errno == ENOENT || errno == ECONNREFUSED
                 ? .silent("it does not listen yet") : .silent(String(cString: strerror(errno)))
         }
@@ -29,7 +29,7 @@ package enum MariaProbe {
         return found
     }
 
-    /// COM_QUIT: without it the server notes an aborted connection.
+    /// COM_QUIT: without it the server logs an aborted connection.
     private static func leave(_ fd: Int32) { _ = transmit(fd, [1], sequence: 0) }
 
     private static func logIn(_ fd: Int32, user: String, password: String) -> EngineReadiness {
@@ -44,7 +44,8 @@ package enum MariaProbe {
         return .ready
     }
 
-    /// Any error but "shutdown in progress" comes from a server that serves: a changed password, too many connections.
+    /// Any error but "shutdown in progress" means that the server is up, such as a changed password or too many
+    /// connections.
     package static func judge(error packet: [UInt8]) -> EngineReadiness {
         guard packet.count >= 3 else { return .silent("the answer is not MariaDB's") }
         let code = Int(packet[1]) | Int(packet[2]) << 8
@@ -74,8 +75,8 @@ package enum MariaProbe {
         return packet
     }
 
-    /// MySQL's accounts have another plugin than the one that the answer begins with. Its short way works once the server has
-    /// seen the password; over a Unix socket it may be sent as it is.
+    /// MySQL's accounts use a different plugin from the one in our first response. Its fast path works once the server
+    /// has cached the password. Otherwise the password is sent in plaintext, which is allowed over a Unix socket.
     static func switchPlugin(_ fd: Int32, request: [UInt8], password: String) -> [UInt8]? {
         let text = Array(password.utf8)
         guard let challenge = challenge(inSwitch: request),
@@ -89,14 +90,14 @@ package enum MariaProbe {
         }
     }
 
-    /// The 20 random bytes of a request to go on with caching_sha2_password; nil if it names another plugin.
+    /// The 20 random bytes of a request to switch to caching_sha2_password; nil if it names another plugin.
     package static func challenge(inSwitch packet: [UInt8]) -> [UInt8]? {
         let head = [0xfe] + Array(MySQLScrambles.cachingSHA2.utf8) + [0]
         let challenge = packet.dropFirst(head.count).prefix { $0 != 0 }
         return packet.starts(with: head) && challenge.count == 20 ? Array(challenge) : nil
     }
 
-    /// - Parameter tls: what is over the socket; nil: nothing
+    /// - Parameter tls: the TLS session on the socket, if any
     static func transmit(_ fd: Int32, _ payload: [UInt8], sequence: UInt8, tls: TLSClient? = nil) -> Bool {
         let count = payload.count
         let packet = [UInt8(count & 0xff), UInt8(count >> 8 & 0xff), UInt8(count >> 16 & 0xff), sequence] + payload

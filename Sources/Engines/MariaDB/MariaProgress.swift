@@ -11,17 +11,18 @@ package struct MariaProgress {
     }
 
     package var isReceiving: Bool { row["Slave_IO_Running"] == "Yes" }
-    /// Connects, and will try again by itself.
+    /// Whether the I/O thread is connecting. It retries automatically.
     package var isTrying: Bool { ["Connecting", "Preparing"].contains(row["Slave_IO_Running"]) }
     package var isApplying: Bool { row["Slave_SQL_Running"] == "Yes" }
-    /// The newest transactions that have arrived as a whole.
+    /// The newest transactions that have been fully received.
     var received: GTIDPosition { GTIDPosition(row["Gtid_IO_Pos"] ?? "") }
 
-    /// A failure at a source that answers: what it sends cannot be applied, or it has not got what comes next
+    /// A failure although the source responds: its events cannot be applied, or it lacks the next ones
     /// (ER_MASTER_FATAL_ERROR_READING_BINLOG).
     package var divergence: String? { isReceiving || row["Last_IO_Errno"] == "1236" ? failure : nil }
 
-    /// Why it will not go on by itself. Both threads try again after what may pass, so one that has stopped has a reason.
+    /// The error that stopped replication. Both threads retry transient errors, so a stopped one will not resume by
+    /// itself.
     package var failure: String? {
         for (running, number, text) in [
             ("Slave_SQL_Running", "Last_SQL_Errno", "Last_SQL_Error"),
@@ -34,7 +35,7 @@ package struct MariaProgress {
 }
 
 extension MariaSession {
-    /// What the server says of its replication; nil before it was told of a source.
+    /// The server's replication status; nil until a source is configured.
     func progress() throws -> MariaProgress? { try run("SHOW ALL SLAVES STATUS").first.map(MariaProgress.init) }
 
     func variable(_ name: String) throws -> String { try run("SELECT @@GLOBAL.\(name) AS value").first?["value"] ?? "" }

@@ -1,37 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What an instance sets up in MariaDB for readers: accounts and a heartbeat, as the SQL that the server runs at its start.
+/// What an instance sets up in MariaDB for readers: accounts and a heartbeat, as the SQL that the server runs at its
+/// start.
 ///
-/// It runs before a client is let in, with all privileges, and out of the binlog: a reader has what was there when its files
-/// were mounted, and makes the rest itself. Only the writer's start is logged. Statements end with their line.
+/// The SQL runs before any client is admitted, with all privileges, and is kept out of the binlog: a reader inherits
+/// what existed when it was mounted, and creates the rest itself. Only the writer's start is logged. Each statement is
+/// one line.
 package struct MariaReplication: Sendable {
-    /// What the instance's own session logs in as, over the local socket only. A clients' account of that name does no harm:
+    /// The user of the instance's own session, over the local socket only. A client account of that name does no harm:
     /// only this one is on `localhost`, and its socket is in a directory that only the engine's account may enter.
     static let link = "borealis_link"
-    /// Here the writer says the time; what a reader says of it is how far the reader is. Another row says when the writer's
-    /// engine started.
+    /// The writer stores the current time in this table, and the value on a reader shows how far it has replayed.
+    /// Another row holds the start time of the writer's engine.
     static let heartbeat = "mysql.borealis_heartbeat"
     static let beatRow = 1
     static let startRow = 2
-    /// Microseconds since 1970. Not by way of the server's time zone: for the hour that clocks repeat in autumn, readers would seem to
-    /// be an hour behind.
+    /// Microseconds since 1970. Avoids the server's time zone: for the hour that clocks repeat in autumn, readers would
+    /// seem to be an hour behind.
     static let now = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))"
-    /// Replicas' server ids start here: an id that no writer has tells what a reader's own recovery put into its binlog.
+    /// Replicas' server ids start here. No writer has such an id, so it identifies what a reader's own recovery put
+    /// into its binlog.
     static let replicaServerIDs = 1_000_000
 
-    /// The instance's statements do not depend on what users have chosen for theirs. They would be most of the general log, and one has the
-    /// password with which the engine replicates. To wait for a client's lock, as for a dump's, would pass for a frozen engine. But the
-    /// beat's row is held by a beat that does not become durable: to give up there would pass for an answer.
+    /// Makes the instance's statements independent of user settings. They stay out of the general log: they would
+    /// dominate it, and one contains the replication password. Waiting for a client's lock, such as a dump's, would
+    /// look like a frozen engine. Row lock waits are long, though: a heartbeat that cannot become durable holds its
+    /// row, and a timeout error there would count as a response.
     static let ownSettings = """
         SET SESSION sql_log_off = 1, sql_mode = '', sql_safe_updates = 0, autocommit = 1, max_statement_time = 0, \
         lock_wait_timeout = 1, innodb_lock_wait_timeout = 60
         """
 
     let settings: ReplicationSettings
-    /// Whether readers are let in over TLS only.
+    /// Whether readers must use TLS.
     var needsTLS = false
 
-    /// The writer's goes into GTIDs and differs from instance to instance, so that no two transactions can have the same.
+    /// The writer's id is part of its GTIDs and differs between instances, so that no two transactions share a GTID.
     var serverID: Int { settings.isReplica ? Self.replicaServerIDs + settings.serverNumber : settings.serverNumber }
 
     /// For `init_file`.
@@ -48,7 +52,8 @@ package struct MariaReplication: Sendable {
         return (first + parts).joined(separator: "\n") + "\n"
     }
 
-    /// It changes variables (`MariaVariables`). From MariaDB 11 on SUPER does not include the others.
+    /// This account changes variables (`MariaVariables`). From MariaDB 11 on SUPER does not include the other
+    /// privileges.
     private var linkAccount: String {
         """
         CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)' PASSWORD EXPIRE NEVER;
@@ -56,8 +61,8 @@ package struct MariaReplication: Sendable {
         """
     }
 
-    /// Readers log in over TCP: to be sent the binlog, and to have commits wait while they look where the log ends
-    /// (`MariaHold`), which takes RELOAD. CONNECTION ADMIN spares them `init_connect` and `max_connections`.
+    /// Readers log in over TCP to receive the binlog, and to block commits while they find the end of the log
+    /// (`MariaHold`), which requires RELOAD. CONNECTION ADMIN exempts them from `init_connect` and `max_connections`.
     private var readersAccount: String {
         let account = "'\(settings.account.user)'@'%'"
         let requirement = needsTLS ? " REQUIRE SSL" : ""
@@ -75,7 +80,7 @@ package struct MariaReplication: Sendable {
         """
     }
 
-    /// Another server that replicates from a cluster without readers does not have the table.
+    /// Run only if there are readers: an external replica of a cluster without readers does not have the table.
     private var start: String {
         """
         SET SESSION sql_log_bin = 1;
@@ -83,7 +88,8 @@ package struct MariaReplication: Sendable {
         """
     }
 
-    /// The position to replicate from is set here, because later the server is read-only (`MariaLink` says why it is this one).
+    /// The position to replicate from is set here, because later the server is read-only (`MariaLink` explains the
+    /// choice of position).
     private var replicaStatements: String {
         """
         SET GLOBAL gtid_slave_pos = @@GLOBAL.gtid_binlog_pos;
@@ -92,8 +98,9 @@ package struct MariaReplication: Sendable {
         """
     }
 
-    /// The domain is for what clients make it log (`GTIDPosition`). What recovery has logged before stays in the primary cluster's, which
-    /// then refuses it: so no statement is done twice. The privilege is for `MariaSecondary`, which may write no table.
+    /// The domain is for statements that clients cause to be logged (`GTIDPosition`). Anything that recovery logged
+    /// earlier stays in the primary cluster's domain, and the primary then refuses that position, so no statement is
+    /// applied twice. The privilege is for `MariaSecondary`, which cannot write to any table.
     private var secondaryStatements: String {
         """
         SET GLOBAL gtid_domain_id = \(GTIDPosition.firstIdleDomain) + CAST(RAND() * 250000000 AS UNSIGNED);
@@ -101,11 +108,11 @@ package struct MariaReplication: Sendable {
         """
     }
 
-    /// Names the writer to a reader.
+    /// The statement that points a reader at its writer.
     ///
-    /// With an authority, the path of its certificate, the reader logs in over TLS only, and at nobody whose certificate is not
-    /// the authority's or does not name the address. It shows none itself: one that is good for clients would let its engine's
-    /// account into the storage processes.
+    /// Given `authority`, the path of a CA certificate, the reader requires TLS and a server certificate issued by that
+    /// CA for the address. It presents no certificate itself: a valid client certificate would give the engine's
+    /// account access to the storage processes.
     package static func following(
         _ source: ReplicationSource, as account: ReplicationAccount, authority: String?
     ) -> String {

@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Has a secondary cluster's MariaDB follow the primary one, over the instance's session with it.
+/// Makes a secondary cluster's MariaDB replicate from the primary cluster, using the instance's own session.
 ///
-/// It starts as a reader does, from its own binlog. But its files are no mount, and may be the only ones that are left: while the
-/// primary cluster does not answer, nothing that has arrived is dropped, and nothing is held against it.
+/// Like a reader, it starts from its own binlog position. But its files are not a mount and may be the last copy: while
+/// the primary cluster is unreachable, nothing received is discarded and no divergence is declared.
 struct MariaSecondary {
-    /// Replay that waits so long for a prepared transaction waits for ever: what could end that comes later in the log.
+    /// Replay that waits this long for a prepared transaction is stuck: whatever would resolve it comes later in the
+    /// log.
     private static let lockSecondsMax = 10
 
     let session: MariaSession
-    /// Who vouches for the primary cluster: see `MariaReplication.following`.
+    /// The path of the primary cluster's CA certificate: see `MariaReplication.following`.
     let authority: String?
-    /// What it is to follow, and what this session has told the server to.
+    /// The desired source, and the one that this session has configured on the server.
     private var source: ReplicationSource?
     private var told: ReplicationSource?
-    /// Since this session began, or the primary cluster's writer that started then.
+    /// The search starts over with each session and each start of the primary cluster's writer (`writerStart`).
     private var search = OrphanSearch()
     private var writerStart: String?
     private var moved = (to: UInt64(0), at: ContinuousClock.now)
@@ -24,7 +25,7 @@ struct MariaSecondary {
         self.authority = authority
     }
 
-    /// Repeatable; starts again what has stopped.
+    /// Idempotent; restarts replication if it has stopped.
     mutating func follow(_ source: ReplicationSource) throws {
         self.source = source
         let now = try session.progress()
@@ -41,13 +42,13 @@ struct MariaSecondary {
         told = source
     }
 
-    /// Fills in how far it is, and what does not fit.
+    /// Fills in the replay position and any divergence.
     ///
-    /// - Parameter start: the newest start of the primary cluster's writer that it has replayed
+    /// - Parameter start: the latest replayed start of the primary cluster's writer
     mutating func judge(_ state: inout ReplicaState, _ now: MariaProgress?, start: String?) throws {
-        // Unlike the binlog's, this one moves once a transaction is durable.
+        // Unlike the binlog position, this one advances only once a transaction is durable.
         let position = try session.position("gtid_slave_pos").sum
-        // One that is yet to be restarted as a secondary cluster's still takes writes.
+        // A server that has not yet been restarted as a secondary still accepts writes.
         (state.position, state.isAtEnd) = (position, try now == nil && isReadOnly())
         guard source != nil else { return }
         state.divergence = now?.divergence
@@ -60,13 +61,13 @@ struct MariaSecondary {
         }
         search = next
         guard let suspect = search.suspect else { return }
-        // It is not to take over before that is cleared up.
+        // The cluster must not be promoted until the suspect is resolved.
         state.position = nil
         guard state.isReceiving, search.isSure else { return }
         state.divergence = "the XA transaction \(suspect) is prepared here, and not in the primary cluster"
     }
 
-    /// The server's part is in its settings, so all that is left to do here is to apply what has arrived.
+    /// The server's role is in its settings, so all that is left to do here is to apply what has arrived.
     func lead() throws -> Promotion {
         guard try isReadOnly() else { return .done }
         guard try session.progress() != nil else { return .needsRestart }
@@ -74,7 +75,7 @@ struct MariaSecondary {
         guard let now = try session.progress(), now.isApplying else { return .needsRestart }
         let wait = "SELECT MASTER_GTID_WAIT('\(now.received)', 1) AS result"
         if try session.run(wait).first?["result"] == "0" { return .needsRestart }
-        // Clients may hold what it waits for, and the restart ends them anyway.
+        // Clients may hold locks that replay is waiting for, and the restart disconnects them anyway.
         try endSessions(MariaLink.isClient)
         try endHopelessWait()
         return .pending
@@ -82,7 +83,7 @@ struct MariaSecondary {
 
     private func isReadOnly() throws -> Bool { try !["0", "OFF"].contains(session.variable("read_only")) }
 
-    /// What is prepared at the primary cluster, and how far that is afterwards; nil: it does not answer.
+    /// The primary cluster's prepared transactions and its position, read in that order; nil if it does not respond.
     private func askSource() -> (prepared: Set<String>, position: GTIDPosition)? {
         guard let source, let account = source.account,
             let remote = try? MariaSession(
@@ -93,7 +94,8 @@ struct MariaSecondary {
         return try? (remote.prepared(), remote.position("gtid_binlog_pos"))
     }
 
-    /// Makes replay fail that has long been waiting for a prepared transaction, which has no session. A shutdown would wait with it.
+    /// Kills replay threads that have long been blocked by a prepared transaction with no session. They would block a
+    /// shutdown too.
     private func endHopelessWait() throws {
         try endSessions(
             """
@@ -105,10 +107,10 @@ struct MariaSecondary {
             """)
     }
 
-    /// - Parameter condition: of a row of the process list
+    /// - Parameter condition: an SQL condition on the process list
     private func endSessions(_ condition: String) throws {
         for row in try session.run("SELECT id FROM information_schema.processlist WHERE \(condition)") {
-            // It may have ended by itself.
+            // The session may have ended already.
             _ = try? session.run("KILL \(row["id"] ?? "")")
         }
     }

@@ -10,15 +10,15 @@ package final class MariaSession {
     package enum Address {
         /// The path of a Unix socket.
         case local(String)
-        /// An IPv4 address or a name. With an authority, the path of its certificate, the login goes over TLS only, and to nobody
-        /// who has no certificate of the authority's for that host.
+        /// An IPv4 address or host name. Given `authority`, the path of a CA certificate, the login requires TLS and a
+        /// server certificate issued by that CA for the host.
         case remote(String, port: Int, authority: String?)
     }
 
-    /// A row's values by the names of its columns; NULL is an empty text.
+    /// A row's values by column name. NULL is an empty string.
     typealias Row = [String: String]
 
-    /// Longer packets are not part of an answer to what is asked here.
+    /// No response to our queries has longer packets.
     private static let packetBytesMax = 1 << 20
     private static let columnsMax = 1024
 
@@ -26,7 +26,7 @@ package final class MariaSession {
     private let title: String
     private var tls: TLSClient?
 
-    /// Logs in. Each call on the connection, this one included, blocks for the time limit at most.
+    /// Logs in. The timeout applies to each call on the connection, including this one.
     package init(_ address: Address, user: String, password: String, timeoutMilliseconds: Int) throws {
         let found: Int32?
         switch address {
@@ -38,7 +38,7 @@ package final class MariaSession {
             found = LocalSocket.connect(host: host, port: port, timeoutMilliseconds: timeoutMilliseconds)
         }
         guard let found else { throw EngineSilence("\(title) does not listen: \(String(cString: strerror(errno)))") }
-        // From here on `deinit` closes it, also when the login fails.
+        // From here on `deinit` closes the socket, even if the login fails.
         fd = found
         try logIn(user, password, at: address)
     }
@@ -51,7 +51,7 @@ package final class MariaSession {
         var answer = MariaProbe.response(user: user, password: password, challenge: challenge)
         if case .remote(let host, _, let authority?) = address {
             answer[1] |= UInt8(MySQLCapabilities.tls.rawValue >> 8)
-            // The answer's beginning, which names nobody, asks for TLS. The whole of it follows under that.
+            // The start of the response, without the user name, requests TLS. The full response follows encrypted.
             try send(Array(answer.prefix(MySQLHandshakeResponse.tlsRequestLength)), sequence: 1)
             guard let client = TLSClient(over: fd, host: host, authority: authority) else {
                 throw EngineError(
@@ -62,7 +62,7 @@ package final class MariaSession {
         }
         try send(answer, sequence: tls == nil ? 1 : 2)
         var verdict = try receive()
-        // The server may want to have the password as it is, which only a Unix socket is for.
+        // The server may ask for the plaintext password, which is only safe over a Unix socket.
         if verdict.first == 0xfe, case .local = address {
             guard let next = MariaProbe.switchPlugin(fd, request: verdict, password: password) else { throw lost }
             verdict = next
@@ -70,12 +70,12 @@ package final class MariaSession {
         guard verdict.first == 0 else { throw refusal(verdict, of: "the login of \(user)") }
     }
 
-    /// The rows of the statement's answer; none for one that has no result.
+    /// Returns the statement's rows; empty if it has no result set.
     @discardableResult
     func run(_ statement: String) throws -> [Row] {
         try send([3] + Array(statement.utf8), sequence: 0)
         let head = try receive()
-        // The statement itself may hold a password, so only how it begins is told.
+        // The statement itself may hold a password, so only its first words are reported.
         if head.first == 0xff {
             throw refusal(head, of: statement.split(separator: " ").prefix(2).joined(separator: " "))
         }
@@ -106,7 +106,7 @@ package final class MariaSession {
         }
     }
 
-    /// COM_QUIT: without it the server notes an aborted connection.
+    /// COM_QUIT: without it the server logs an aborted connection.
     func leave() { try? send([1], sequence: 0) }
 
     private func send(_ payload: [UInt8], sequence: UInt8) throws {
@@ -155,7 +155,7 @@ package struct MariaFields {
         return Int(exactly: value)
     }
 
-    /// A text after its length.
+    /// A length-encoded string.
     package mutating func text() -> String? {
         guard let count = integer(), count <= rest.count else { return nil }
         defer { rest = rest.dropFirst(count) }

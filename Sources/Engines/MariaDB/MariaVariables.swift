@@ -1,31 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Settings of a MariaDB that runs. It reads no file again, so each is changed by a statement: mariadb.com/kb/en/set.
+/// Settings of a running MariaDB server. It cannot reload its option file, so each is changed by a statement:
+/// mariadb.com/kb/en/set.
 package enum MariaVariables {
-    /// Beginnings of names that the server would take, and that wait for its next start all the same.
+    /// Prefixes of variables that the server could change at runtime, but that are deferred to its next start.
     private static let lasting = [
-        // Huge pages cannot be given back in part, and the log would be written anew.
+        // Huge pages cannot be partly released, and the redo log would be rewritten.
         "innodb_buffer_pool_size", "innodb_log_file_size",
-        // Replication has to be stopped for these, or rests on them.
+        // Replication has to be stopped for these, or depends on them.
         "slave_", "relay_log", "rpl_", "gtid_", "server_id", "binlog_format", "binlog_checksum", "wsrep_",
-        // An activity stream rests on these.
+        // An activity stream depends on these.
         "server_audit",
         // Each of these changes another one.
         "character_set_server", "collation_server", "expire_logs_days",
-        // The server refuses these if it was started without them, or to whoever may not write files.
+        // The server refuses these if it was started without them, or if the user may not write files.
         "max_user_connections", "innodb_tmpdir", "tcp_nodelay",
     ]
 
-    /// Whether a variable that the server does not call read-only is changed while it runs.
+    /// Whether a variable is changed at runtime, provided that the server does not treat it as read-only.
     package static func isDynamic(_ name: String) -> Bool { !lasting.contains(where: name.hasPrefix) }
 
-    /// - Parameter value: as an option file has it; nil: the server's own default
+    /// - Parameter value: in option file syntax; nil for the server's own default
     package static func statement(setting name: String, to value: String?) -> String {
-        // The default of a zone is what the server was started with.
+        // For `time_zone`, DEFAULT means the value that the server was started with.
         "SET GLOBAL `\(name)` = \(value.map(expression) ?? (name == "time_zone" ? "SYSTEM" : "DEFAULT"))"
     }
 
-    /// Only options may have a unit, and neither a number nor a truth is a text to a variable.
+    /// Unit suffixes are valid only in options, and SET does not accept quoted numbers or booleans.
     private static func expression(_ value: String) -> String {
         let pattern = /(true|false|[-+]?[0-9]*\.?[0-9]+(?:e[-+]?[0-9]+)?)([KMG]?)/.ignoresCase()
         guard let number = value.wholeMatch(of: pattern) else { return MariaAccounts.literal(value) }

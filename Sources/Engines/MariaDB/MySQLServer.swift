@@ -17,7 +17,7 @@ package enum MySQLFlavour: String, Sendable, CaseIterable {
     }
 }
 
-/// A server program of the family, as it names itself.
+/// The flavour and version that a server binary reports.
 package struct MySQLServer: Sendable, Equatable {
     package let flavour: MySQLFlavour
     package let major: Int
@@ -37,7 +37,7 @@ package struct MySQLServer: Sendable, Equatable {
         flavour = rest.contains("-MariaDB") ? .mariadb : .mysql
     }
 
-    /// Why it cannot run on a volume; nil: it can.
+    /// Why it cannot run on a volume; nil if it can.
     ///
     /// MariaDB has its system tables in Aria since 10.4, which recovers them; MySQL has its own in InnoDB since 8.0.
     package var obstacle: String? {
@@ -62,10 +62,10 @@ extension MySQLServer {
         var modified: Int
     }
 
-    /// What programs have said of themselves: they are asked before each start.
+    /// Caches the versions that binaries report, because they are needed before each start.
     private static let known = Mutex<[Key: MySQLServer]>([:])
 
-    /// The server in a directory or in those beside it, MariaDB's own name first; nil if there is none that says what it is.
+    /// Finds the server in a directory or its siblings, trying `mariadbd` first. Nil if no binary reports a version.
     static func find(in directory: String) -> Program? {
         for name in ["mariadbd", "mysqld"] {
             if let path = MariaEngine.program(name, in: directory), let server = ask(path) {
@@ -75,7 +75,7 @@ extension MySQLServer {
         return nil
     }
 
-    /// Asks a server for its version; nil if it does not say.
+    /// Asks a server for its version; nil if it reports none.
     private static func ask(_ path: String) -> MySQLServer? {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }

@@ -2,13 +2,14 @@
 
 /// Finds XA transactions that are prepared in a secondary cluster and that the primary one will never finish.
 ///
-/// MariaDB logs `XA PREPARE` and `XA COMMIT` before InnoDB does them, and recovery completes neither. So after a crash of the primary
-/// cluster a secondary one may have a transaction that never was, and after its own it may not have committed one that was.
+/// MariaDB logs `XA PREPARE` and `XA COMMIT` before InnoDB performs them, and recovery completes neither. So after a
+/// crash of the primary cluster a secondary may hold a transaction that the primary never prepared, and after its own
+/// crash it may have missed a commit.
 package struct OrphanSearch: Sendable {
-    /// What is prepared at the primary cluster, and how far its log was after that had been asked.
+    /// The primary cluster's prepared transactions, and its log position read afterwards.
     package typealias Answer = (prepared: Set<String>, position: UInt64)
 
-    /// Clients use a name again, so once proves nothing.
+    /// Clients reuse transaction names, so a single round proves nothing.
     private static let rounds = 10
 
     /// Nil before the first step.
@@ -18,17 +19,17 @@ package struct OrphanSearch: Sendable {
 
     package init() {}
 
-    /// One that may be an orphan; nil: there is none.
+    /// A possible orphan, if any.
     package var suspect: String? { suspects?.min() }
-    /// Whether what is still suspected is one.
+    /// Whether the remaining suspects are confirmed orphans.
     package var isSure: Bool { round == Self.rounds }
 
-    /// Asks nobody once it is sure, or nothing is suspected any more.
+    /// Runs no more queries once the result is certain or no suspect remains.
     ///
     /// - Parameters:
     ///   - position: how far the secondary cluster has replayed
-    ///   - own: what is prepared there now
-    ///   - ask: nil: the primary cluster does not answer
+    ///   - own: returns its current prepared transactions
+    ///   - ask: queries the primary cluster; returns nil if that does not respond
     package mutating func step(at position: UInt64, own: () throws -> Set<String>, ask: () -> Answer?) rethrows {
         if suspects == nil { suspects = try own() }
         guard !isSure, suspects?.isEmpty == false else { return }

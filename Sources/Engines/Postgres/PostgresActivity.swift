@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What PostgreSQL's clients do, read from its log: statements from pgaudit's records, errors and connections from its own.
+/// Parses PostgreSQL's client activity from its log: statements from pgaudit's records, errors and connections from the
+/// server's.
 ///
-/// Each line begins with fields that no client can write: the names of users and databases, which may have line breaks in them, are
-/// only in messages, whose further lines begin with a tab. Whose a session is its first messages say. Anybody can have a message
-/// logged (`RAISE LOG`), but not without the line that says where it comes from: so none is believed before the next line is there.
-/// <https://github.com/pgaudit/pgaudit/blob/REL_15_STABLE/README.md#format>
+/// Each line begins with fields that no client can write: the names of users and databases, which may have line breaks
+/// in them, are only in messages, whose continuation lines begin with a tab. A session's first messages identify its
+/// user. Any client can log a message (`RAISE LOG`), but a line that gives its origin always follows, so no message is
+/// trusted until the next line arrives. <https://github.com/pgaudit/pgaudit/blob/REL_15_STABLE/README.md#format>
 struct PostgresActivity: ActivityReader {
-    /// Given on the command line, which `ALTER SYSTEM` does not outrank.
+    /// Given on the command line, which `ALTER SYSTEM` cannot override.
     static func settings(libraries: String?) -> [String: String] {
         [
             "shared_preload_libraries": (libraries.map { $0.isEmpty ? "" : "\($0)," } ?? "") + "pgaudit",
@@ -25,17 +26,17 @@ struct PostgresActivity: ActivityReader {
         var port: String?
         var user: String?
         var database: String?
-        /// It is the region's: a look at the engine through the local socket, or a reader that replicates.
+        /// Whether this is the region's own session: monitoring over the local socket, or a reader's replication.
         var isOwn = false
         /// Whether it has got as far as a statement.
         var hasBegun = false
     }
 
-    /// Without a word on who they are, or ended without one.
+    /// At this many sessions, those that never identified a user are dropped: they may have ended without a message.
     private static let sessionsMax = 10_000
-    /// What may stand between an error and its statement.
+    /// Line types that may appear between an error and its statement.
     private static let details: Set = ["DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "BACKTRACE", "STATEMENT"]
-    /// How the messages begin that are for the stream, and not for the log.
+    /// Prefixes of the messages that go to the stream instead of the log.
     private static let claims = [
         "AUDIT: ", "connection received: ", "connection authenticated: ", "connection authorized: ",
         "replication connection authorized: ", "disconnection: ",
@@ -45,11 +46,11 @@ struct PostgresActivity: ActivityReader {
         "CREATE": "DDL", "ALTER": "DDL", "DROP": "DDL", "GRANT": "ROLE", "REVOKE": "ROLE", "DO": "FUNCTION",
     ]
 
-    /// Whom readers log in as.
+    /// The user that readers log in as.
     let replicationUser: String?
     var server: ActivityServer
     private var sessions: [String: Session] = [:]
-    /// An error whose statement comes in a line of its own, if there is one.
+    /// A pending error. Its statement, if any, follows on a separate line.
     private var failed: ActivityEvent?
     /// A message that would make an event, unless a `CONTEXT` follows; with its line for the log.
     private var claimed: (message: Substring, event: ActivityEvent, line: [UInt8])?
@@ -65,7 +66,7 @@ struct PostgresActivity: ActivityReader {
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText) {
         defer { if failed != nil || claimed != nil { waitingBytes += record.count + 1 } }
         let fields = record.split(separator: 31, maxSplits: 5, omittingEmptySubsequences: false)
-        // Programs beside the server write there, too.
+        // Other programs besides the server write to this file too.
         guard fields.count == 6, fields[0].isEmpty, let mark = fields[5].firstIndex(of: 93),
             let colon = fields[5][mark...].firstIndex(of: 58)
         else { return text.log(record) }
@@ -96,7 +97,7 @@ struct PostgresActivity: ActivityReader {
         text.log(fields[5])
     }
 
-    /// A message as it was, without the tabs that further lines begin with.
+    /// The original message, without the leading tabs of continuation lines.
     private static func joined(_ lines: ArraySlice<UInt8>) -> Substring {
         guard lines.contains(10) else { return String(decoding: lines, as: UTF8.self)[...] }
         var last: UInt8 = 0
@@ -131,21 +132,21 @@ struct PostgresActivity: ActivityReader {
         event.objectType = fields[5].isEmpty ? nil : fields[5]
         event.objectName = fields[6].isEmpty ? nil : fields[6]
         event.text = fields[7]
-        // Together they may be as long as texts.
+        // The parameters together have the same length limit as other text.
         let parameters = String(decoding: fields[8].utf8.prefix(ActivityEvent.textBytesMax), as: UTF8.self)
         event.parameters = parameters == "<none>" ? [] : Self.values(parameters[...])
         event.rows = fields.count > 9 ? Int(fields[9]) : nil
         text.add(event, of: server)
     }
 
-    /// Values with commas between them, in quotes where they have to be, as in RFC 4180.
+    /// Parses comma-separated values with optional quoting, as in RFC 4180.
     static func values(_ text: Substring) -> [String] {
         var values: [String] = []
         var value: [UInt8] = []
         var (isQuoted, wasQuote) = (false, false)
         for byte in text.utf8 {
             if byte == 34 {
-                // The second of two is one.
+                // A doubled quote is a literal quote.
                 if wasQuote && !isQuoted { value.append(34) }
                 isQuoted.toggle()
             } else if byte == 44 && !isQuoted {
@@ -202,7 +203,7 @@ struct PostgresActivity: ActivityReader {
         if event.command == "DISCONNECT" { sessions[event.session] = nil }
     }
 
-    /// What stands behind a mark, up to another one or the end.
+    /// The text after `mark`, up to `end` or the end of the text.
     private static func part(of text: Substring, from mark: String, to end: String? = nil) -> String? {
         guard let start = text.firstRange(of: mark)?.upperBound else { return nil }
         let rest = text[start...]
@@ -211,9 +212,9 @@ struct PostgresActivity: ActivityReader {
 
     // MARK: - Errors
 
-    /// - Parameter isLast: whether the session ends with it
+    /// - Parameter isLast: whether the session ends with this error
     private mutating func noteFailure(_ event: ActivityEvent, isLast: Bool) {
-        // Others are the server's own.
+        // Errors outside a known session are the server's own.
         guard let session = sessions[event.session], !session.isOwn else { return }
         var event = identified(event)
         event.parameters = []
@@ -225,12 +226,12 @@ struct PostgresActivity: ActivityReader {
         failed = event
     }
 
-    /// pgaudit says nothing of a statement that fails.
+    /// pgaudit does not log statements that fail.
     private mutating func complete(with statement: Substring) {
         let command = statement.drop(while: \.isWhitespace).prefix(while: \.isLetter).uppercased()
         failed?.command = command
         failed?.kind = Self.classes[command] ?? "MISC"
-        // As pgaudit does with one that succeeds.
+        // Redact passwords, as pgaudit does for successful statements.
         let isSecret = ["CREATE", "ALTER"].contains(command)
         failed?.text =
             isSecret

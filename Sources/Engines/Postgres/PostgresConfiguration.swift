@@ -7,11 +7,11 @@
 package struct PostgresConfiguration: Sendable {
     package var overrides: [String: String]
     package var replication: ReplicationSettings?
-    /// A reader's name at its writer.
+    /// The `application_name` with which a reader connects to its writer.
     var name: String
     /// Whether clients come from other machines.
     var isPublic: Bool
-    /// How pg_hba.conf has those log in who have the role `rds_iam`: its method with options. Nil: like everybody.
+    /// The pg_hba.conf method and options for members of `rds_iam`. If nil, they log in like other users.
     private let tokenMethod: String?
     private let gathersCommits: Bool
 
@@ -117,7 +117,7 @@ package struct PostgresConfiguration: Sendable {
         Setting(name: "wal_receiver_timeout", value: "10s", reason: "the writer has a heartbeat of a second"),
     ]
 
-    /// In the place of one of those, where other regions replicate.
+    /// Replaces the default above if other regions replicate from this one.
     private static let keptLog = Setting(
         name: "wal_keep_size", value: "2GB",
         reason: "another region that was away for longer copies the whole cluster again")
@@ -140,15 +140,15 @@ package struct PostgresConfiguration: Sendable {
         ActivityIdentity.setting: ActivityIdentity.reason,
     ]
 
-    /// RDS's own parameter. PostgreSQL takes and shows it like any setting with a dot, and what it says is done here.
+    /// An RDS parameter. PostgreSQL accepts and shows it like any dotted setting; it is implemented here.
     package static let forceTLS = "rds.force_ssl"
-    /// Whatever does not say no says yes: a typing error leaves no way in without encryption.
+    /// Any value but an explicit "off" counts as on, so that a typo cannot allow unencrypted connections.
     var forcesTLS: Bool { !["0", "off", "false", "no", nil].contains(overrides[Self.forceTLS]?.lowercased()) }
-    /// Whatever does not say yes says no: readers that insist on TLS in vain get no stream.
+    /// Any value but an explicit "on" counts as off: readers cannot stream if they require TLS and the writer lacks it.
     var hasTLS: Bool { forcesTLS || Self.isYes(overrides["ssl"] ?? (isPublic ? "on" : "off")) }
 
-    /// Our own parameter: each start forgets what ALTER SYSTEM has set. That is in the volume, where nobody could take back what keeps a server
-    /// from starting.
+    /// Our own parameter: discards ALTER SYSTEM settings at each start. They are in the volume, so one that keeps the
+    /// server from starting could not otherwise be undone.
     package static let resetAlterSystem = "borealis.reset_alter_system"
     var resetsAlterSystem: Bool { Self.isYes(overrides[Self.resetAlterSystem]) }
 
@@ -161,7 +161,8 @@ package struct PostgresConfiguration: Sendable {
 
     /// Reads `name=value`.
     ///
-    /// Throws, with the reason, for a name that durability rests on. PostgreSQL itself judges the value at its start.
+    /// Throws, with the reason, for a name that durability depends on. PostgreSQL itself validates the value at its
+    /// start.
     package static func parse(_ text: String) throws -> (name: String, value: String) {
         guard let equals = text.firstIndex(of: "=") else {
             throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
@@ -216,7 +217,7 @@ package struct PostgresConfiguration: Sendable {
         if tokenMethod != nil { lines.append(Self.line("ssl", "on", "IAM tokens are taken over TLS only")) }
         if let replication {
             lines += ["", "# A reader may not be below its writer: postgresql.org/docs/15/hot-standby.html."]
-            // Nor may who was one, and has its predecessor's prepared transactions to recover.
+            // This also applies to a promoted reader, which must recover its predecessor's prepared transactions.
             for name in replication.minimums.keys.sorted()
             where replication.source != nil || name == "max_prepared_transactions" {
                 lines.append("\(name) = \(limit(name))")
@@ -231,9 +232,10 @@ package struct PostgresConfiguration: Sendable {
         return max(own, replication?.minimums[name] ?? 0)
     }
 
-    /// A writer that has TLS must show a certificate of the authority for its address. Without TLS, whoever listens there is believed.
+    /// A writer that has TLS must present a certificate issued by the CA for its address. Without TLS, the writer is
+    /// not authenticated.
     ///
-    /// - Parameter authority: the path of its certificate
+    /// - Parameter authority: the path of the CA certificate
     private func replicationLines(_ replication: ReplicationSettings, authority: String?) -> [String] {
         var lines = ["", "# For readers. Every instance has these, so that any of them can become the writer."]
         for setting in Self.replicationSettings where overrides[setting.name] == nil {
@@ -247,11 +249,11 @@ package struct PostgresConfiguration: Sendable {
         return lines + [Self.line("primary_conninfo", information, "the writer")]
     }
 
-    /// How libpq reaches a writer.
+    /// The libpq connection string for a writer.
     ///
     /// - Parameters:
     ///   - authority: as above
-    ///   - secret: the password, or where it is
+    ///   - secret: the password, or the file that holds it
     func connection(
         to source: ReplicationSource, _ account: ReplicationAccount, authority: String?, _ secret: (String, String)
     ) -> String {
@@ -273,13 +275,13 @@ package struct PostgresConfiguration: Sendable {
     }
 
     /// - Parameters:
-    ///   - superuser: may come in without a password through the socket, if it is the instance itself
+    ///   - superuser: the user as which the instance itself logs in over the socket, without a password
     ///   - machines: the addresses of the region's machines, if it has several
     func hostBasedAccess(superuser: String, machines: [String]) -> String {
         let host = forcesTLS ? "hostssl" : "host   "
         var others = isPublic && hasTLS ? "hostssl all          all   all           scram-sha-256\n" : ""
         for address in machines {
-            // Endpoints pass on what clients of other machines say, in the name of their own machine.
+            // Remote clients that an endpoint forwards appear to come from the endpoint's machine.
             others += """
                 \(isPublic ? "hostssl" : host) all          all   \(address)/32  scram-sha-256
                 hostssl replication  all   \(address)/32  scram-sha-256
@@ -303,8 +305,8 @@ package struct PostgresConfiguration: Sendable {
             """ + others
     }
 
-    /// Before all others over TCP, for the first that fits is the one that counts. The role need not exist, and a superuser has it only
-    /// if it was granted to him.
+    /// These precede all other TCP rules, because the first match wins. The role need not exist, and a superuser is a
+    /// member only by explicit grant.
     private var tokenRules: String {
         guard let tokenMethod else { return "" }
         return """
@@ -314,11 +316,11 @@ package struct PostgresConfiguration: Sendable {
             """
     }
 
-    /// As at AWS, whoever has it logs in with tokens only.
+    /// As on AWS, members of this role can log in only with tokens.
     static let tokenRole = "rds_iam"
     private static let map = "borealis"
 
-    /// Who the instance is: the account of its process, by the name that the server finds for it.
+    /// The text of pg_ident.conf. Maps the instance's OS account, by the name that the server sees, to the superuser.
     static func identities(account: String, superuser: String) -> String {
         "# MAP  ACCOUNT  USER\n\(map)  \(nameQuoted(account))  \(nameQuoted(superuser))\n"
     }

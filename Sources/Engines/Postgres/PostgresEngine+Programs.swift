@@ -4,10 +4,11 @@ internal import Foundation
 internal import Glibc
 
 extension PostgresEngine {
-    /// Programs without which there is no instance.
+    /// The programs that an instance requires.
     private static let needed = ["postgres", "initdb"]
 
-    /// Finds the directory of PostgreSQL's programs: what was asked for, or else $BOREALIS_PG_BIN, pg_config's, Debian's.
+    /// Finds the directory of PostgreSQL's programs: `requested`, else $BOREALIS_PG_BIN, else Debian's, else
+    /// pg_config's.
     ///
     /// Throws an error that says what to install.
     package static func locateBinaries(requested: String?, environment: [String: String]) throws -> String {

@@ -7,8 +7,8 @@ internal import Glibc
 /// Stock PostgreSQL on a volume.
 ///
 /// The data directory is `pgdata` in the volume. Configuration, sockets and log are outside it, so that a volume can be
-/// attached elsewhere, under another configuration. What durability rests on is given on the command line, which outranks
-/// `ALTER SYSTEM` (postgresql.org/docs/15/config-setting.html).
+/// attached elsewhere, under another configuration. Settings that durability depends on are given on the command line,
+/// which overrides `ALTER SYSTEM` (postgresql.org/docs/15/config-setting.html).
 package struct PostgresEngine: EngineAdapter {
     package let settings: EngineSettings
 
@@ -52,8 +52,8 @@ package struct PostgresEngine: EngineAdapter {
             gathersCommits: settings.gathersCommits ?? false)
     }
 
-    /// The server asks us as it would an LDAP server: postgresql.org/docs/15/auth-ldap.html. One that was built without LDAP would not
-    /// take the line, nor any other of the file.
+    /// The server queries the instance as it would an LDAP server: postgresql.org/docs/15/auth-ldap.html. A server
+    /// built without LDAP would reject the line, and with it the whole file.
     private var tokenMethod: String? {
         guard settings.logins != nil else { return nil }
         guard let verifier = settings.verifier, hasLDAP else { return "reject" }
@@ -86,10 +86,12 @@ package struct PostgresEngine: EngineAdapter {
 
     package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? { nil }
 
-    /// With this file the server first replays the WAL that is there, as after any crash, and then streams from the writer.
+    /// With this file the server first replays the WAL that is there, as after any crash, and then streams from the
+    /// writer.
     package func prepareReader(root: String) throws {
         try writeOwn("", to: "\(root)/\(dataDirectory)/\(Self.standbySignal)")
-        // The writer's replication slots would never move here: they would keep WAL here, and dead rows there.
+        // The writer's replication slots would never advance here: they would retain WAL on the reader and dead rows on
+        // the writer.
         EngineFile.emptyDirectory("\(root)/\(dataDirectory)/pg_replslot", of: settings.account)
     }
 
@@ -102,7 +104,8 @@ package struct PostgresEngine: EngineAdapter {
             socket: socket, user: settings.superuser, database: "postgres", timeoutMilliseconds: timeoutMilliseconds)
     }
 
-    /// A server that takes writes can only become a standby by a restart, and limits that a reader needs can only be raised by one.
+    /// A server that takes writes can only become a standby by a restart, and limits that a reader needs can only be
+    /// raised by one.
     package func restartReason(from old: EngineSettings) -> String? {
         if let reason = demotion(from: old) { return reason }
         guard let new = settings.replication, new.source != nil,
@@ -117,7 +120,7 @@ package struct PostgresEngine: EngineAdapter {
 
     private var socket: String { Self.socket(in: socketDirectory, port: settings.port) }
 
-    /// A copy of the primary cluster, in the place of a new database.
+    /// Copies the primary cluster instead of creating a new database.
     private func copying(_ replication: ReplicationSettings, _ mount: EngineMount) throws -> Launch {
         guard let source = replication.source else { throw EngineError.sourceUnknown }
         let secret = "\(settings.directory)/source-password"
@@ -150,7 +153,7 @@ package struct PostgresEngine: EngineAdapter {
         return launch
     }
 
-    /// In single-user mode there is no network, and nobody is asked for a password. The administrator may have been renamed by then.
+    /// Single-user mode has no networking and needs no password. The administrator may have been renamed in the backup.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let statements = "\(settings.directory)/adoption.sql"
         let name = PostgresLink.identifier(settings.superuser)
@@ -164,7 +167,7 @@ package struct PostgresEngine: EngineAdapter {
             ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'
 
             """, to: statements)
-        // Whichever standby the files would have it wait for, there is none.
+        // The restored settings may name a synchronous standby, but none exists.
         let mode = ["--single", "-c", "exit_on_error=on", "-c", "synchronous_commit=local"]
         return server(mount, mode: mode, statements: statements)
     }
@@ -186,13 +189,15 @@ package struct PostgresEngine: EngineAdapter {
 
     /// - Parameters:
     ///   - mode: arguments before all others
-    ///   - statements: a file to run in the database `postgres`, for a server without a network; empty: there is one
-    ///   - more: settings that nothing in the running server outranks
+    ///   - statements: a file to run in the database `postgres`, for a server without a network; empty for a normal
+    ///     server
+    ///   - more: settings that nothing in the running server can override
     private func server(
         _ mount: EngineMount, mode: [String] = [], statements: String = "", more: [String: String] = [:]
     ) -> Launch {
         let files = ["config_file": "postgresql.conf", "hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"]
-        // ALTER SYSTEM is in the volume, for all instances. With another value of these none could be reached to take it back.
+        // ALTER SYSTEM is stored in the volume and affects all instances. If it changed these, no instance could be
+        // reached to undo it.
         let own = [
             "listen_addresses": settings.hosts.joined(separator: ","), "port": "\(settings.port)",
             "unix_socket_directories": socketDirectory, "hot_standby": "on", "logging_collector": "off",
@@ -201,7 +206,8 @@ package struct PostgresEngine: EngineAdapter {
             .merging(own) { $1 }
             .merging(more) { $1 }
         let data = "\(mount.root)/\(dataDirectory)"
-        // The volume's files can only be read through the shim, so it is a script that looks what the server has to allow.
+        // The volume's files can only be read through the shim, so a script determines the limits that the server
+        // needs.
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
         var arguments = [
             "-c", Self.startScript, data, settings.binaries, limits.joined(separator: " "), statements,
@@ -212,18 +218,22 @@ package struct PostgresEngine: EngineAdapter {
         return base("/bin/sh", mount, arguments: arguments)
     }
 
-    /// `$0` is the data directory, `$1` the directory of the programs, `$2` the limits that are asked for, `$3` a file with statements for a
-    /// server in single-user mode, `$4` whether to forget what ALTER SYSTEM has set, either may be empty, the rest the server's command line.
+    /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
+    /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, and the rest the server's command line. `$3`
+    /// and `$4` may be empty.
     ///
-    /// A standby that allows less than its writer does not start: postgresql.org/docs/15/hot-standby.html. What the last server allowed is in
-    /// pg_control, and ALTER SYSTEM may have lowered it since. What was prepared is in the volume, whichever instance ran the server, so a
-    /// writer may allow fewer of these only if that one shut down cleanly and left none.
+    /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
+    /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
+    /// the volume, whichever instance ran the server, so a writer may lower their limit only if the last server shut
+    /// down cleanly and left none.
     ///
-    /// A secondary cluster's server replays another one's log until it is promoted. If it ended before that, it goes on as what it was:
-    /// only a promotion begins a timeline of its own, by which others tell its log from that of the old primary cluster.
+    /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
+    /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
+    /// cluster's.
     ///
-    /// Statements are for files from a backup. Nobody will ask for what their replication slots keep: it would fill the volume, and
-    /// a server with a lower `wal_level` would not start. So they go: postgresql.org/docs/15/continuous-archiving.html.
+    /// Statements are given for files restored from a backup. Their replication slots have no consumers: the retained
+    /// WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are therefore
+    /// removed: postgresql.org/docs/15/continuous-archiving.html.
     private static let startScript = """
         facts=$("$1/pg_controldata" "$0")
         limits=$2 statements=$3 reset=$4
@@ -260,7 +270,7 @@ package struct PostgresEngine: EngineAdapter {
         environment["PATH"] = "\(settings.binaries):/usr/local/bin:/usr/bin:/bin"
         environment["LANG"] = "C.UTF-8"
         environment["HOME"] = settings.directory
-        // What is in the machine's ldap.conf is not for us.
+        // Ignore the machine's ldap.conf.
         environment["LDAPNOINIT"] = "1"
         if let zone = getenv("TZ") { environment["TZ"] = String(cString: zone) }
         var launch = Launch(path: path, arguments: arguments, environment: environment)
@@ -271,18 +281,18 @@ package struct PostgresEngine: EngineAdapter {
         return launch
     }
 
-    /// postmaster.pid and the socket's lock are local files. They may name a process that is dead but not reaped, or an id
-    /// that was given away again, and PostgreSQL takes both for an engine that is alive.
+    /// postmaster.pid and the socket's lock are local files. They may name a process that is dead but not reaped, or a
+    /// reused process id, and PostgreSQL mistakes both for a running engine.
     package func removeLeftovers(root: String) {
         let lockFile = "\(root)/\(dataDirectory)/postmaster.pid"
         PostgresMemory.remove(lockFile: lockFile, account: settings.account)
         EngineFile.remove([lockFile, "\(socket).lock"], of: settings.account)
     }
 
-    /// What durability rests on is given on the command line, which nothing in a running PostgreSQL outranks.
+    /// The durability settings are given on the command line, which nothing in a running PostgreSQL can override.
     package func weakness(timeoutMilliseconds: Int) -> String? { nil }
 
-    /// Until postmaster.pid says `ready` there is no use in knocking, which would cost a process and a line in the log.
+    /// Does not probe until postmaster.pid says `ready`: each probe would cost a process and a line in the log.
     package func readiness(root: String, timeoutMilliseconds: Int) -> EngineReadiness {
         let file = EngineFile.text("\(root)/\(dataDirectory)/postmaster.pid")
         // The eighth line: src/include/utils/pidfile.h, LOCK_FILE_LINE_PM_STATUS.

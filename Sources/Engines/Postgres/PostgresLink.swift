@@ -4,21 +4,21 @@ internal import Glibc
 
 /// A session with a PostgreSQL server over its Unix socket: simple queries, one at a time, text results.
 ///
-/// The server knows us by the account of our process (`peer`), so there is no password that a user could change. Format:
-/// postgresql.org/docs/15/protocol-message-formats.html.
+/// The server knows us by the account of our process (`peer`), so there is no password that a user could change.
+/// Format: postgresql.org/docs/15/protocol-message-formats.html.
 package final class PostgresLink: EngineLink {
     /// A result of one of our queries is far shorter.
     private static let messageBytesMax = 1 << 20
-    /// Sent to readers; says what it is in a dump of the WAL.
+    /// The prefix of the heartbeat messages sent to readers. Identifies them in a WAL dump.
     private static let beatPrefix = "borealis"
-    /// Whatever users have set for their sessions.
+    /// These override any session defaults that users have set.
     private static let settings: KeyValuePairs = [
         "application_name": "borealis", "search_path": "pg_catalog", "statement_timeout": "0",
-        // A beat is durable, and waits for nobody's standby.
+        // A heartbeat is durable, but does not wait for a user's synchronous standby.
         "synchronous_commit": "local", "default_transaction_read_only": "off",
         // No standby can be serializable.
         "default_transaction_isolation": "read committed",
-        // To wait for a client's lock would pass for silence.
+        // Waiting for a client's lock would look like an unresponsive engine.
         "lock_timeout": "1s",
     ]
 
@@ -28,7 +28,7 @@ package final class PostgresLink: EngineLink {
     /// How far the engine had replayed when `checkpoint` was first called.
     private var recovered: UInt64?
 
-    /// Each call on the socket blocks for the time limit at most.
+    /// The timeout applies to each call on the socket.
     package init(socket path: String, user: String, database: String, timeoutMilliseconds: Int) throws {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             throw EngineSilence("it does not listen: \(String(cString: strerror(errno)))")
@@ -58,7 +58,7 @@ package final class PostgresLink: EngineLink {
     @discardableResult
     package func query(_ text: String) throws -> [String?] { try rows(text).first ?? [] }
 
-    /// All of them.
+    /// All rows of a statement's result.
     package func rows(_ text: String) throws -> [[String?]] {
         try transmit(UInt8(ascii: "Q"), Array(text.utf8) + [0])
         return try answer()
@@ -68,7 +68,7 @@ package final class PostgresLink: EngineLink {
 
     package func execute(_ statement: String) throws { try query(statement) }
 
-    /// Somebody may have changed it since, as by restoring another cluster's roles.
+    /// Checks the role each time: a user may have changed it, for example by restoring another cluster's roles.
     package func admitReaders(_ account: ReplicationAccount) throws {
         let role = "FROM pg_authid WHERE rolname = \(Self.literal(account.user))"
         let found = try query("SELECT CASE WHEN rolcanlogin AND rolreplication THEN rolpassword END \(role)")
@@ -110,7 +110,7 @@ package final class PostgresLink: EngineLink {
     }
 
     package func follow(_ replication: ReplicationSettings) throws {
-        // It is in the configuration, which the server reads again on its signal.
+        // The source is in the configuration, which the server reloads on `reloadSignal`.
     }
 
     package func replicaState() throws -> ReplicaState {

@@ -11,19 +11,19 @@ internal import Glibc
 ///
 ///     postmaster.pid ─▶ System V segment ─▶ control segment ─▶ segments in use
 ///
-/// Whoever administers the engine can write to all of these, so only what belongs to its account is removed.
+/// The engine's administrator can write to all of these, so only what belongs to the engine's account is removed.
 enum PostgresMemory {
     private static let headerMagic: Int32 = 679_834_894
     private static let controlMagic: UInt32 = 0x9a50_3d32
-    /// It has 200 bytes for each connection that is allowed.
+    /// The control segment has 200 bytes per allowed connection.
     private static let controlBytesMax = 64 << 20
 
-    /// - Parameter lockFile: postmaster.pid of a server of which no process is left
+    /// - Parameter lockFile: postmaster.pid of a server whose processes have all exited
     static func remove(lockFile: String, account: EngineAccount?) {
         let owner = account.map { uid_t($0.uid) } ?? getuid()
         // The seventh line ends with the System V segment's id: src/include/utils/pidfile.h, LOCK_FILE_LINE_SHMEM_KEY.
         let lines = EngineFile.text(lockFile).split(separator: "\n", omittingEmptySubsequences: false)
-        // Root in a container has no right to another's segments (`CAP_IPC_OWNER`).
+        // Root in a container cannot access another user's segments (`CAP_IPC_OWNER`).
         let user = geteuid()
         bx_thread_acts_as(Int32(bitPattern: owner))
         defer { bx_thread_acts_as(Int32(bitPattern: user)) }
@@ -52,8 +52,9 @@ enum PostgresMemory {
         return header.load(fromByteOffset: 24, as: UInt32.self)
     }
 
-    /// A control segment (`dsm_control_header`) has its magic, how many items it has and has room for, and from byte 16 on
-    /// the items. Their length depends on the version; each begins with a segment and its users, 0 if it is gone.
+    /// A control segment (`dsm_control_header`) has its magic, item count and capacity, and from byte 16 on the items.
+    /// Their length depends on the version; each begins with a segment handle and its reference count, 0 if the segment
+    /// is gone.
     private static func segments(listedIn control: UInt32) -> [UInt32] {
         let content =
             (try? EngineFile.handle(forReadingAtPath: path(control))?.read(upToCount: controlBytesMax)) ?? Data()

@@ -2,11 +2,11 @@
 
 internal import Glibc
 
-/// Knocks at a PostgreSQL server as pg_isready does: a startup packet, and a look at the first message that comes back.
+/// Probes a PostgreSQL server as pg_isready does: sends a startup packet and inspects the first reply.
 ///
 /// Format: postgresql.org/docs/15/protocol-message-formats.html (StartupMessage, ErrorResponse).
 package enum PostgresProbe {
-    /// Blocks for the time limit at most.
+    /// Blocks for at most the timeout.
     package static func knock(socket path: String, user: String, timeoutMilliseconds: Int) -> EngineReadiness {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             return .silent(String(cString: strerror(errno)))

@@ -2,23 +2,23 @@
 
 /// What can be restored, as `borealis backup list --json` prints it. Times are seconds since 1970.
 package struct BackupReport: Codable, Sendable {
-    /// Of a cluster's volume, also when the cluster is gone.
+    /// The backups of a cluster's volume, even if the cluster is gone.
     package struct Cluster: Codable, Sendable {
         package var cluster: String
         package var volume: String
         package var engine: String
-        /// Whether the cluster is there still.
+        /// Whether the cluster still exists.
         package var isLive: Bool
-        /// Every moment between these can be restored; null: none yet.
+        /// Every moment between these can be restored; null if there is no backup yet.
         @NullCodable package var earliest: Double?
         @NullCodable package var latest: Double?
-        /// Since when it can go back to every moment in place; left out if that is not known.
+        /// The start of the backtrack window; omitted if unknown.
         package var backtrackFrom: Double?
-        /// Of the newest restore point.
+        /// The size of the newest restore point.
         package var bytes: UInt64
-        /// For how many days backups are kept; 0: there are none.
+        /// The retention period in days; 0 if backups are off.
         package var days: Int
-        /// What is being sent, or why the last backup failed.
+        /// The progress of the running backup, or why the last backup failed.
         package var reason: String?
     }
 
@@ -32,11 +32,12 @@ package struct BackupReport: Codable, Sendable {
         package var port: Int
         package var superuser: String
         package var state: State
-        /// What it has: the cluster as it was then; while it is being created, when it was asked for.
+        /// The time that the snapshot captures or, while it is being created, the time of the request.
         package var time: Double
         package var bytes: UInt64
         package var reason: String?
-        /// What its data key is sealed under; left out if that is the region's own, or while it is being created.
+        /// The master key that seals the data key. Omitted for the region's own key, and while the snapshot is being
+        /// created.
         package var masterKey: String?
     }
 

@@ -4,16 +4,17 @@ internal import Foundation
 internal import Glibc
 internal import ObjectStore
 
-/// Where a region's backups are.
+/// The object store for a region's backups.
 ///
-/// It is opened for each call: so a region starts without credentials for its bucket, and goes by new ones as soon as they are there.
+/// It is reopened for each call, so a region can start without credentials for its bucket and picks up new ones
+/// immediately.
 ///
-/// A directory's disk is never filled: one that is full takes not even what says which backups may go. It may be the disk of the storage
-/// nodes, too, which take no commits any more then.
+/// A directory's disk is never filled: a full disk could not even record which backups may be deleted. The storage
+/// nodes may also share the disk, and would stop accepting commits.
 struct BackupStore: ObjectStore {
     let address: String
     private let environment: [String: String]
-    /// The region's.
+    /// The region's data directory.
     private let directory: String
 
     init(_ address: String, in directory: DataDirectory, environment: [String: String]) {
@@ -26,16 +27,16 @@ struct BackupStore: ObjectStore {
         get throws { try openObjectStore(address, environment: environment) }
     }
 
-    /// What there is on a directory's disk; nil for a bucket.
+    /// The space on a directory's disk; nil for a bucket.
     private var room: DiskRoom? {
         guard address.hasPrefix("/") else { return nil }
-        // It is made with the first object.
+        // The directory is not created until the first object is written.
         var path = address
         while access(path, F_OK) != 0, path != "/" { path = (path as NSString).deletingLastPathComponent }
         return DiskRoom(path)
     }
 
-    /// Whether the storage nodes need what backups have of the disk that they share.
+    /// Whether the backups share a nearly full disk with the storage nodes.
     var isInTheWay: Bool {
         guard let room, room.isNearlyGone else { return false }
         return room.device == DiskRoom(directory)?.device
@@ -47,7 +48,7 @@ struct BackupStore: ObjectStore {
             remedy: "make room, or start with `borealis up` and another place for --backups, or --backup-days 0")
     }
 
-    /// - Throws: if a directory's disk would be nearly full with so much more, bytes
+    /// - Throws: if a directory's disk would be nearly full after writing `bytes` more
     func checkRoom(for bytes: UInt64 = 0) throws {
         if let room, !room.has(bytes) { throw lackOfRoom }
     }

@@ -6,15 +6,15 @@ internal import Logging
 internal import Synchronization
 internal import VolumeModel
 
-/// Removing what nobody needs any more.
+/// Removing backups that are no longer needed.
 ///
-/// A restore point that somebody is about to name must not go in that moment. So what goes is decided under the lock under which one
-/// is promised.
+/// A restore point must not be removed just as a snapshot or a new cluster is about to refer to it. Removals are
+/// therefore decided under the same lock that `promise` takes to pin one.
 extension Backups {
-    /// After backups have had to go for want of room: what fills the disk again is not to be written again and again.
+    /// The pause after backups were removed for lack of space, so that they do not refill the disk over and over.
     private static let pauseWithoutRoom: Duration = .seconds(3600)
 
-    /// Keeps a restore point that somebody has read of, and is about to name. False: it is gone, or on its way out.
+    /// Pins a restore point that the caller is about to refer to. Returns false if it is gone or being removed.
     func promise(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
         let isDoomed = state.withLock { state in
             var known = state.volumes[volume] ?? Volume()
@@ -26,7 +26,7 @@ extension Backups {
         return try !isDoomed && catalog.point(lsn, of: volume) != nil
     }
 
-    /// It has a name, or nobody will give it one.
+    /// Unpins a restore point once the reference to it is saved or abandoned.
     func endPromise(_ lsn: UInt64, of volume: VolumeID) {
         state.withLock { state in
             guard let index = state.volumes[volume]?.promised.firstIndex(where: { $0.lsn == lsn }) else { return }
@@ -34,16 +34,16 @@ extension Backups {
         }
     }
 
-    /// Removes what is superfluous by now, of clusters and of those that were removed.
+    /// Removes unneeded backups of existing and deleted clusters.
     ///
-    /// - Parameter onlyNewest: of a cluster's backups only its newest restore point stays, because there is no room
-    /// - Returns: whether nothing went wrong
+    /// - Parameter onlyNewest: keep only each cluster's newest restore point, because space has run out
+    /// - Returns: whether there were no errors
     func tidy(onlyNewest: Bool) -> Bool {
         var trouble: String?
         func attempt(_ body: () throws -> Void) {
             do { try body() } catch { trouble = trouble ?? "\(error)" }
         }
-        // Whatever has a name stays, so they are read first.
+        // Read the snapshots first, because their restore points must be kept.
         attempt { try readSnapshots() }
         if trouble == nil {
             attempt {
@@ -67,7 +67,7 @@ extension Backups {
         let known = state.withLock { state in
             var known = state.volumes[cluster.volume] ?? Volume()
             if known.running == 0, onlyNewest {
-                // With it goes what a backup that failed has sent.
+                // This also discards the uploads of a failed backup.
                 known.backup = nil
                 known.trouble = "\(store.lackOfRoom)"
                 known.next = .now + Self.pauseWithoutRoom
@@ -78,7 +78,8 @@ extension Backups {
         guard known.running == 0 else { return }
         let isKept = cluster.backupDays > 0
         let note = try note(of: cluster)
-        // Until it has backed the volume up, this may be an older copy of the region that does. When room runs out, nobody asks.
+        // Until this region has backed the volume up, it may be a stale copy of the region that owns the backups. The
+        // check is skipped when space runs out.
         if !onlyNewest {
             guard try isKept ? known.isClaimed : catalog.note(of: cluster.volume) != nil else { return }
             try claim(cluster.volume, note)
@@ -103,16 +104,17 @@ extension Backups {
     private static func moment(daysAgo days: Int) -> UInt64 { now - UInt64(days) * 86_400_000_000 }
 
     /// - Parameters:
-    ///   - backup: whoever backs the volume up; nil: nobody does any more
-    ///   - moment: since when everything is to be restorable, microseconds since 1970; nil: only what has a name stays
+    ///   - backup: the volume's backup task; nil if it is no longer backed up
+    ///   - moment: the start of the restore window, in microseconds since 1970; if nil, only referenced restore points
+    ///     are kept
     /// - Returns: the restore points that are left
     private func expire(_ volume: VolumeID, _ backup: VolumeBackup?, since moment: UInt64?) throws -> [RestorePoint] {
         func choose(_ points: [RestorePoint]) throws -> Set<UInt64> {
             let needed = moment.map { RestorePoint.needed(points, since: $0) } ?? []
-            // What a new cluster was promised stays so for longer than it takes to be among them.
+            // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
             let origins = try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin)
             return try state.withLock { state in
-                // A snapshot is among them before its promise ends.
+                // A snapshot is listed here before its pin is released.
                 guard let snapshots = state.snapshots?.values else { throw unread }
                 let named =
                     origins.filter { $0.volume == "\(volume)" }.map(\.point)
@@ -120,7 +122,7 @@ extension Backups {
                 var known = state.volumes[volume] ?? Volume()
                 known.promised.removeAll { $0.until < .now }
                 let all = Set(points.map(\.lsn))
-                // One that has just been made is not promised yet.
+                // A restore point that a running backup has just created is not pinned yet.
                 let kept = known.running > 0 ? all : needed.union(named).union(known.promised.map(\.lsn))
                 known.doomed = all.subtracting(kept)
                 state.volumes[volume] = known
@@ -134,14 +136,14 @@ extension Backups {
         return points
     }
 
-    /// The master keys that somebody needs: something is sealed under them that exists, or can be restored.
+    /// The master keys that seal anything that exists or can be restored.
     func masterKeysInUse() throws -> Set<String> {
-        // In this order: what a cluster leaves is in the object store before the cluster is forgotten.
+        // The order matters: a cluster's backups are in the object store before the cluster is forgotten.
         var found = Set(try setup.metadata.volumes().map(\.dataKey.masterKey))
         found.formUnion(
             try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey.masterKey))
         found.formUnion(try readSnapshots().values.map(\.cluster.dataKey.masterKey))
-        // Of these only snapshots are left.
+        // Only snapshots remain of these volumes.
         let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= Self.now }.map(\.id)
         for volume in try catalog.volumes() where !over.contains(volume) {
             if let note = try catalog.note(of: volume) { found.insert(note.dataKey.masterKey) }

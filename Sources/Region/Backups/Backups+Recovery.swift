@@ -7,15 +7,16 @@ internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Where a volume's log ends when no writer says so.
+/// Finding the end of a volume's log when no writer reports it.
 ///
-/// Storage nodes learn that a batch is durable from the next one, or from a heartbeat that they do not write down. So after a crash
-/// only a recovery tells that the last commits count: the next writer's, or one that is made here if there is not to be any.
+/// Storage nodes learn that a batch is durable from the next batch, or from a heartbeat that they do not persist. After
+/// a crash, only a recovery establishes that the last commits are durable. The next writer runs it, or this code does
+/// if no writer is expected.
 extension Backups {
     /// An LSN that all acknowledged commits are at or below, once the nodes know that it is durable.
     ///
-    /// - Parameter told: what the volume's writer has said of that; zero: nothing
-    /// - Throws: if there is no recovery, as with fewer than four nodes or a disabled key
+    /// - Parameter told: the durable LSN reported by the volume's writer; zero if there is none
+    /// - Throws: if recovery is impossible, as with fewer than four nodes or a disabled key
     func durableEnd(of volume: VolumeID, told: LSN) throws -> LSN {
         guard told == .zero else { return told }
         let reader = try setup.reader(of: volume)
@@ -29,11 +30,11 @@ extension Backups {
             {
                 return end
             }
-            // Under a writer that is merely not heard the log goes on growing.
+            // If the writer is alive but not reporting, the log keeps growing.
             let end = copies.map(\.scl).max() ?? 0
             firstEnd = firstEnd ?? end
             if known.value >= min(end, firstEnd ?? end) { return known }
-            // Its writer does not start.
+            // The writer cannot start if its key is unavailable.
             let cluster = try setup.metadata.clusters().first { $0.volume == volume }
             if let obstacle = cluster.flatMap(setup.keyObstacle) { throw obstacle }
             guard ContinuousClock.now < deadline, !isEnding.load(ordering: .relaxed) else {

@@ -9,9 +9,10 @@ internal import VolumeModel
 
 /// What can be restored.
 extension Backups {
-    /// - Parameter isFresh: what the object store has now, whoever put it there; else what is known of it, at once
+    /// - Parameter isFresh: read the object store, including other regions' backups; if false, answer immediately from
+    ///   the cache
     func report(isFresh: Bool) throws -> BackupReport {
-        // First: one that is completed right now is then in both, and not in neither.
+        // Read pending snapshots first, so that one that completes now appears in both lists rather than neither.
         let wishes = state.withLock { $0.wishes }
         let snapshots = try isFresh ? readSnapshots() : knownSnapshots()
         var clusters = try setup.metadata.clusters().map { cluster in
@@ -32,18 +33,18 @@ extension Backups {
                 + wishes.filter { snapshots[$0.key] == nil }.map { BackupReport.Snapshot($0, $1) })
     }
 
-    /// Since when a cluster can go back to every moment but those at which it was going back; microseconds since 1970. Nil:
-    /// not known.
+    /// The start of a cluster's backtrack window, in microseconds since 1970; nil if unknown. The window excludes
+    /// moments at which a backtrack was in progress.
     func earliestBacktrack(of cluster: ClusterRecord) throws -> UInt64? {
         guard cluster.state == .available, let known = state.withLock({ $0.volumes[cluster.volume] }),
             known.end > .zero
         else { return nil }
-        // Else the storage nodes have merged some of it away.
+        // Beyond this, the storage nodes have merged away part of the history.
         guard known.end.value < cluster.start + Self.historyBytes else { return RestorePoint.earliest(known.points) }
         return try setup.metadata.earliestKept(of: cluster) ?? cluster.since
     }
 
-    /// Volumes that the object store has something of, but no cluster here.
+    /// Volumes that have backups in the object store but no cluster in this region.
     private func others(than live: Set<String>) throws -> [BackupReport.Cluster] {
         let former = try setup.metadata.formerVolumes().filter { $0.keptUntil > Self.now }
         return try catalog.volumes().filter { !live.contains("\($0)") }.compactMap { volume in

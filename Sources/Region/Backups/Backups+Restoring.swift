@@ -5,18 +5,18 @@ internal import Foundation
 internal import VolumeDriver
 internal import VolumeModel
 
-/// What a new cluster is made of.
+/// Finding the backup from which a new cluster is restored.
 extension Backups {
     struct Origin {
-        /// What its volume is filled with.
+        /// What the new volume is filled with.
         let order: RestoreOrder
-        /// Of the cluster whose data these are.
+        /// The source cluster's note.
         let note: ClusterNote
     }
 
-    /// Finds what somebody wants a cluster to be made of. It stays until the metadata name it.
+    /// Resolves a restore request to a restore point, which stays pinned until the metadata refers to it.
     ///
-    /// - Parameter end: up to where a cluster's volume is known to be durable
+    /// - Parameter end: returns the known durable LSN of a cluster's volume
     func origin(of wish: RestoreWish, _ end: (ClusterRecord) -> LSN) throws -> Origin {
         if let name = wish.snapshot {
             guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume),
@@ -27,14 +27,14 @@ extension Backups {
         let source = wish.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
         guard let volume = try live?.volume ?? lostVolume(source),
-            // Of one that is there it would be as old as the newest backup.
+            // For a live cluster, the stored note would be as stale as the newest backup.
             let note = try live.map(note(of:)) ?? catalog.note(of: volume)
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
         let time = wish.time.map { UInt64((max(0, $0) * 1_000_000).rounded()) }
         guard time ?? 0 <= Self.now else {
             throw RegionError("that moment is in the future", remedy: "choose one that has passed")
         }
-        // A cluster that has gone back since had another volume then.
+        // A cluster that has since been backtracked had a different volume at that time.
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),
             then.volume != volume
         {
@@ -42,7 +42,7 @@ extension Backups {
         }
         var points = try catalog.points(of: volume)
         let newest = points.last?.time ?? 0
-        // A clock that has been put back shows some moments twice: the last time counts.
+        // If the clock was set back, some times occur twice: use the last occurrence.
         if let live, newest < time ?? .max || newest > Self.now {
             guard live.state == .available else {
                 throw RegionError("\(live.id) is still being created", remedy: "wait until it is available")
@@ -64,7 +64,7 @@ extension Backups {
         return Origin(order: order, note: note)
     }
 
-    /// Of a cluster that is gone: the one that was backed up last.
+    /// The most recently backed-up volume of a deleted cluster.
     private func lostVolume(_ source: String) throws -> VolumeID? {
         if let volume = VolumeID(text: source) { return volume }
         let found = try catalog.volumes().filter { try catalog.note(of: $0)?.cluster == source }

@@ -6,18 +6,18 @@ internal import Keyring
 internal import Synchronization
 internal import VolumeModel
 
-/// Restore points that have a name, and are kept for that.
+/// Snapshots: restore points that are kept because they are named.
 extension Backups {
-    /// A snapshot that somebody wants.
+    /// A pending snapshot request.
     struct Wish {
         var cluster: ClusterRecord
         var asked = Date()
         var trouble: String?
-        /// Tells it from a later one of the same name.
+        /// Distinguishes the request from a later one for the same name.
         let number = UInt64.random(in: .min ... .max)
     }
 
-    /// As the object store has them now.
+    /// Reloads the snapshots from the object store.
     @discardableResult
     func readSnapshots() throws -> [String: Snapshot] {
         try listing.withLock { _ in
@@ -26,7 +26,7 @@ extension Backups {
         }
     }
 
-    /// The same. `listing` is held, and the object store is the one that it was.
+    /// Like `readSnapshots`, for a caller that holds `listing` and has verified the store's identity.
     @discardableResult
     func listSnapshots() throws -> [String: Snapshot] {
         let found = Dictionary(try catalog.snapshots().map { ($0.name, $0) }, uniquingKeysWith: { $1 })
@@ -34,7 +34,7 @@ extension Backups {
         return found
     }
 
-    /// As they were when the object store was asked last.
+    /// The snapshots cached from the last read of the object store.
     func knownSnapshots() throws -> [String: Snapshot] {
         guard let known = state.withLock({ $0.snapshots }) else { throw unread }
         return known
@@ -44,9 +44,9 @@ extension Backups {
         RegionError("\(store.address) has not answered yet", remedy: "see `borealis backup list`")
     }
 
-    /// Begins a snapshot of what a cluster has now, unless there is one of that name, of whichever cluster. Repeatable.
+    /// Starts a snapshot of a cluster's current state, unless any cluster has one of that name. Idempotent.
     ///
-    /// - Parameter lsn: up to where the volume is known to be durable
+    /// - Parameter lsn: the volume's known durable LSN
     func ensureSnapshot(_ name: String, of cluster: ClusterRecord, atLeast lsn: LSN) throws {
         guard Snapshot.isName(name) else {
             throw RegionError(
@@ -59,7 +59,7 @@ extension Backups {
         guard try knownSnapshots()[name] == nil else { return }
         let new: Wish? = state.withLock { state in
             let known = state.wishes[name]
-            // One that has failed is tried again by whoever still wants it.
+            // A failed snapshot is retried when it is requested again.
             if let known, known.trouble == nil { return nil }
             let wish = Wish(cluster: cluster, asked: known?.asked ?? Date())
             state.wishes[name] = wish
@@ -81,7 +81,7 @@ extension Backups {
         defer { endPromise(point.lsn, of: volume) }
         let snapshot = Snapshot(name: name, volume: volume, point: point, cluster: try note(of: cluster))
         try listing.withLock { _ in
-            // It may have been deleted by now.
+            // The snapshot may have been deleted by now.
             guard state.withLock({ $0.wishes[name]?.number == wish.number }) else { return }
             let other = try catalog.snapshot(name)
             if let other, other.volume != snapshot.volume {
@@ -95,10 +95,10 @@ extension Backups {
         }
     }
 
-    /// Keeps under a name what there is already, another snapshot or a moment, unless there is a snapshot of that name. Repeatable.
+    /// Creates a snapshot from another snapshot or a point in time, unless one of that name exists. Idempotent.
     ///
     /// - Parameters:
-    ///   - masterKey: what the data key of its own is sealed under there; nil: as it is
+    ///   - masterKey: the key that seals the copy's data key; nil keeps the current one
     ///   - end: as for `origin`
     func copy(
         _ wish: RestoreWish, to name: String, under masterKey: String?, _ end: (ClusterRecord) -> LSN
@@ -120,7 +120,7 @@ extension Backups {
         }
         let snapshot = copy
         try listing.withLock { _ in
-            // Another region may have the same object store, and one of that name there.
+            // Another region that shares the object store may have a snapshot of that name.
             let other = try catalog.snapshot(name)
             if other == nil { try catalog.save(snapshot) }
             state.withLock { $0.snapshots?[name] = other ?? snapshot }

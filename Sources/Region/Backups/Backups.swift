@@ -14,51 +14,51 @@ internal import VolumeModel
 
 /// Backs the region's volumes up while they are in use, and keeps what is needed to restore them.
 ///
-/// The truth is what the object store has. Here is what was read of it: an object store may hang for hours, and whoever only wants to
-/// know does not wait for it. Volumes are backed up on threads of their own, each by one at a time.
+/// The object store is the source of truth. This class caches what it has read, because a store may hang for hours and
+/// status queries must not wait for it. Backups run on their own threads, one at a time per volume.
 final class Backups: Sendable {
-    /// How far the newest restore point may be behind, in time and in log. The storage nodes retain four times as much log: with less,
-    /// moments between two restore points would be lost.
+    /// How far the newest restore point may be behind, in time and in log. The storage nodes retain four times as much
+    /// log: with less, moments between two restore points would be lost.
     private static let interval: Duration = .seconds(300)
     private static let logBytesMax: UInt64 = 256 << 20
-    /// So much log the storage nodes retain at every LSN.
+    /// How much log the storage nodes keep readable at every LSN.
     static let historyBytes = 4 * logBytesMax
-    /// A cluster that has just been made, or a region that has just been started, has better things to do.
+    /// Delays the first backup, so that it does not compete with cluster creation or region startup.
     private static let firstAfter: Duration = .seconds(60)
     private static let pauseAfterFailure: Duration = .seconds(20)
-    /// By then a restore point has its name, or nobody will give it one.
+    /// How long a pin lasts. By then the restore point is either referenced or abandoned.
     private static let promiseTime: Duration = .seconds(3600)
 
     /// What is known of a volume's backups.
     struct Volume {
-        /// As they were after the newest backup.
+        /// The restore points as of the newest backup.
         var points: [RestorePoint] = []
         var backup: VolumeBackup?
-        /// Whether what makes a cluster of it was written by this process.
+        /// Whether this process has written the volume's `ClusterNote`.
         var isClaimed = false
-        /// Backups that are being made, or wait for their turn.
+        /// The number of running or queued backups.
         var running = 0
         var sentBytes: UInt64 = 0
-        /// Why the newest one has failed.
+        /// Why the latest backup failed.
         var trouble: String?
         var next = ContinuousClock.now + Backups.firstAfter
-        /// When the newest one that did not fail began.
+        /// When the latest successful backup began.
         var began: ContinuousClock.Instant?
-        /// Up to where it was known to be durable last.
+        /// The volume's last known durable LSN.
         var end = LSN.zero
-        /// Since when nobody writes to the volume any more, because its cluster is to be removed.
+        /// When writes to the volume stopped because its cluster is being deleted.
         var lastWrite: ContinuousClock.Instant?
-        /// What was sent since the object store was tidied.
+        /// Bytes uploaded since the last `tidy`.
         var untidyBytes: UInt64 = 0
-        /// Restore points that a snapshot or a new cluster is about to name, and until when they are kept for that.
+        /// Pins: restore points that a snapshot or a new cluster is about to refer to, and when each pin expires.
         var promised: [(lsn: UInt64, until: ContinuousClock.Instant)] = []
-        /// Those that are being removed right now.
+        /// Restore points that are being removed right now.
         var doomed: Set<UInt64> = []
 
-        /// Has a restore point stay until whoever wants it has named it.
+        /// Pins a restore point until the caller has saved a reference to it.
         mutating func promise(_ lsn: UInt64) { promised.append((lsn, .now + Backups.promiseTime)) }
 
-        /// A backup has been made.
+        /// Records a successful backup.
         /// - Returns: whether much of what the object store has may be superfluous by now
         fileprivate mutating func complete(_ points: [RestorePoint], began: ContinuousClock.Instant) -> Bool {
             let isFirst = self.began == nil
@@ -70,7 +70,7 @@ final class Backups: Sendable {
             return isFirst || untidyBytes > max(Backups.logBytesMax, points.last?.bytes ?? 0)
         }
 
-        /// - Parameter end: up to where it is known to be durable
+        /// - Parameter end: the volume's known durable LSN
         fileprivate func isDue(_ end: LSN?) -> Bool {
             guard running == 0 else { return false }
             if ContinuousClock.now >= next { return true }
@@ -83,9 +83,9 @@ final class Backups: Sendable {
         var volumes: [VolumeID: Volume] = [:]
         /// Nil until they have been read.
         var snapshots: [String: Snapshot]?
-        /// Those that are being made, or could not be.
+        /// Snapshots that are in progress or have failed.
         var wishes: [String: Wish] = [:]
-        /// Why what nobody needs is still there.
+        /// Why the last `tidy` failed.
         var untidiness: String?
     }
 
@@ -96,11 +96,11 @@ final class Backups: Sendable {
     let state = Mutex(State())
     /// Held while the list of snapshots is read or changed in the object store.
     let listing = Mutex<Void>(())
-    /// Signalled when there may be some that nobody needs any more.
+    /// Signalled when there may be backups to remove.
     let leftovers = EventCount()
-    /// Whether the region stops, and its storage nodes with it.
+    /// Whether the region is stopping, and its storage nodes with it.
     let isEnding = Atomic<Bool>(false)
-    /// Tells it from all others that use the object store, copies of it included: another one at each start.
+    /// Distinguishes this region from others that use the object store, including copies of it. Changes at each start.
     private let region = String(UInt64.random(in: 1 ... .max), radix: 16)
 
     init(_ setup: RegionSetup, _ store: BackupStore, logger: Logger) {
@@ -112,14 +112,14 @@ final class Backups: Sendable {
 
     static var now: UInt64 { Date().microseconds }
 
-    /// Why a volume's newest backup has failed; nil: it has not.
+    /// Why a volume's latest backup failed; nil if it did not.
     func trouble(of volume: VolumeID) -> String? { state.withLock { $0.volumes[volume]?.trouble } }
 
     // MARK: - Making restore points
 
     /// Begins the backups that are due.
     ///
-    /// - Parameter ends: up to where volumes are known to be durable
+    /// - Parameter ends: the volumes' known durable LSNs
     func beginDue(_ ends: [VolumeID: LSN]) throws {
         for cluster in try setup.metadata.clusters() where cluster.state == .available && cluster.backupDays > 0 {
             let end = ends[cluster.volume]
@@ -139,15 +139,15 @@ final class Backups: Sendable {
         }
     }
 
-    /// Makes a restore point of what a cluster's volume has now, once it is its turn. It is promised to the caller.
+    /// Creates a restore point of a cluster's current state, after any running backup, and pins it for the caller.
     ///
-    /// - Parameter lsn: up to where the volume is known to be durable
+    /// - Parameter lsn: the volume's known durable LSN
     func backUp(_ cluster: ClusterRecord, atLeast lsn: LSN) throws -> RestorePoint {
         state.withLock { $0.volumes[cluster.volume, default: Volume()].running += 1 }
         return try makePoint(of: cluster, atLeast: lsn, isPromised: true)
     }
 
-    /// For one that is among those that run.
+    /// The caller has already counted this backup in `running`.
     private func makePoint(of cluster: ClusterRecord, atLeast lsn: LSN, isPromised: Bool) throws -> RestorePoint {
         let id = cluster.volume
         let began = ContinuousClock.now
@@ -173,7 +173,7 @@ final class Backups: Sendable {
             }
             if isNews, !isEnding.load(ordering: .relaxed) {
                 logger.error("a backup failed", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
-                // It may lack room.
+                // The store may be out of space.
                 leftovers.signal()
             }
             throw error
@@ -183,7 +183,8 @@ final class Backups: Sendable {
     /// Sends what the object store lacks of a volume.
     /// - Returns: its restore points, ascending
     private func send(_ id: VolumeID, atLeast lsn: LSN) throws -> [RestorePoint] {
-        // Whoever removes what a cluster has left has seen this backup run, or it is seen here that the cluster is gone.
+        // Either the cleanup of a deleted cluster sees this backup running, or this check sees that the cluster is
+        // gone.
         guard let cluster = try setup.metadata.clusters().first(where: { $0.volume == id }) else {
             throw RegionError("the cluster of \(id) was removed", remedy: "see `borealis backup list`")
         }
@@ -206,7 +207,7 @@ final class Backups: Sendable {
         }
     }
 
-    /// Of one copy of a volume: a backup of it takes as much.
+    /// The size of one copy of a volume, which is also the size of its backup.
     private static func layerBytes(_ reader: VolumeReader) -> UInt64 {
         let copies = reader.segments(of: reader.survey().nodes).map(\.segment)
         return Dictionary(grouping: copies, by: \.group).values.reduce(0) { sum, copies in
@@ -228,21 +229,21 @@ final class Backups: Sendable {
         }
     }
 
-    /// Sees that the object store is the one that it was. A disk that is not mounted looks like an empty directory: backups would go to
-    /// another disk, and what comes later would lack what is there.
+    /// Verifies the object store's identity. An unmounted disk looks like an empty directory: backups would go to
+    /// another disk, and later ones would lack the objects written there.
     ///
-    /// The store has a name in an object, which the metadata know. `listing` is held.
+    /// The store's id is kept in one of its objects and in the metadata. The caller holds `listing`.
     func recogniseStore() throws {
         let setting = "store \(store.address)"
         let known = try setup.metadata.setting(setting)
         let found = try store.get("store").map { String(decoding: $0, as: UTF8.self) }
         if let known, found == known { return }
-        // Whatever was read of the other one is not here.
+        // Anything cached came from a different store.
         state.withLock { state in
             state.snapshots = nil
             for id in state.volumes.keys { state.volumes[id]?.points = [] }
         }
-        // Somebody may have removed all backups that are in the data directory.
+        // A store within the data directory is exempt: the user may have deleted all its backups.
         if let known, !store.address.hasPrefix(setup.directory.path + "/") {
             throw RegionError(
                 "\(store.address) is not what it was",
@@ -253,8 +254,8 @@ final class Backups: Sendable {
         try setup.metadata.set(setting, to: name)
     }
 
-    /// Writes down what makes a cluster of a volume, and that this process backs it up: a copy of the region, which has the same
-    /// volumes, would put its layers in the place of ours. The one that was started last goes on, unless it is behind.
+    /// Saves the cluster note, which records that this process backs the volume up. A copy of the region has the same
+    /// volumes, and would overwrite our layers. The region that started last wins, unless it is behind.
     func claim(_ id: VolumeID, _ note: ClusterNote) throws {
         let found = try catalog.note(of: id)
         if found == note { return }
@@ -277,11 +278,11 @@ final class Backups: Sendable {
             chunkBytes: volume.chunkBytes, settings: try setup.metadata.engineSettings(cluster: cluster.id))
     }
 
-    /// Before a cluster that has no instance any more is forgotten.
+    /// Called before a cluster with no remaining instances is forgotten.
     ///
-    /// - Throws: until there is a restore point of all that it has; one is made as soon as possible
+    /// - Throws: until a restore point covers all its data; one is made as soon as possible
     func checkLastBackup(of cluster: ClusterRecord) throws {
-        // There is nothing to keep, or there will not be more of it.
+        // There is nothing to keep, or no further backup will be made.
         guard cluster.state == .available, cluster.backupDays > 0 else { return }
         let reason: String? = state.withLock { state in
             var volume = state.volumes[cluster.volume] ?? Volume()

@@ -2,13 +2,14 @@
 
 /// Where a new cluster's data come from.
 package struct RestoreWish: Codable, Sendable, Equatable {
-    /// A snapshot's name. Nil: a cluster's backups.
+    /// A snapshot's name; nil to restore from a cluster's backups.
     package var snapshot: String?
     /// A cluster of the region, or a volume that there are backups of.
     package var source: String?
-    /// Seconds since 1970; nil: as it is now.
+    /// Seconds since 1970; nil for the current state.
     package var time: Double?
-    /// Whether its data are shared with `source`, a cluster of the region, as they are now; nil: they are copied.
+    /// Whether the new cluster shares the current data of `source`, a cluster of the region. If nil, the data is
+    /// copied.
     package var isClone: Bool?
 
     package init(snapshot: String) { self.snapshot = snapshot }

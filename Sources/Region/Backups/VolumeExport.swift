@@ -8,14 +8,14 @@ internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// A cluster's files as a tar archive. The supervisor says where they are, and whoever wants them reads them from the storage nodes.
+/// A cluster's files as a tar archive. The supervisor locates them, and the client reads them from the storage nodes.
 package final class VolumeExport: Sendable {
-    /// What the supervisor answers.
+    /// The supervisor's response.
     package struct Place: Codable, Sendable {
         var volume: String
         var lsn: UInt64
         var chunkBytes: UInt64
-        /// Has the storage processes, and a certificate for them.
+        /// The addresses of the storage processes, and a certificate for connecting to them.
         var configuration: RoleConfiguration
     }
 
@@ -56,7 +56,7 @@ extension Supervisor {
             volume: "\(volume.id)", lsn: lsn, chunkBytes: volume.chunkBytes, configuration: try setup.base("backup"))
     }
 
-    /// Where all commits are that have been acknowledged.
+    /// An LSN that covers all acknowledged commits.
     func newestPoint(of cluster: ClusterRecord) throws -> UInt64 {
         let reader = try setup.reader(of: cluster.volume)
         defer { reader.close() }
@@ -64,7 +64,8 @@ extension Supervisor {
             .value
     }
 
-    /// As a reader finds it. A reader that is not exact is soon mounted anew; a copy would stay as it is.
+    /// Finds the start LSN as a reader does, but fails if it is inexact: a reader is soon remounted, whereas a copy
+    /// would stay wrong.
     private func startPoint(of cluster: ClusterRecord) throws -> UInt64 {
         guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
             throw RegionError("the cluster \(cluster.id) has no writer", remedy: "make an instance of it")
@@ -87,7 +88,7 @@ extension Supervisor {
 }
 
 extension RoleConfiguration {
-    /// For questions to the storage nodes from outside their processes.
+    /// A reader that queries the storage nodes from outside their processes.
     func reader(of volume: VolumeID) throws -> VolumeReader { try VolumeReader(volume: volume, access: remoteAccess()) }
 
     func remoteAccess() throws -> StorageAccess { .remote(PeerDirectory(try peerAddresses()), security) }

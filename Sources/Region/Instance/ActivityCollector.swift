@@ -8,16 +8,16 @@ package import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// Follows what an engine writes of its clients, and puts it into the instance's spool.
+/// Tails an engine's activity file into the instance's spool.
 ///
-/// The engine appends to its file for as long as it runs. What has been read is given back to the disk as a hole, which reads as
-/// zeros: so whoever comes after a process that died finds where it was, and at worst reads its last fifth of a second again.
+/// The engine appends to the file for as long as it runs. The consumed part is freed by punching a hole, which reads as
+/// zeros. After a crash, the next collector resumes at the end of the hole, and at worst rereads a fifth of a second.
 package final class ActivityCollector: Sendable {
     private static let interval: Duration = .milliseconds(200)
     private static let chunkBytes = 1 << 20
-    /// Of JSON; gzip makes a tenth of that.
+    /// Bytes of JSON; gzip reduces them to a tenth.
     private static let batchBytesMax = 256 << 10
-    /// Without any activity a stream shows so often that it lives, as Aurora's does.
+    /// How often an idle stream sends a heartbeat, as Aurora's does.
     private static let heartbeatInterval: Duration = .seconds(60)
 
     private struct State {
@@ -25,9 +25,9 @@ package final class ActivityCollector: Sendable {
         var text = ActivityText()
         var file: FileHandle?
         var offset: Int64 = 0
-        /// The last record, to which more may belong.
+        /// The last record, which may be incomplete.
         var held: [UInt8] = []
-        /// When the spool got something.
+        /// When a batch was last added to the spool.
         var added: ContinuousClock.Instant?
         var trouble: String?
     }
@@ -40,9 +40,9 @@ package final class ActivityCollector: Sendable {
     private let state: Mutex<State>
     private let isOver = Latch()
 
-    /// Takes what an engine before has left. None runs.
+    /// Collects what a previous engine left behind. No engine may be running.
     ///
-    /// - Parameter backlogMax: bytes; an engine that is further ahead than that loses what is oldest
+    /// - Parameter backlogMax: if more bytes than this are unread, the oldest are dropped
     package init(
         _ source: ActivitySource, of identity: ActivityIdentity, to spool: ActivitySpool, backlogMax: Int64 = 256 << 20,
         logger: Logger
@@ -56,7 +56,7 @@ package final class ActivityCollector: Sendable {
         end()
     }
 
-    /// Until `stop`.
+    /// Collects in the background until `stop`.
     package func start() {
         Thread.detachNewThread { [self] in
             bx_thread_begins("activity")
@@ -64,7 +64,7 @@ package final class ActivityCollector: Sendable {
         }
     }
 
-    /// The engine has ended: nothing more will come.
+    /// Called once the engine has exited.
     package func stop() {
         isOver.open()
         end()
@@ -73,14 +73,14 @@ package final class ActivityCollector: Sendable {
     private func end() {
         finish()
         state.withLock { state in
-            // What found no room in the spool stays for the next one.
+            // Keep anything that could not be spooled for the next collector.
             if state.trouble == nil { unlink(source.path) }
             // An engine's sessions end with it.
             state = State(reader: source.reader)
         }
     }
 
-    /// Takes all that there is, down to the last word.
+    /// Drains the file, including its last record.
     func finish() {
         collect()
         collect()
@@ -112,7 +112,7 @@ package final class ActivityCollector: Sendable {
         }
         guard let file = state.file else { return }
         skipBacklog(of: file, &state)
-        // What found no room the last time.
+        // Retry what could not be spooled last time.
         try flush(&state)
         while true {
             try file.seek(toOffset: UInt64(state.offset))
@@ -125,9 +125,9 @@ package final class ActivityCollector: Sendable {
         }
     }
 
-    /// Reads the records that are held.
+    /// Parses the buffered records.
     ///
-    /// - Parameter isComplete: whether nothing more has come since the last look
+    /// - Parameter isComplete: whether the file has not grown since the last read
     private func take(_ state: inout State, isComplete: Bool) {
         var start = 0
         var next = 0
@@ -142,14 +142,14 @@ package final class ActivityCollector: Sendable {
         if isComplete { state.reader.finish(into: &state.text) }
     }
 
-    /// Puts aside what was read, and gives its place in the engine's file back.
+    /// Writes out the parsed records and frees their space in the engine's file.
     private func flush(_ state: inout State) throws {
         while !state.text.isEmpty {
             if !state.text.messages.isEmpty { try log(state.text.messages) }
             state.text.removeMessages()
             if !state.text.events.isEmpty { try add(state.text.events, &state) }
             state.text.removeEvents()
-            // What was read at once may be more than a batch.
+            // One read may yield more than one batch.
             take(&state, isComplete: false)
         }
         let read = state.offset - Int64(state.held.count + state.reader.waitingBytes)

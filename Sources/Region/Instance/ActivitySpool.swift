@@ -4,18 +4,18 @@ package import Engines
 package import Foundation
 internal import Synchronization
 
-/// What an instance has to say for its cluster's activity stream, and nobody has fetched yet: a file a batch.
+/// An instance's activity batches that have yet to be fetched for its cluster's stream, one file per batch.
 ///
-/// It is in a directory that the engine's account cannot enter, and stays there whatever part the instance gets. Batches are removed
-/// by whoever has them elsewhere by then, so none is lost when somebody dies in between; one may be fetched twice.
+/// The directory is inaccessible to the engine's account and survives changes of the instance's role. The consumer
+/// removes a batch only after storing it elsewhere, so a crash loses none, but a batch may be fetched twice.
 package final class ActivitySpool: Sendable {
-    /// Of one answer; a batch has half of it at most.
+    /// The size limit of one response. A batch is at most half of it.
     private static let answerBytesMax = 1 << 20
 
     private struct Files {
         /// The oldest first.
         var all: [(name: String, bytes: Int)]
-        /// The newest one's number: when it was made, microseconds since 1970.
+        /// The newest batch's number: its creation time in microseconds since 1970.
         var last = 0
     }
 
@@ -24,17 +24,17 @@ package final class ActivitySpool: Sendable {
     /// Nil until it is used.
     private let state = Mutex<Files?>(nil)
 
-    /// - Parameter bytesMax: beyond which the oldest go
+    /// - Parameter bytesMax: the size above which the oldest batches are dropped
     package init(directory: String, bytesMax: Int = 256 << 20) {
         self.directory = directory
         self.bytesMax = bytesMax
     }
 
-    /// Returns whether older ones had to go.
+    /// Returns whether older batches were dropped.
     @discardableResult
     package func add(_ batch: Data) throws -> Bool {
         try use { state in
-            // In the order of time, also if the clock is set back.
+            // Names keep increasing even if the clock is set back.
             state.last = max(state.last + 1, Int(Date().timeIntervalSince1970 * 1_000_000))
             let name = "\(state.last)"
             try FileManager.default.createDirectory(
@@ -68,7 +68,7 @@ package final class ActivitySpool: Sendable {
         }
     }
 
-    /// The stream has ended, and nobody fetches what is left.
+    /// Discards the remaining batches once the stream has ended.
     func clear() {
         state.withLock { state in
             try? FileManager.default.removeItem(atPath: directory)

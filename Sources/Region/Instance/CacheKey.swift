@@ -8,16 +8,17 @@ internal import Glibc
 
 /// The key under which the file system encrypts an instance's local copy of its volume, and its engine's scratch files.
 ///
-/// It follows from the volume's data key, so it is stored nowhere, and whoever cannot unwrap that cannot read the cache either. Linux
-/// encrypts a page on its way to the disk (fscrypt: AES-256-XTS, names too); engine and shim see plain files, holes included.
+/// It is derived from the volume's data key, so it is stored nowhere, and the cache cannot be read without unwrapping
+/// the data key. Linux encrypts a page on its way to the disk (fscrypt: AES-256-XTS, names too); engine and shim see
+/// plain files, holes included.
 struct CacheKey {
-    /// The instance's. It stays plain, and is where the file system is spoken to.
+    /// The instance's directory. It stays unencrypted, and the key ioctls are issued on it.
     private let directory: String
     private let id: bx_key_id
 
-    /// Gives the file system the key; nil if that cannot encrypt.
+    /// Adds the key to the file system; nil if the file system does not support encryption.
     init?(dataKey: SymmetricKey, directory: String) throws {
-        // With the directory in it, no instance withdraws another one's.
+        // Deriving from the directory too keeps one instance from withdrawing another's key.
         let key = HKDF<SHA256>.deriveKey(
             inputKeyMaterial: dataKey, info: Data("cache \(directory)".utf8),
             outputByteCount: Int(BX_FSCRYPT_KEY_BYTES))
@@ -28,23 +29,23 @@ struct CacheKey {
                 "Linux takes no more keys of this account, and \(directory) needs one",
                 remedy: "raise kernel.keys.maxkeys and kernel.keys.maxbytes")
         }
-        // File systems and sandboxes have many ways to say that they do not know the call.
+        // File systems and sandboxes report an unsupported call with many different errors.
         guard error == 0 else { return nil }
         (self.directory, self.id) = (directory, id)
     }
 
-    /// The one that an instance's cache is under; nil if it is plain, or under somebody else's.
+    /// The key of an instance's cache; nil if the cache is unencrypted or under a key that is not ours.
     init?(ofInstance directory: String) {
         guard !Self.isEncrypted(directory), let id = Self.id(of: "\(directory)/volume") else { return nil }
         (self.directory, self.id) = (directory, id)
     }
 
-    /// Whether a directory is under any key, as all are in an encrypted home. Nothing within it can have another one.
+    /// Whether a directory is under any key, as in an encrypted home directory. Nothing within it can use another key.
     static func isEncrypted(_ path: String) -> Bool { id(of: path) != nil }
 
     func covers(_ path: String) -> Bool { Self.id(of: path).map { ($0.high, $0.low) == (id.high, id.low) } ?? false }
 
-    /// Has a directory of the engine's under this key. What is there in plain, or under another key, is thrown away.
+    /// Encrypts an engine directory with this key. Content that is unencrypted or under another key is discarded.
     func cover(_ path: String, of engine: any EngineAdapter) throws {
         guard !covers(path) else { return }
         EngineFile.removeDirectory(path, of: engine.settings.account)
@@ -55,7 +56,7 @@ struct CacheKey {
         }
     }
 
-    /// Nobody reads what is under it any more, root included. Takes as long as the file system needs to write out all that is dirty.
+    /// Removes the key, so that not even root can read the files. Blocks while the file system flushes all dirty data.
     func withdraw() { _ = Self.ask(directory) { bx_fscrypt_remove_key($0, id) } }
 
     private static func id(of path: String) -> bx_key_id? {

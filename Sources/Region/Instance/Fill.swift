@@ -6,9 +6,9 @@ internal import Foundation
 internal import Glibc
 internal import Keyring
 
-/// The program that a volume is filled by from a backup, under the shim.
+/// The program that fills a volume from a backup. It runs under the shim.
 package enum Fill {
-    /// Prints how far it is, a line each.
+    /// Prints its progress, one line per update.
     package static func run(configurationPath: String) throws {
         let order: FillOrder = try ConfigurationFile.load(configurationPath)
         let restore = try VolumeRestore(
@@ -26,10 +26,10 @@ package enum Fill {
     }
 }
 
-/// What `borealis fill` is told.
+/// The input of `borealis fill`.
 struct FillOrder: Codable {
     var origin: RestoreOrder
-    /// Of the new volume.
+    /// The root of the new volume.
     var root: String
     var keyring: String
     var staging: String

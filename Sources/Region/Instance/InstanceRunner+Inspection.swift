@@ -19,9 +19,9 @@ extension InstanceRunner {
     }
 }
 
-/// Looks at an engine's sessions over a link that stays open in between: a log-in costs the engine far more than a look.
+/// Samples an engine's sessions over a persistent link: a login costs the engine far more than a sample.
 ///
-/// It is not the link of `Tending`, which waits with the commits, and those are the moments that somebody wants to see.
+/// The link of `Tending` is not used, because it blocks when commits stall, which is when samples matter most.
 final class SessionWatch: Sendable {
     private let open = Mutex<(link: any EngineLink, used: ContinuousClock.Instant)?>(nil)
 
@@ -39,7 +39,7 @@ final class SessionWatch: Sendable {
         }
     }
 
-    /// Waits for nobody: a link that is in use stays.
+    /// Never blocks: a link that is in use stays open.
     func close(ifUnusedFor time: Duration) {
         open.withLockIfAvailable { open in
             guard let used = open?.used, used + time <= .now else { return }

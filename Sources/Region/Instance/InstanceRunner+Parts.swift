@@ -14,10 +14,10 @@ extension InstanceRunner {
     var isStopping: Bool { state.withLock { $0.isStopping } }
     /// The local copy of the volume.
     private var cache: String { "\(role.directory)/volume" }
-    /// Whether it has the volume and takes no writes, because the primary cluster is in another region.
+    /// Whether the instance owns the volume but accepts no writes, because the primary cluster is in another region.
     var isSecondary: Bool { role.part == .writer && engine.settings.replication?.isSecondary == true }
 
-    /// Whether the caller is the first who wants it gone, and so the one to stop it.
+    /// Returns true only for the first caller, which must then stop the instance.
     func beginRelease() -> Bool {
         state.withLock { state in
             defer { state.isReleased = true }
@@ -34,7 +34,7 @@ extension InstanceRunner {
         onChange()
     }
 
-    /// Sleeps, but not past the wish to stop.
+    /// Sleeps, but returns early if the instance is stopping.
     func pause(_ duration: Duration) {
         let end = ContinuousClock.now + duration
         while ContinuousClock.now < end && !isStopping { usleep(10_000) }
@@ -67,9 +67,10 @@ extension InstanceRunner {
         return EngineMount(root: attachment.root, environment: environment)
     }
 
-    /// Whether the engine lets somebody in whom it asks about.
+    /// Decides a login that the engine has asked the instance to verify.
     ///
-    /// The region itself logs in as the master user, also when somebody has granted him `rds_iam`: his password stays good.
+    /// The master user's password stays valid even after a grant of `rds_iam`, because the region itself logs in with
+    /// it.
     func admits(_ user: String, _ password: Password) -> Bool {
         let settings = engine.settings
         let isMaster = user == settings.superuser
@@ -83,17 +84,17 @@ extension InstanceRunner {
         return false
     }
 
-    /// The LSN from which a reader's engine can replicate exactly; nil: any durable one.
+    /// The LSN from which a reader's engine can replicate exactly; nil if any durable LSN will do.
     func startPoint(_ driver: VolumeDriver) throws -> LSN? {
         guard role.part == .reader else { return nil }
         state.withLock { $0.progress = "waiting for the writer" }
         let point: (found: LSN, obstacle: String?)?
         do {
-            // The connections to the storage nodes are open before anybody waits for an answer of theirs.
+            // Open the connections to the storage nodes first, so that the writer's commits do not wait for that.
             _ = try driver.newestEnd()
             point = try engine.startPoint(driver.newestEnd)
         } catch {
-            // It may have to take the place of a writer that does not come up.
+            // The reader may have to replace a writer that fails to start.
             countAnsweringNodes()
             throw ReaderWaits(description: "\(error)")
         }
@@ -106,7 +107,7 @@ extension InstanceRunner {
         return lsn
     }
 
-    /// Whoever is to follow what an engine's clients do; nil if that is nobody's business.
+    /// The collector for an engine's client activity; nil if there is no activity stream.
     func collector(for engine: any EngineAdapter) -> ActivityCollector? {
         guard let source = engine.activity, let identity = engine.settings.activity else {
             activity.clear()
@@ -115,7 +116,7 @@ extension InstanceRunner {
         return ActivityCollector(source, of: identity, to: activity, logger: logger)
     }
 
-    /// Ends every process that an engine of this instance left, whoever its parent is now, and removes what they left.
+    /// Kills all remaining engine processes of this instance, including orphans, and cleans up after them.
     func killLeftovers(timeoutMilliseconds: Int = 10_000) throws {
         let ring = state.withLock { $0.ring }
         let count = try EngineProcesses(directory: role.directory, ring: ring, account: role.engine.account)
@@ -124,7 +125,8 @@ extension InstanceRunner {
         engine.removeLeftovers(root: cache)
     }
 
-    /// Where the engine had another account the last time: ends and removes what that one has left, but for its logs. No driver is attached.
+    /// If the engine last ran under another account, kills that account's engine processes and removes its files,
+    /// except the logs. No driver may be attached.
     func clearUpAfterFormerAccount() throws {
         guard let account = role.engine.account, let former = EngineAccount(owning: role.engine.directory),
             former.uid != account.uid
@@ -139,15 +141,16 @@ extension InstanceRunner {
         try engine.makeOwnDirectory(settings.directory)
     }
 
-    /// Has the file system encrypt what the engine keeps here, if it can. No engine runs and no driver is attached.
+    /// Encrypts the engine's local data if the file system supports it. No engine may be running and no driver
+    /// attached.
     ///
-    /// - Returns: whether it does
+    /// - Returns: whether the data is encrypted
     func encryptCache() throws -> Bool {
         mkdir(role.directory, 0o711)
         guard !CacheKey.isEncrypted(role.directory) else { return true }
         let dataKey = try keys.dataKey(volume: RoleConfiguration.volume(role.volume))
         guard let key = try CacheKey(dataKey: dataKey, directory: role.directory) else { return false }
-        // That of the volume which the instance had before.
+        // The key of the instance's previous volume.
         let former = key.covers(cache) ? nil : CacheKey(ofInstance: role.directory)
         let engine = self.engine
         try engine.makeOwnDirectory(engine.settings.directory)
@@ -159,18 +162,18 @@ extension InstanceRunner {
     /// For an instance that has stopped, and is not about to start again.
     func lockCache() { CacheKey(ofInstance: role.directory)?.withdraw() }
 
-    /// Has the next attach lay the cache out anew, which frees the old files in the background. No driver is attached.
+    /// Makes the next attach rebuild the cache, which frees the old files in the background. No driver may be attached.
     func disownCache() {
         VolumeDriver.disownCache(in: role.directory)
         state.withLock { ($0.dropsCache, $0.driver) = (false, nil) }
     }
 
-    /// The last line of a log that says something, for a message.
+    /// The last informative line of a log, for an error message.
     func lastLine(of path: String) -> String { tellingLine(of: path) ?? "no log" }
 
-    /// The same; nil if there is none yet.
+    /// Like `lastLine`, but nil if there is none yet.
     ///
-    /// - Parameter start: what comes before it does not count
+    /// - Parameter start: the offset before which the log is ignored
     func tellingLine(of path: String, from start: UInt64 = 0) -> String? {
         guard let file = EngineFile.handle(forReadingAtPath: path) else { return nil }
         defer { try? file.close() }
@@ -179,11 +182,12 @@ extension InstanceRunner {
         try? file.seek(toOffset: max(start <= size ? start : 0, size > 4096 ? size - 4096 : 0))
         let text = String(decoding: (try? file.readToEnd()) ?? Data(), as: UTF8.self)
         let lines = text.split(separator: "\n").filter { !$0.allSatisfy(\.isWhitespace) }
-        // MariaDB says `ERROR: 1396` of a statement that it runs at its start, PostgreSQL `ERROR:  ` of any.
+        // MariaDB logs `ERROR: 1396` for a failed startup statement; PostgreSQL logs `ERROR:  ` for any failed
+        // statement.
         let signs = [
             "FATAL", "PANIC", "error:", "[ERROR]", "ERROR: 1", "configuration parameter", "value for parameter",
         ]
-        // They stand for the lines before them.
+        // These only summarize the preceding lines.
         let summaries = ["contains errors", "Aborting"]
         let telling = lines.last { line in
             signs.contains { line.contains($0) } && !summaries.contains { line.hasSuffix($0) }
@@ -192,7 +196,7 @@ extension InstanceRunner {
     }
 }
 
-/// A reader cannot be mounted yet, for lack of its writer or of storage nodes: no failure of its own.
+/// A reader cannot be mounted yet, for lack of its writer or of storage nodes. This is not the reader's failure.
 struct ReaderWaits: Error, CustomStringConvertible {
     let description: String
 }

@@ -7,18 +7,19 @@ internal import Glibc
 internal import Synchronization
 internal import VolumeDriver
 
-/// Filling a volume from a backup: what `initdb` does for a new database, `borealis fill` does with the files of an old one.
+/// Filling a volume from a backup: what `initdb` does for a new database, `borealis fill` does with the files of an old
+/// one.
 extension InstanceRunner {
-    /// Of the newest attempt. Not among the engine's own files, which its account may replace by links.
+    /// The log of the latest attempt. Kept apart from the engine's own files, which its account may replace by links.
     var restoreLogFile: String { "\(role.directory)/restore.log" }
 
-    /// Where the layers are that files are made of.
+    /// The directory for the downloaded layers.
     var restoreStaging: String { "\(role.directory)/restore" }
 
     /// The program that fills an empty volume. Exit code 0 means that all of it is durable.
     ///
-    /// It has to read the key ring and the object store, so it runs under our account, on a ring that is ours, and writes files under
-    /// the engine's.
+    /// It has to read the key ring and the object store, so it runs under our account, on a ring that is ours, and
+    /// writes files under the engine's.
     func restoration(_ origin: RestoreOrder, _ mount: EngineMount) throws -> Launch {
         let order = FillOrder(
             origin: origin, root: mount.root, keyring: keyring, staging: restoreStaging,
@@ -33,8 +34,8 @@ extension InstanceRunner {
         return launch
     }
 
-    /// Shows in the status how far it is, and ends it before the storage nodes have no room for commits: there are six copies of what it
-    /// writes, and those of other clusters may be on the same disk.
+    /// Reports the restore's progress in the status, and kills it before the storage nodes run out of space for
+    /// commits: there are six copies of what it writes, and other clusters' data may be on the same disk.
     func followRestoration(_ process: ChildProcess) {
         while process.poll() == nil {
             if let room = DiskRoom(role.directory), room.isNearlyGone {
@@ -50,8 +51,7 @@ extension InstanceRunner {
         }
     }
 
-    /// Has the engine recover what another cluster's has written, and take the administrator's password that clients
-    /// are told.
+    /// Runs the engine to recover another cluster's files and set the administrator's password that clients are given.
     func adoptData(_ attachment: Attachment) throws {
         state.withLock { $0.progress = "the engine recovers what is there" }
         let exit = try spawnAndWait(engine.adoption(mount(attachment)), ring: attachment.ringPath) { process in

@@ -9,48 +9,49 @@ internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Looking after an engine that accepts connections, as its part in the cluster asks.
+/// Monitoring of an engine that accepts connections, according to its role in the cluster.
 ///
-/// A writer commits something small each second: readers measure their lag by it, and the supervisor sees by it that a
-/// commit still goes all the way. A reader is asked how far it is. Both happen in a thread that lives as long as the engine,
-/// over a session that it keeps open.
+/// A writer commits a small heartbeat each second: readers measure their lag by it, and it shows the supervisor that
+/// commits still complete. A reader is polled for its progress. Both happen on a thread that lives as long as the
+/// engine, over a persistent session.
 struct Tending {
     /// When the engine answered last: a commit, a state, or an error.
     var answered: ContinuousClock.Instant?
     var lost: String?
-    /// How often the instance has failed to come up since it was available, and when first and last.
+    /// The number of failed starts since the instance was last available, and the times of the first and last.
     var failures: (count: Int, first: ContinuousClock.Instant, last: ContinuousClock.Instant)?
-    /// Reader: by its newest answer, and when that was.
+    /// Reader: the latest measured lag, and when it was measured.
     var lag: Duration?
     var lagAt: ContinuousClock.Instant?
     /// Reader: the newest commit that it has replayed, microseconds since 1970 by the writer's clock.
     var replayed: Int64?
     var beats = 0
-    /// The same as a position of the log, and when it changed last.
+    /// The replay position in the log, and when it last changed.
     var position: UInt64?
     var moved = ContinuousClock.now
-    /// How long the engine's log was before this engine wrote to it.
+    /// The size of the log file before this run of the engine.
     var logBytes: UInt64 = 0
-    /// Secondary cluster: where it did not fit to the primary one the last time: a position, or without one the reason.
+    /// Secondary cluster: the position at which it last diverged from the primary, or the reason if there was no
+    /// position.
     var divergedAt: String?
-    /// Since when it gets no stream.
+    /// When the reader stopped receiving a replication stream.
     var deafSince: ContinuousClock.Instant?
-    /// Writer: the newest; reader: the one that it is to reach before its read point may move.
+    /// Writer: the newest mark. Reader: the mark that it must reach before its read point may move.
     var mark: StreamMark?
-    /// Reader: whether its read point is on its way.
+    /// Reader: whether its read point is being moved.
     var isMoving = false
     var files = ReplayedFiles()
-    /// How many storage nodes have answered, and since when that has been a write quorum, or has been none.
+    /// How many storage nodes responded, and when that number last crossed the write quorum in either direction.
     var answering: (nodes: Int, since: ContinuousClock.Instant)?
-    /// Writer: whether the volume's log goes on, whatever becomes of the commit that is waited for.
+    /// Writer: whether the volume's log is advancing, regardless of the pending commit.
     var progress: LogProgress?
-    /// Whom it follows, who follows it, or a setting has changed since the engine was told.
+    /// Whether the source, the replicas or a setting has changed since the engine was last updated.
     var hasNews = false
-    /// Those that the engine was started with, or has been told since.
+    /// The overrides that the engine was started with or last given.
     var overrides: [String: String] = [:]
-    /// A restart that was asked for is no loss.
+    /// Set during a requested restart, which does not count as a loss.
     var isRestarting = false
-    /// The supervisor has nobody else for the part: the engine may start again.
+    /// The supervisor has no replacement for this instance, so the engine may restart.
     var mayGoOn = false
 
     mutating func takeNews() -> Bool {
@@ -79,11 +80,11 @@ struct Tending {
     }
 }
 
-/// Since when a log stands still, by looks at it now and then.
+/// Tracks how long a log has been stalled, from periodic samples.
 struct LogProgress {
     private var vdl: UInt64
     private var looked: ContinuousClock.Instant
-    /// At the latest: it went on at some time between this and the look that saw it.
+    /// The log last advanced between this time and the sample that noticed the advance.
     private(set) var stillSince: ContinuousClock.Instant
 
     init(vdl: UInt64, now: ContinuousClock.Instant) {
@@ -99,23 +100,23 @@ struct LogProgress {
 }
 
 extension InstanceRunner {
-    /// The period of a writer's commits and of a reader's answers.
+    /// The interval between a writer's heartbeats, and between checks of a reader.
     static let beatInterval: Duration = .seconds(1)
-    /// The engine's longest answer. One that takes longer counts as silent, and is asked again.
+    /// The timeout for the engine's responses. After it, the engine counts as silent and the request is retried.
     static let linkMilliseconds = 2000
-    /// With the newest commit expected, a reader is asked this often.
+    /// How often a reader is polled while a heartbeat is expected.
     private static let pollMicroseconds: UInt32 = 5_000
-    /// A reader's next question comes so long before the next commit is due.
+    /// Polling of a reader starts this long before the next heartbeat is due.
     private static let pollLead: Duration = .milliseconds(40)
-    /// A reader counts the storage nodes that answer it every so many beats.
+    /// The number of heartbeats between a reader's counts of responding storage nodes.
     private static let beatsPerCount = 3
     /// How long the engine of a writer with readers stays down for the supervisor to decide; then it starts again.
     private static let verdictPatience: Duration = .seconds(3)
-    /// An instance that has failed so often keeps failing; one whose engine ended once may be replaying its log for long.
+    /// This many failures count as persistent. An engine that exited once may just be in a long recovery.
     private static let failuresThatCount = 3
-    /// A reader whose source listens, but that gets no stream, is mounted anew.
+    /// A reader is remounted if it gets no stream for this long although its source is listening.
     private static let deafPatience: Duration = .seconds(10)
-    /// What PostgreSQL says of a stream that there will never be: the log is gone, or was never the primary cluster's.
+    /// PostgreSQL messages that mean streaming can never resume: the WAL is gone, or was never the primary cluster's.
     private static let hopeless = [
         "has already been removed", "is not in this server's history", "before current recovery point",
         "ahead of the WAL flush position", "is behind recovery timeline",
@@ -123,7 +124,7 @@ extension InstanceRunner {
 
     func tend(_ process: ChildProcess) {
         var link: (any EngineLink)?
-        // It is told until it has taken it.
+        // Stays set until the engine has applied the settings.
         var mustTell = true
         defer {
             link?.close()
@@ -138,7 +139,7 @@ extension InstanceRunner {
                 link = open
                 try tellOverrides(open)
                 switch role.part {
-                // It is not mounted anew when its replication has stopped, so that is started again.
+                // A secondary is not remounted when its replication stops, so replication is restarted here.
                 case .writer where isSecondary: try tendReader(open, process, mustTell: true)
                 case .writer: try tendWriter(open, mustTell: mustTell)
                 case .reader: try tendReader(open, process, mustTell: mustTell)
@@ -164,7 +165,7 @@ extension InstanceRunner {
         }
     }
 
-    /// One that the engine refuses is in its configuration all the same, for its next start to judge.
+    /// An override that the engine rejects stays in its configuration, and is validated at the next start.
     private func tellOverrides(_ link: any EngineLink) throws {
         let engine = self.engine
         for statement in engine.statements(after: state.withLock { $0.tending.overrides }) {
@@ -180,9 +181,8 @@ extension InstanceRunner {
         state.withLock { $0.process === process && $0.phase == .available && !$0.isStopping }
     }
 
-    /// A writer whose commits do not come through, or a reader, which would have to take its place, asks how many storage
-    /// nodes answer it.
-    /// - Parameter isOver: opened once that does not matter any more
+    /// Counts the storage nodes that respond, for a writer whose commits stall or a reader that may have to replace it.
+    /// - Parameter isOver: opened once the count is no longer needed
     func countAnsweringNodes(within milliseconds: Int = 1500, unless isOver: Latch? = nil) {
         guard let driver else { return }
         let count = driver.countAnsweringNodes(milliseconds: milliseconds)
@@ -190,14 +190,15 @@ extension InstanceRunner {
         onChange()
     }
 
-    /// A writer that waits for storage nodes says how many answer it, for a reader may reach more. They get time: what a takeover has
-    /// sent them is flushed first, and slow disks are no reason for another one.
+    /// While a writer waits to attach, reports how many storage nodes respond, because a reader may reach more. The
+    /// timeout is long: nodes first flush what the takeover sent them, and slow disks should not cause another
+    /// takeover.
     func countingNodes(_ attach: () throws -> Attachment) throws -> Attachment {
         guard role.part == .writer else { return try attach() }
         let isOver = Latch()
         defer {
             isOver.open()
-            // It says nothing of the next attempt, which may come long after.
+            // The count would be stale by the next attempt, which may come much later.
             state.withLock { $0.tending.answering = nil }
         }
         Thread.detachNewThread { [self] in
@@ -208,7 +209,8 @@ extension InstanceRunner {
 
     // MARK: - Writer
 
-    /// Whether an engine that has followed another region's takes writes by now. Waits for a second at most.
+    /// Promotes an engine that replicated from another region, and returns whether it accepts writes yet. Waits at most
+    /// a second.
     private func lead(_ link: any EngineLink) throws -> Bool {
         let promotion = try link.lead()
         if promotion == .needsRestart { restartEngine("it is restarted: this is the primary cluster now") }
@@ -219,7 +221,7 @@ extension InstanceRunner {
         if mustTell, engine.settings.replication?.isPrimary == true {
             while try !lead(link) {
                 guard !state.withLock({ $0.isStopping || $0.tending.isRestarting }) else { return }
-                // To replay what is left is no silence.
+                // Replaying the remaining log does not count as being unresponsive.
                 state.withLock { $0.tending.answered = .now }
             }
             state.withLock { $0.tending.position = nil }
@@ -227,10 +229,10 @@ extension InstanceRunner {
         if mustTell, let account = engine.settings.replication?.account { try link.admitReaders(account) }
         if mustTell { try link.admitTokens() }
         guard engine.settings.replication?.hasReaders == true else {
-            // Nobody measures by it, and an idle cluster's log does not grow.
+            // Skip the heartbeat: no reader needs it, and an idle cluster's log should not grow.
             return state.withLock { $0.tending.answered = .now }
         }
-        // What is durable now was in the volume before the beat is in the stream.
+        // Everything durable now reached the volume before the heartbeat enters the stream.
         let flushed = try flushed(link)
         let position = try link.beat()
         state.withLock { state in
@@ -243,7 +245,7 @@ extension InstanceRunner {
         if let account = engine.settings.replication?.account { try link.admitReaders(account) }
     }
 
-    /// The first two parts of a `StreamMark`, noted in their order; nil if readers must not move their read points now.
+    /// The first two fields of a `StreamMark`, read in that order; nil if readers must not move their read points now.
     private func flushed(_ link: any EngineLink) throws -> (checkpoint: UInt64, vdl: UInt64)? {
         guard let checkpoint = try link.checkpoint(), let driver else { return nil }
         return (checkpoint, driver.status(isBrief: true).vdl)
@@ -253,7 +255,7 @@ extension InstanceRunner {
 
     private func tendReader(_ link: any EngineLink, _ process: ChildProcess, mustTell: Bool) throws {
         if mustTell, let replication = engine.settings.replication { try link.follow(replication) }
-        // The writer's next commit is due about now: the moment at which it is seen here tells the lag, to a poll.
+        // The writer's next heartbeat is due about now. Its arrival time gives the lag, to within one poll interval.
         let flushed = isSecondary && engine.settings.replication?.hasReaders == true ? try flushed(link) : nil
         let nextFile = driver?.nextFileID ?? FileID.none
         let first = try link.replicaState()
@@ -272,7 +274,7 @@ extension InstanceRunner {
         judge(found, process)
         guard found.dead == nil else { return }
         note(found, isNew: found.replayedMicroseconds != first.replayedMicroseconds)
-        // What the volume has of a secondary cluster is where it replays.
+        // A secondary cluster replays directly into its volume.
         guard role.part == .reader else {
             // A page of the record that it was replaying may be in the volume, too.
             if let (checkpoint, vdl) = flushed, let position = found.position {
@@ -292,7 +294,8 @@ extension InstanceRunner {
         moveReadPoint(reached: position)
     }
 
-    /// A cluster that is about to hand over to another region's says only how far its log goes to the end: its successor must have no less.
+    /// A cluster that is about to hand over to another region reports only its final position, which its successor must
+    /// reach.
     private func notePosition(_ found: ReplicaState) {
         let isFollowing = engine.settings.replication?.source != nil
         state.withLock { state in
@@ -308,7 +311,7 @@ extension InstanceRunner {
             state.tending.replayed = found.replayedMicroseconds
             guard let replayed = found.replayedMicroseconds else { return }
             let age = Int64(Date().microseconds) - replayed
-            // What is not new may be old because nothing was committed since, for up to a beat.
+            // An unchanged timestamp may just mean that nothing was committed, for up to one heartbeat.
             if isNew || Duration.microseconds(age) > Self.beatInterval * 2 {
                 state.tending.lag = .microseconds(max(0, age))
                 state.tending.lagAt = .now
@@ -316,7 +319,7 @@ extension InstanceRunner {
         }
     }
 
-    /// Ends the engine of a mount that cannot follow any more; the next one gets a fresh mount.
+    /// Kills the engine if its mount can no longer follow the writer. The next engine gets a fresh mount.
     private func judge(_ found: ReplicaState, _ process: ChildProcess) {
         guard role.part == .reader else { return judgeSecondary(found, process) }
         let now = ContinuousClock.now
@@ -338,8 +341,8 @@ extension InstanceRunner {
         if let reason { mountAnew(process, reason) }
     }
 
-    /// A secondary cluster cannot be mounted anew: if it does not fit to the primary one, or that no longer has the log that it needs, it
-    /// is copied again. But first the engine is restarted, which ends what its own clients hold and what was a mishap.
+    /// A secondary cluster cannot be remounted. If it has diverged, or the primary no longer has the log that it needs,
+    /// it is copied again. A restart is tried first, which releases its clients' locks and clears transient faults.
     private func judgeSecondary(_ found: ReplicaState, _ process: ChildProcess) {
         let tending = state.withLock { $0.tending }
         guard !tending.isRestarting else { return }
@@ -357,7 +360,7 @@ extension InstanceRunner {
             Self.hopeless.contains(where: said.contains), let source = engine.settings.replication?.source,
             Ports.isListening(source.port, host: source.host)
         {
-            // Not while the primary cluster is away: anybody can get such words into the log, and this may be the last copy.
+            // Only while the primary is reachable: any client can get such text logged, and this may be the last copy.
             fillAnew(process, said)
         }
     }
@@ -382,7 +385,8 @@ extension InstanceRunner {
         process.signal(SIGKILL)
     }
 
-    /// Whether clients may be let in: not into a reader whose mount has proved dead, for it has what its writer has not.
+    /// Whether clients may be admitted. False for a reader whose mount has proved dead: it has data that its writer
+    /// lacks.
     func mayServe(_ process: ChildProcess) -> Bool {
         let isPrimary = role.part == .writer && engine.settings.replication?.isPrimary == true
         guard isPrimary || role.part == .reader && engine.settings.replication != nil,
@@ -390,22 +394,22 @@ extension InstanceRunner {
         else { return true }
         guard let link = try? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds) else { return false }
         defer { link.close() }
-        // It may have ended before it was promoted.
+        // The engine may have exited before it was promoted.
         if isPrimary { return (try? lead(link)) == true }
         guard let found = try? link.replicaState() else { return false }
         if let reason = found.dead { mountAnew(process, reason) }
         return found.dead == nil
     }
 
-    /// What the supervisor has heard from the writer.
+    /// Accepts a mark that the supervisor relays from the writer.
     func take(_ mark: StreamMark) {
         state.withLock { if $0.tending.mark == nil { $0.tending.mark = mark } }
     }
 
     /// Lets blocks be read at a newer point of the volume, once all that led to it has been replayed.
     ///
-    /// Returns at once: a storage process that hangs is waited for, and a reader that nobody looks after meanwhile would seem to be
-    /// behind, and could not be promoted.
+    /// Returns immediately. The move may block on a hung storage process, and a reader left unmonitored meanwhile would
+    /// appear to lag and could not be promoted.
     private func moveReadPoint(reached position: UInt64) {
         let found = state.withLock { state -> (StreamMark, FileID, VolumeDriver)? in
             guard !state.tending.isMoving, let driver = state.driver, let mark = state.tending.mark,
@@ -426,23 +430,23 @@ extension InstanceRunner {
 
     // MARK: - Loss
 
-    /// Notes that an engine that clients were let into is gone, though nobody asked for it.
+    /// Records the unexpected loss of an engine that has served clients.
     func lose(_ reason: String) {
         state.withLock { state in
-            // A volume that is given up is of no use to a successor either.
+            // An abandoned volume is of no use to a successor either.
             guard !state.isStopping, !state.isIncomplete, state.tending.answered != nil else { return }
             state.tending.lost = state.tending.lost ?? reason
         }
         onChange()
     }
 
-    /// Gives the supervisor time to have another instance become the writer. It says so by stopping this one, and that
-    /// there is no other by giving it its settings again.
+    /// Gives the supervisor time to promote another instance. The supervisor then stops this one or, if there is no
+    /// candidate, resends its settings.
     ///
-    /// - Parameter isFenced: whether another one has the volume by now. To take that back takes the supervisor's word, which may be cut off
-    ///   from this machine for long
+    /// - Parameter isFenced: whether another writer has taken the volume. Taking it back requires approval from the
+    ///   supervisor, which may be unreachable for a long time
     func awaitVerdict(isFenced: Bool = false) {
-        // One that has never served is not known to be lost, and would be told nothing.
+        // A writer that has never served is not reported as lost, so it would get no verdict.
         guard role.part == .writer, !isFenced || state.withLock({ $0.tending.answered != nil }) else { return }
         let end = ContinuousClock.now + Self.verdictPatience
         while isFenced || ContinuousClock.now < end, engine.settings.replication?.hasReaders == true, !isStopping,
@@ -454,7 +458,7 @@ extension InstanceRunner {
 
     // MARK: - Facts
 
-    /// How many use the engine now, besides the region.
+    /// The number of sessions other than the region's own.
     func countUsers() throws -> Int {
         guard let replication = engine.settings.replication else {
             throw RegionError("MySQL's server does not say who uses it", remedy: "use MariaDB or PostgreSQL")
@@ -468,7 +472,7 @@ extension InstanceRunner {
         guard role.part == .reader || isSecondary, let lag = state.tending.lag, let at = state.tending.lagAt else {
             return nil
         }
-        // Nothing new for longer than commits are apart: it is further behind each moment.
+        // If nothing new has arrived for longer than the heartbeat interval, the lag keeps growing.
         let age = at.duration(to: .now)
         let grown = age > Self.beatInterval * 2 ? lag + age : lag
         return Int(grown / .milliseconds(1))
@@ -491,16 +495,16 @@ extension InstanceRunner {
             mark: isWriter ? state.tending.mark : nil)
     }
 
-    /// Whether it has failed to come up for so long that another one would take its place.
+    /// Whether the instance has failed to start for long enough to warrant a failover.
     var isFailing: Bool { failing(state.withLock { $0 }) ?? 0 >= FailoverPolicy.absenceLimitMilliseconds }
 
-    /// Not until now: what it does at the moment may succeed, or wait for storage nodes.
+    /// Measured to the last failure, not to now: the current attempt may succeed, or be waiting for storage nodes.
     private func failing(_ state: State) -> Int? {
         guard let (count, first, last) = state.tending.failures, count >= Self.failuresThatCount else { return nil }
         return Int(first.duration(to: last) / .milliseconds(1))
     }
 
-    /// For how long the log has stood still, now that it has been seen to end there.
+    /// Records a sample of the VDL and returns how long the log has been stalled.
     private func stillness(_ vdl: UInt64) -> Duration {
         let now = ContinuousClock.now
         return state.withLock { state in

@@ -10,8 +10,8 @@ internal import Synchronization
 package import VolumeDriver
 internal import VolumeModel
 
-/// Keeps one DB instance running: a driver attached to the volume, and the engine on it. The instance is a writer, a reader,
-/// or a mount that somebody looks into (`RoleConfiguration.Part`), and stays that: another part takes another runner.
+/// Keeps one DB instance running: a driver attached to the volume, and the engine on it. The instance is a writer, a
+/// reader, or a mount for inspection (`RoleConfiguration.Part`), and a change of role requires a new runner.
 ///
 /// One thread owns the sequence, and is the parent of the engine:
 ///
@@ -20,22 +20,22 @@ internal import VolumeModel
 ///       │ driver failed, or the cache is dropped        └──── new ring on the same volume ◀─┤
 ///       └───────────────────────────────────────────────────────────────────────────────────┘
 ///
-/// A reader's mount is never used by a second engine: it is made anew, which costs the same at any volume size.
+/// A reader's mount is never used by a second engine: it is recreated, which costs the same at any volume size.
 ///
-/// Rules: no process of an engine outlives its ring; an engine is never started on a used ring; when the driver cannot go
-/// on, the engine is killed at once, because nothing that it does can be acknowledged any more. Whatever fails is tried
-/// again after a back-off, and a creation that was interrupted by another runner on a fresh volume.
+/// Rules: no process of an engine outlives its ring; an engine is never started on a used ring; when the driver fails,
+/// the engine is killed at once, because nothing that it does can be acknowledged any more. Every failure is retried
+/// after a back-off. An interrupted creation is retried by another runner on a fresh volume.
 package final class InstanceRunner: Sendable {
     /// How long an engine may take to shut down before it is told to quit, and then before it is killed.
     private static let stopMilliseconds = 60_000
-    /// One that has served nobody yet has nothing to write out, and MariaDB was seen to miss a signal while it starts.
+    /// An engine that is still starting has nothing to write out, and MariaDB was seen to miss a signal during startup.
     private static let startingMilliseconds = 3_000
     private static let quitMilliseconds = 5_000
-    /// Whatever is under way then ends by itself.
+    /// How long to wait after abandoning the driver. Operations still in progress then end by themselves.
     private static let abandonedMilliseconds = 15_000
-    /// A restoration that fails is tried again after as long as it took, but no later than this.
+    /// A failed restore is retried after a delay equal to its duration, capped at this.
     private static let restorationPause: Duration = .seconds(600)
-    /// Of the time that a planned failover takes; what is not written out by then its successor recovers.
+    /// The time that a planned failover spends on flushing. The successor recovers whatever is not flushed by then.
     private static let settleMilliseconds = 1_000
 
     struct State {
@@ -51,7 +51,7 @@ package final class InstanceRunner: Sendable {
         var dropsCache = false
         var isCacheEncrypted: Bool?
         var restarts = 0
-        /// Whether nobody asked for the engine's newest end.
+        /// Whether the engine's latest exit was unexpected.
         var endedByItself = false
         var lostAt: ContinuousClock.Instant?
         var lastRecovery: Int?
@@ -64,24 +64,24 @@ package final class InstanceRunner: Sendable {
     }
 
     let role: RoleConfiguration.Instance
-    /// What the engine is, and is started with the next time.
+    /// The engine's current settings, also used for its next start.
     private let settings: Mutex<EngineSettings>
     var engine: any EngineAdapter { settings.withLock { $0 }.adapter }
     let access: StorageAccess
     let keys: any VolumeKeySource
     let shim: String
-    /// The key ring, for what a volume is restored from.
+    /// The path of the key ring, needed to restore from a backup.
     let keyring: String
     let logger: Logger
     let state: Mutex<State>
     private let ended = Latch()
-    /// Called when something has happened that whoever watches the instance wants to know at once.
+    /// Called on changes that the instance's observer needs to know about immediately.
     let onChange: @Sendable () -> Void
-    /// Checks the IAM tokens that clients give the engine; nil: nobody does.
+    /// Checks the IAM tokens that clients give the engine; nil if tokens are not checked.
     private let responder: TokenResponder?
-    /// Cuts its driver off; the same one for all runners of an instance.
+    /// Disconnects the driver to simulate a network fault. Shared by all runners of an instance.
     let networkFault: NetworkFault
-    /// What its clients did, on the way to the cluster's activity stream.
+    /// Client activity awaiting delivery to the cluster's activity stream.
     let activity: ActivitySpool
     let sessions = SessionWatch()
 
@@ -125,9 +125,9 @@ package final class InstanceRunner: Sendable {
 
     /// How an instance is stopped.
     enum Stop: Equatable {
-        /// The engine shuts down as it likes to, at most for so long.
+        /// A normal engine shutdown, with a timeout.
         case cleanly(milliseconds: Int)
-        /// Its files are thrown away, or what it does cannot be acknowledged any more.
+        /// Kills the engine: its files will be discarded, or its writes can no longer be acknowledged.
         case atOnce
     }
 
@@ -148,7 +148,7 @@ package final class InstanceRunner: Sendable {
             patience = min(patience, milliseconds)
             process?.signal(engine.stopSignal)
             if milliseconds < Self.stopMilliseconds {
-                // Somebody waits for its place: what it has not written out is recovered from the log.
+                // A successor is waiting. Whatever the engine has not flushed is recovered from the log.
                 return hasEnded(within: patience) ? () : stop(.atOnce)
             }
         case .atOnce:
@@ -170,13 +170,13 @@ package final class InstanceRunner: Sendable {
 
     private func hasEnded(within milliseconds: Int) -> Bool { ended.wait(.milliseconds(milliseconds)) }
 
-    /// Goes on for one whose volume has become useless: as patient as it was by then, and with what it had to say.
+    /// Inherits the back-off and the status reason of a runner whose volume has become unusable.
     func goOn(for other: InstanceRunner) {
         let (reason, backoff) = other.state.withLock { ($0.reason, $0.backoff) }
         state.withLock { ($0.reason, $0.backoff) = (reason, backoff) }
     }
 
-    /// Ends a clean stop that takes too long by now.
+    /// Kills the engine when a clean stop is taking too long.
     func hurry() { state.withLock { $0.process }?.signal(SIGKILL) }
 
     /// Has the engine write out what it can while it still serves, so that its shutdown is quick. Best effort.
@@ -186,7 +186,7 @@ package final class InstanceRunner: Sendable {
         try link.settle()
     }
 
-    /// SIGKILL for the engine's first process; the rest of them follow as soon as its end is seen.
+    /// Sends SIGKILL to the engine's main process. The others are killed as soon as its exit is noticed.
     package func crashEngine() throws -> Int32 {
         guard let pid = state.withLock({ $0.enginePid }), let process = state.withLock({ $0.process }) else {
             throw RegionError("\(role.id) has no engine running", remedy: "wait until `borealis status` says available")
@@ -205,7 +205,7 @@ package final class InstanceRunner: Sendable {
         process?.signal(engine.stopSignal)
     }
 
-    /// - Parameter isBrief: without the driver's part
+    /// - Parameter isBrief: omit the driver's status
     package func status(isBrief: Bool = false) -> InstanceStatus {
         let (now, driver) = state.withLock { ($0, $0.driver) }
         let facts = isBrief ? nil : driver?.status()
@@ -221,8 +221,8 @@ package final class InstanceRunner: Sendable {
             hasOwnAccount: role.engine.account.map { EngineAccounts.numbers.contains($0.uid) } ?? false)
     }
 
-    /// Takes other settings of the engine, the master password that it has by now, and whom it is to follow. The running
-    /// engine reads its file again if it can do that; what users set and needs a restart waits for one.
+    /// Applies new engine settings, the current master password and the replication source. A running engine reloads
+    /// its configuration if it can; user settings that need a restart wait for one.
     func reconfigure(_ new: EngineSettings) throws {
         let (old, isNew) = settings.withLock { current in
             let old = current
@@ -232,21 +232,21 @@ package final class InstanceRunner: Sendable {
             current.logins = new.logins
             current.guests = new.guests
             let isNew = current != old
-            // The engine knows it already.
+            // The engine already has the new password.
             current.password = new.password
             return (old, isNew)
         }
         state.withLock { state in
-            // What came before the loss is no verdict on it.
+            // Settings that arrive before a loss are not a verdict on it.
             if state.tending.lost != nil { state.tending.mayGoOn = true }
             if old.replication != new.replication || old.overrides != new.overrides { state.tending.hasNews = true }
         }
         if isNew { try tellEngine(changesSince: old) }
     }
 
-    /// Has the running engine go by its settings. One that is only being started hears of them in `runEngine`.
+    /// Applies the settings to the running engine. `runEngine` does so for an engine that is still being launched.
     ///
-    /// - Parameter old: what it was started with, or told last
+    /// - Parameter old: the settings that the engine was started with or last given
     private func tellEngine(changesSince old: EngineSettings) throws {
         guard let process = state.withLock({ $0.enginePid == nil ? nil : $0.process }) else { return }
         if let reason = engine.restartReason(from: old) {
@@ -282,25 +282,25 @@ package final class InstanceRunner: Sendable {
                 let isIncomplete = state.withLock { state in
                     state.phase = state.isStopping ? .stopping : .failed
                     if !(error is ReaderWaits) { state.tending.failed() }
-                    // If it was this one that failed to fill its volume, why it did says more.
+                    // If this runner failed to fill the volume, keep that more informative reason.
                     if !state.isIncomplete || state.reason == nil { state.reason = "\(error)" }
                     return state.isIncomplete
                 }
-                // The supervisor sees it, and has another go on with a fresh volume.
+                // The supervisor notices, and starts another runner on a fresh volume.
                 if isIncomplete { return onChange() }
             }
             if state.withLock({ $0.dropsCache }) { continue }
             let run = began.duration(to: .now)
             pause(
                 state.withLock { state in
-                    // What a backup has may be much to fetch in vain.
+                    // Each failed restore may download a large backup in vain.
                     let rest = role.origin == nil || state.created ? .zero : min(run, Self.restorationPause)
                     return max(rest, state.backoff.delay(afterRunOf: run))
                 })
         }
     }
 
-    /// From attach to detach. Returns when the instance stops or its cache is to be dropped; throws to be tried again.
+    /// From attach to detach. Returns when the instance stops or its cache is to be dropped; throws to trigger a retry.
     private func runAttachment() throws {
         enter(.attaching)
         try clearUpAfterFormerAccount()
@@ -318,7 +318,7 @@ package final class InstanceRunner: Sendable {
             try? killLeftovers()
             driver.detach()
         }
-        // A stop that came before has found no driver to abandon, and an attach would fence the successor.
+        // An earlier stop found no driver to abandon, and an attach would fence the successor.
         guard !isStopping else { return }
         let isMade = role.isCloned == true || Milestone.volumeMade.isReached(by: role)
         if role.localAt == nil, !state.withLock({ $0.created }), !isMade {
@@ -364,7 +364,8 @@ package final class InstanceRunner: Sendable {
             }
             pause(backoff.delay(afterRunOf: began.duration(to: .now)))
             guard !isStopping else { return }
-            // What it stumbles over may be what a disk has made of its files. The volume has them as they were written.
+            // Repeated failures may be due to disk corruption in the cache. The volume has the files as they were
+            // written.
             let isCacheSuspect = isFailing
             attachment = try countingNodes {
                 try driver.reattachAfterEngineExit(keepingCache: isCacheNew || !isCacheSuspect)
@@ -397,7 +398,7 @@ package final class InstanceRunner: Sendable {
             )
         }
         enter(.creating)
-        // A creation that fails is repeated for as long as somebody wants the cluster.
+        // A failed creation is retried for as long as the cluster is wanted.
         let log = role.origin == nil ? engine.creationLogFile : restoreLogFile
         if role.origin == nil { LogFile.rotate(log) } else { unlink(log) }
         try engine.prepare()
@@ -407,14 +408,14 @@ package final class InstanceRunner: Sendable {
             if role.origin != nil { Thread.detachNewThread { [self] in followRestoration(process) } }
         }
         try killLeftovers()
-        // One that was killed has left as much as its backup has, and may have been killed for want of room.
+        // A killed restore leaves up to a whole backup in staging, and may have been killed for lack of space.
         try? FileManager.default.removeItem(atPath: restoreStaging)
         guard exit == .code(0) else {
             let what = isSecondary ? "copying the primary cluster" : "filling the volume"
             throw RegionError("\(what) ended with \(exit): \(lastLine(of: log))", remedy: "read \(log)")
         }
         if role.origin != nil {
-            // The last ring was not for engines.
+            // The previous ring belonged to our account, not the engine's.
             driver.keepRings(false)
             try adoptData(driver.reattachAfterEngineExit())
         }
@@ -423,23 +424,23 @@ package final class InstanceRunner: Sendable {
 
     private func noteFilled(_ driver: VolumeDriver) throws -> Attachment {
         let attachment = try driver.reattachAfterEngineExit()
-        // It was too quick for `verifyShim`.
+        // The program ran without the shim, but exited too quickly for `verifyShim` to notice.
         guard !attachment.isEmpty else { throw abandonWithoutShim() }
-        // Else to go back to the cluster's first moment would be to go into its creation.
+        // Otherwise a backtrack to the cluster's first moment would land in the middle of its creation.
         driver.markTime()
         try Milestone.volumeFilled.reach(role)
         state.withLock { $0.created = true }
         return attachment
     }
 
-    /// What the end of a run of the engine was.
+    /// Why a run of the engine ended.
     private enum End {
         /// The instance stops, or its cache is to be dropped.
         case wanted
-        /// It starts again with other settings, or on another mount.
+        /// The engine restarts with other settings, or on another mount.
         case restart
         case driverFailed(String)
-        /// Nobody asked for it.
+        /// The engine exited unexpectedly.
         case loss
     }
 
@@ -469,21 +470,21 @@ package final class InstanceRunner: Sendable {
             state.withLock { $0.enginePid = process.pid }
             collector?.start()
             Thread.detachNewThread { [self] in watchHealth(of: process, root: attachment.root) }
-            // What changed after its files were written found no engine to tell.
+            // Apply settings that changed after the configuration was written but before the engine was running.
             guard self.engine.settings != engine.settings else { return }
             do { try tellEngine(changesSince: engine.settings) } catch {
                 logger.error("an engine keeps old settings", metadata: ["instance": "\(role.id)", "error": "\(error)"])
             }
         }
-        // Why it ended may be there only.
+        // The reason for the exit may be only in the activity file.
         collector?.finish()
-        // Whoever gives its part to another need not wait until the last of its processes is gone: that one is fenced.
+        // Report the exit first. A failover need not wait for the remaining processes, because they get fenced.
         let end = noteEnd(exit)
         try killLeftovers()
         return end
     }
 
-    /// Judges the end of the engine's first process, and says so to whoever watches.
+    /// Classifies the exit of the engine's main process, and reports a loss to the observer.
     private func noteEnd(_ exit: ChildProcess.Exit) -> End {
         let end = state.withLock { state -> End in
             defer { state.tending.isRestarting = false }
@@ -521,7 +522,8 @@ package final class InstanceRunner: Sendable {
         return process.wait()
     }
 
-    /// Kills a program that runs without the shim, as one that is linked statically: nothing it writes would be in the volume.
+    /// Kills a program that runs without the shim, such as a statically linked one: nothing it writes would be in the
+    /// volume.
     private func verifyShim(_ process: ChildProcess, of account: EngineAccount?) throws {
         for _ in 0..<1000 {
             if process.poll() != nil
@@ -536,7 +538,7 @@ package final class InstanceRunner: Sendable {
         throw abandonWithoutShim()
     }
 
-    /// A detach would vouch for the cache, which has changed behind the ring.
+    /// A detach would mark the cache as valid, although it was changed without going through the ring.
     private func abandonWithoutShim() -> RegionError {
         driver?.abandon()
         return RegionError(
@@ -551,7 +553,7 @@ package final class InstanceRunner: Sendable {
             let reason = driver.waitUntilFailed()
             let (isLoss, process) = state.withLock { state -> (Bool, ChildProcess?) in
                 guard state.driver === driver, !state.isStopping else { return (false, nil) }
-                // It is detached on purpose.
+                // The driver was detached on purpose.
                 guard !state.dropsCache else { return (false, state.process) }
                 state.driverFailure = reason
                 state.endedByItself = true
@@ -587,7 +589,7 @@ package final class InstanceRunner: Sendable {
         }
     }
 
-    /// An engine's own processes do not outlive each other. But a program that it runs may be killed alone, and within a write.
+    /// An engine's own processes die together. But a program that the engine runs may be killed alone, in mid-write.
     private func endIfStuck(_ process: ChildProcess) {
         guard let producer = driver?.deadProducer else { return }
         logger.warning(
@@ -597,7 +599,7 @@ package final class InstanceRunner: Sendable {
         process.wait()
     }
 
-    /// Five seconds of an engine that is well, with a look each second whether it still waits for its commits to be durable.
+    /// Monitors a healthy engine for five seconds, checking each second that it still waits for commits to be durable.
     private func watchDurability(of process: ChildProcess) {
         for _ in 0..<5 {
             for _ in 0..<10 where process.poll() == nil { usleep(100_000) }
@@ -612,7 +614,7 @@ package final class InstanceRunner: Sendable {
         }
     }
 
-    /// Returns whether it was not available before.
+    /// Returns whether the instance has just become available.
     private func becomeAvailable(_ process: ChildProcess) -> Bool {
         let isNew = state.withLock { state in
             guard state.process === process, !state.isStopping else { return false }
@@ -627,7 +629,7 @@ package final class InstanceRunner: Sendable {
         }
         guard isNew else { return false }
         logger.info("the engine accepts connections", metadata: ["pid": "\(process.pid)"])
-        // It read its files when it started: what `reconfigure` has written since, it reads now.
+        // Reload any configuration that `reconfigure` has written since the engine started.
         if let signal = engine.reloadSignal { process.signal(signal) }
         onChange()
         return true

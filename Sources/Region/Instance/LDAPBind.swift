@@ -3,17 +3,18 @@
 package import PostgresWire
 internal import ProxyCore
 
-/// What somebody gives as one; prints redacted. (`Secret` is for those that the region keeps.)
+/// A password supplied by a client; prints redacted. (`Secret` is for passwords that the region stores.)
 package typealias Password = PostgresWire.Secret
 
 /// A simple bind, the one request of LDAP that an engine makes to have a password checked, and the answer to it.
 ///
-/// `SEQUENCE { messageID, [APPLICATION 0] { version, name, [0] password } }` in BER with definite lengths: RFC 4511, 4.1.1, 4.2 and 5.1.
+/// `SEQUENCE { messageID, [APPLICATION 0] { version, name, [0] password } }` in BER with definite lengths: RFC 4511,
+/// 4.1.1, 4.2 and 5.1.
 package struct LDAPBind: Sendable, Equatable {
-    /// What has come is no such bind, or too long for one.
+    /// The input is not a simple bind, or is too long.
     package struct Malformed: Error, Equatable {}
 
-    /// A token, and a name.
+    /// Enough for a token and a name.
     package static let bytesMax = IAMToken.lengthLimit + 4096
 
     private enum Tag {
@@ -26,14 +27,14 @@ package struct LDAPBind: Sendable, Equatable {
         static let password: UInt8 = 0x80
     }
 
-    /// As the client wrote it: the answer has the same.
+    /// The message id as the client encoded it, echoed in the response.
     private let number: [UInt8]
     package let name: String
     package let password: Password
 
-    /// Reads what has come so far; nil: there is more to come.
+    /// Parses the bytes received so far; nil if the message is incomplete.
     package init?(_ bytes: [UInt8]) throws(Malformed) {
-        // Who says something else is not waited for.
+        // Reject other protocols immediately instead of waiting for more input.
         guard bytes.first ?? Tag.sequence == Tag.sequence else { throw Malformed() }
         guard var message = try Self.element(bytes[...])?.content else { return nil }
         number = Array(try Self.take(Tag.integer, from: &message))
@@ -59,7 +60,7 @@ package struct LDAPBind: Sendable, Equatable {
 
     private typealias Element = (tag: UInt8, content: ArraySlice<UInt8>, rest: ArraySlice<UInt8>)
 
-    /// The first element and what follows it; nil: it is not complete.
+    /// The first element and what follows it; nil if it is incomplete.
     private static func element(_ bytes: ArraySlice<UInt8>) throws(Malformed) -> Element? {
         var rest = bytes
         guard let tag = rest.popFirst(), let first = rest.popFirst() else { return nil }

@@ -3,19 +3,19 @@
 internal import Foundation
 internal import Keyring
 
-/// What happens once in a volume's life, as local files of the instance that did it, each with the volume's id.
+/// One-time steps in a volume's life. The instance records each in a local file that holds the volume's id.
 ///
-/// They bridge the moment until the metadata says so, and are durable before the next step is taken.
+/// The files cover the gap until the metadata records the step, and are durable before the next step begins.
 enum Milestone: String {
-    /// Its first protection group is on six nodes. Doing that again would be refused, or worse: take a node that lost its
-    /// disk for a new one.
+    /// The volume's first protection group is on six nodes. Creating it again would be refused, or worse, would mistake
+    /// a node that lost its disk for a new one.
     case volumeMade = "volume-made"
     /// The engine's files are complete and synced. Before that, no client was let in.
     case volumeFilled = "volume-filled"
 
     private func path(_ directory: String) -> String { "\(directory)/\(rawValue)" }
 
-    /// Of which volume the instance with that directory has reached it; empty: of none.
+    /// The volume for which the instance in `directory` has reached this milestone; empty if none.
     func volume(in directory: String) -> String {
         String(decoding: FileManager.default.contents(atPath: path(directory)) ?? Data(), as: UTF8.self)
     }

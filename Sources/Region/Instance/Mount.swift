@@ -10,9 +10,9 @@ package enum Mount {
     /// Runs until SIGINT or SIGTERM, and throws if the mount cannot be opened.
     ///
     /// - Parameters:
-    ///   - configurationPath: as the supervisor answered `mount`
-    ///   - directory: the region's; nothing of the mount stays there
-    ///   - progress: told what it is doing whenever that changes, and why the engine does not stay up
+    ///   - configurationPath: from the supervisor's response to `mount`
+    ///   - directory: the region's data directory; nothing of the mount stays there
+    ///   - progress: called on each status change, including why the engine keeps failing
     ///   - ready: called once with the URL when connections are accepted
     package static func run(
         _ configurationPath: String, in directory: DataDirectory, progress: @escaping @Sendable (String) -> Void,
@@ -31,7 +31,7 @@ package enum Mount {
         if let text = failure.text.withLock({ $0 }) { throw RemoteError(description: text) }
     }
 
-    /// Waits for the first success; the first failure ends the process's work.
+    /// Waits until the mount is available. The first failure terminates the process.
     private static func follow(
         _ socket: String, failure: Failure, progress: (String) -> Void, ready: (String) -> Void
     ) {

@@ -6,7 +6,7 @@ internal import PostgresWire
 internal import ProxyCore
 
 extension TokenLogins {
-    /// Why a password does not let somebody in, for the log; nil: it is a good token.
+    /// Why a password is rejected, for the log; nil if it is a valid token.
     ///
     /// - Parameter now: seconds since 1970
     package func refusal(of user: String, _ password: Password, now: Int64) -> String? {
@@ -27,10 +27,10 @@ extension TokenLogins {
         }
     }
 
-    /// A document that cannot be read may be what forbids it.
+    /// A policy that cannot be parsed counts as a denial, because it may contain one.
     private func allows(_ key: Key, _ user: String) -> Bool {
         guard let texts = key.policies else { return true }
-        // As proxies are told, before anybody logs in: conditions do not hold, but for those that forbid.
+        // Evaluated ahead of any login, as for proxies: conditions count as unmet, except in statements that deny.
         let request = IAMPolicy.Request(
             "rds-db:connect", on: "\(resource)/\(user)", context: key.context, isAhead: true)
         let decisions = texts.map { text in (try? IAMPolicy(text))?.decide(request) ?? .forbidden }

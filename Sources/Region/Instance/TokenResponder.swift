@@ -8,10 +8,10 @@ internal import Synchronization
 
 /// Answers the LDAP binds by which an instance's engine has IAM tokens checked, on a loopback port of its own.
 ///
-/// Whoever had that port in its place could let anybody in. So the engine inherits the listening socket: as long as one of its processes
-/// lives, and asks, nobody else can have the port, whatever becomes of this process.
+/// Any process that took over the port could authorize any login. The engine therefore inherits the listening socket:
+/// while any engine process is alive, the port cannot be taken, even if this process dies.
 package final class TokenResponder: Sendable {
-    /// Others have to wait for none longer than this many, each for so long.
+    /// The limit on concurrent clients and the timeout for each, which bound how long others wait.
     private static let clientsMax = 64
     private static let patience: Duration = .seconds(5)
     private static let backlogMicroseconds: UInt32 = 5_000
@@ -33,9 +33,9 @@ package final class TokenResponder: Sendable {
 
     deinit { close(descriptor) }
 
-    /// Answers from now on, until `stop`.
+    /// Serves binds until `stop`.
     ///
-    /// - Parameter admits: whether somebody, named by an engine, gives a good password; called by several threads
+    /// - Parameter admits: whether the password is valid for the user; called by several threads
     package func start(_ admits: @escaping @Sendable (_ user: String, _ password: Password) -> Bool) {
         Thread.detachNewThread { [self] in
             while let client = LineSocket.accept(descriptor) {
@@ -55,10 +55,10 @@ package final class TokenResponder: Sendable {
         }
     }
 
-    /// No engine is left that would ask.
+    /// Call only when no engine process is left.
     package func stop() { shutdown(descriptor, Int32(SHUT_RDWR)) }
 
-    /// Nil: what comes is none, or too slow.
+    /// Nil if the client sends no valid bind in time.
     private static func receive(_ client: Int32) -> LDAPBind? {
         let end = ContinuousClock.now + patience
         var bytes: [UInt8] = []
