@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import Glibc
+internal import Locks
 internal import StorageNode
 
 /// Frees the space of a discarded cache in the background, while the engine starts and serves.
@@ -30,6 +31,8 @@ extension VolumeDriver {
 
     /// Runs on the `reclaimer` thread.
     func emptyTrash() {
+        guard let ring = core.withLock({ $0.ring }) else { return }
+        var restNanoseconds: Int64 = 0
         asOwner {
             for name in (try? listDirectory(trash)) ?? [] {
                 var isGone = false
@@ -37,9 +40,12 @@ extension VolumeDriver {
                     let seen = reclaimerBell.value
                     guard !reclaimer.isStopping else { return }
                     let began = bx_monotonic_ns()
-                    isGone = Self.shrinkOrRemove("\(trash)/\(name)")
-                    let rest = min(Self.restFactor * (bx_monotonic_ns() - began) / 1_000_000, 1000)
-                    if rest > 0, mayFreeSlowly { reclaimerBell.wait(seen: seen, milliseconds: Int32(rest)) }
+                    isGone = Self.shrinkOrRemove("\(trash)/\(name)", ring)
+                    restNanoseconds += Self.restFactor * (bx_monotonic_ns() - began)
+                    guard restNanoseconds >= 1_000_000 else { continue }
+                    let rest = min(exchange(&restNanoseconds, with: 0) / 1_000_000, 1000)
+                    // No pause while the live cache is being evicted for want of this space.
+                    if DiskSpace(at: root)?.shortfall == 0 { reclaimerBell.wait(seen: seen, milliseconds: Int32(rest)) }
                 }
             }
             rmdir(trash)
@@ -47,12 +53,12 @@ extension VolumeDriver {
     }
 
     /// Frees one step of a file. Returns whether that was the last.
-    private static func shrinkOrRemove(_ path: String) -> Bool {
-        let fd = open(path, O_RDWR | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
-        defer { if fd >= 0 { close(fd) } }
+    private static func shrinkOrRemove(_ path: String, _ ring: Ring) -> Bool {
         var info = stat()
-        if fstat(fd, &info) == 0, info.st_nlink == 1, info.st_size > stepBytes,
-            ftruncate(fd, info.st_size - stepBytes) == 0
+        // The engine can put the volume's own files under this path, or link it to them.
+        guard lstat(path, &info) == 0, ring.file(inode: UInt64(info.st_ino)) == nil else { return true }
+        if info.st_mode & S_IFMT == S_IFREG, info.st_nlink == 1, info.st_size > stepBytes,
+            truncate(path, info.st_size - stepBytes) == 0
         {
             return false
         }
