@@ -21,6 +21,9 @@ extension StorageHost {
     /// Reads the lineage. Must precede the journal's replay, which skips nodes that are out.
     func loadLineage() throws {
         guard let file = try LineageFile.read(from: lineagePath) else { return }
+        // The last process may have died between the file's rename and this sync.
+        let error = syncDirectory(configuration.directory)
+        guard error == 0 else { throw StorageFailure("sync", path: configuration.directory, errno: error) }
         lineageFile.withLock { $0 = file }
         state.withLock { $0.rolledBack = file.rolledBack }
     }
