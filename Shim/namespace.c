@@ -52,6 +52,25 @@ static int cross(const char *what, const char *path) {
     return -1;
 }
 
+// Fetches all of a file that is about to get a name outside the volume, where a hole would be read as zeros. If the
+// cache cannot hold it, EXDEV makes programs such as mv copy it instead.
+static int make_whole(const char *path) {
+    struct stat st;
+    if (lstat(path, &st) != 0 || !S_ISREG(st.st_mode)) return 0;
+    int fd = bx_open_any(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0), status = 0;
+    if (fd < 0) return -1;
+    struct bx_fd *file = bx_file_at(fd);
+    if (file) {
+        const uint32_t evictions = bx_evictions(file);
+        status = bx_make_present(fd, file, 0, (uint64_t)st.st_size, false);
+        if (status == 0 && (evictions % 2 != 0 || bx_evictions(file) != evictions)) status = cross("a new name", path);
+    }
+    int error = errno;
+    bx_close_descriptor(fd);
+    errno = error;
+    return status;
+}
+
 // ---- Rename.
 
 static int plain_rename(int from_dir, const char *from, int to_dir, const char *to, unsigned flags) {
@@ -76,8 +95,9 @@ static int import(int from_dir, const char *from, struct named *source, const st
     if (status == 0) {
         bx_finish(made, BX_COMMITTED);
         if (bx_shipping()) status = bx_ship_content(fd, id, (uint64_t)source->st.st_size);
-        if (status == 0) status = bx_begin(entry, BX_OP_RENAME, id, 0, name, target->relative);
         if (status == 0) status = bx_table_insert(source->st.st_ino, id, &slot);
+        // Last, because a reserved entry that nobody concludes blocks the ring.
+        if (status == 0) status = bx_begin(entry, BX_OP_RENAME, id, 0, name, target->relative);
         source->id = id;
     }
     int error = errno;
@@ -121,6 +141,7 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     if (imports) status = import(from_dir, from, &source, &b, &entry);
     else if (b.where == BX_VOLUME) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);
     else if (S_ISDIR(source.st.st_mode)) status = cross("rename", a.path);
+    else if (make_whole(a.path) != 0) status = -1;
     else status = bx_begin(&entry, BX_OP_UNLINK, source.id, 0, a.relative, NULL);
     if (status == 0) {
         status = conclude(entry, plain_rename(from_dir, from, to_dir, to, flags), saved);
@@ -153,6 +174,7 @@ static int link_any(int from_dir, const char *from, int to_dir, const char *to, 
         bx_place_exactly(to_dir, to, &b) != 0)
         return -1;
     // A second name outside is an alias; writes through it are still recognised by their inode.
+    if (a.where == BX_VOLUME && b.where != BX_VOLUME && make_whole(a.path) != 0) return -1;
     if (b.where != BX_VOLUME) return bx_real.linkat(from_dir, from, to_dir, to, flags);
     if (a.where != BX_VOLUME) return cross("link", b.path);
     struct named source;

@@ -137,6 +137,10 @@ test_mapped() { # what the run before left, laid out without a block of it
     for copy in "cp mapped copied" "$out/calls --streams <mapped >copied" "$out/calls --streams copied <mapped"; do
         on_holes -- sh -c "rm -f copied; $copy" && cmp "$tree/mapped" "$tree/copied" || return 1
     done
+    # A file that gets a name outside the volume takes its absent blocks along.
+    for copy in ln mv; do
+        on_holes -- $copy copied left.tmp && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
+    done
     on_holes --local-mode -- "$out/calls" --regrown || return 1
     on_holes --no-compare -- "$out/calls" --deserted || return 1
     on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero || return 1
