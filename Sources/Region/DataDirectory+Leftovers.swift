@@ -5,12 +5,12 @@ internal import Foundation
 internal import Glibc
 internal import VolumeDriver
 
-/// What is left of instances, proxies and mounts whose processes have not cleared up.
+/// Cleanup of the files that instances, proxies and mounts have left behind.
 extension DataDirectory {
-    /// Removes what processes that are gone for good have left: settings, which have the master password in them, logs and
-    /// certificates. Comes before any process runs but mounts, which may outlive a supervisor.
+    /// Removes the files of processes that will not run again: settings (which contain the master password), logs and
+    /// certificates. Runs while no process exists except mounts, which may outlive a supervisor.
     ///
-    /// Which proxies there are only the control plane knows. One that it has removed has no settings any more.
+    /// Only the control plane knows which proxies exist. A proxy that it has removed has no settings file.
     package func removeLeftovers(except instances: Set<String>) {
         for mount in processes("mount-") where FileLock.holder(lock(of: mount)) == nil { removeMount(mount) }
         let kept = Set(instances.map { "instance-\($0)" } + processes("mount-") + processes("proxy-"))
@@ -22,30 +22,30 @@ extension DataDirectory {
         }
     }
 
-    /// Removes the mounts that were killed. One whose process has yet to take its lock stays.
+    /// Removes mounts that were killed. A mount whose process has not taken its lock yet is kept.
     package func removeKilledMounts() {
         for mount in processes("mount-") where FileLock.isAbandoned(lock(of: mount)) { removeMount(mount) }
     }
 
-    /// Removes all that a mount has on this machine. Its engine has ended, or is killed.
+    /// Removes all of a mount's local files, and kills its engine if that is still running.
     func removeMount(_ role: String) {
-        // Those that cannot be read are another borealis's.
+        // Unreadable settings come from another version of borealis.
         let settings = try? RoleConfiguration.load(configuration(role))
-        // In a copy of a data directory they name the original's files.
+        // In a copied data directory, the settings still refer to the original's files.
         let home = settings.flatMap { FileIdentity(($0.lock as NSString).deletingLastPathComponent) }
         for instance in settings?.instances ?? [] where home == nil || home == FileIdentity(run) {
             Self.emptyInstance(instance.directory, of: instance.engine)
-            // A user may have named it, and have put something there since.
+            // Not recursive: a user may have chosen the directory and put other files in it.
             rmdir(instance.directory)
         }
-        // The settings tell where the rest is: they go last.
+        // Remove the settings last, because they locate the other files.
         let files = [socket(role), failure(role), lock(of: role), configuration(role)]
         for file in ["\(tls)/\(role).pem", "\(tls)/\(role).key"] + files { unlink(file) }
     }
 
-    /// Removes an instance's copy of the volume and its engine's own files, and what is left of an engine whose driver was killed.
+    /// Removes an instance's cache and engine files, and the remains of an engine whose driver was killed.
     ///
-    /// - Parameter engine: nil if that is not known any more
+    /// - Parameter engine: nil if the engine's settings are no longer known
     static func emptyInstance(_ path: String, of engine: EngineSettings?) {
         let account = EngineAccount(owning: "\(path)/engine") ?? engine?.account
         var engine = engine
@@ -58,7 +58,7 @@ extension DataDirectory {
         key?.withdraw()
     }
 
-    /// Those of a kind that there are settings of.
+    /// The roles with the given prefix that have a settings file.
     private func processes(_ kind: String) -> [String] {
         let settings = Self.names(in: run).filter { $0.hasPrefix(kind) && $0.hasSuffix(".json") }
         return settings.map { String($0.dropLast(".json".count)) }
@@ -68,8 +68,8 @@ extension DataDirectory {
         (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
     }
 
-    /// The instance's, proxy's or mount's process that a file is of, or the backup that was on its way. None has a dot in its name:
-    /// `instance-ID.log`, `proxy-ID.targets.json`, `backup-VOLUME`. A hash is at the end of what servers show to clients:
+    /// The instance, proxy, mount or interrupted backup that a file belongs to. Their names contain no dot:
+    /// `instance-ID.log`, `proxy-ID.targets.json`, `backup-VOLUME`. Client-facing certificates and keys end in a hash:
     /// `engine-ID-HASH.pem`, `proxy-ID-HASH.key`.
     private static func role(ofFile name: String) -> String? {
         var stem = name.prefix { $0 != "." }

@@ -7,30 +7,30 @@ internal import Keyring
 
 /// Everything a region keeps on a machine.
 ///
-///     format              the number of this layout
+///     format              the layout version
 ///     lock                held by the supervisor; its process id
 ///     metadata.sqlite     clusters, volumes, nodes (0600)
-///     hosts/              what the region's other machines have to be given (0700)
-///     host.json           of such a machine, which has no metadata of its own: what it was given (0600)
-///     supervisor.json     likewise: what the supervisor has said last (0600)
-///     term.json           likewise: which supervisor it follows (0600)
+///     hosts/              invitations for the other machines of the region (0700)
+///     host.json           on a host, which has no metadata of its own: its invitation (0600)
+///     supervisor.json     on a host: the last heartbeat from the supervisor (0600)
+///     term.json           on a host: which supervisor it follows (0600)
 ///     keys/ tls/          the key ring; the local authority and each process's certificate (0700)
 ///     run/                settings, sockets and locks of the processes; layers on their way to a backup (0700)
-///     backups/            as `BackupCatalog` has them, unless they have another place (0700)
+///     backups/            backups in the `BackupCatalog` layout, unless stored elsewhere (0700)
 ///     storage/ROLE/       a storage process's journal and segments (0700)
 ///     instances/ID/       volume/ (the local cache), engine/ (configuration, socket, log)
 ///     lib/                the shim, where every account can load it
-///     logs/               one file a process (0700)
+///     logs/               one file per process (0700)
 ///     audit/              who called the AWS API (0700)
-///     streams/            what clusters' clients did, sealed, for a day (0700)
-///     insights.sqlite     what sessions were busy with, sealed (0600)
+///     streams/            activity streams, sealed and kept for a day (0700)
+///     insights.sqlite     Performance Insights session activity, sealed (0600)
 ///     logs.sqlite         exported logs and enhanced monitoring, sealed (0600)
 ///
 /// The directory itself is 0711: an engine's account passes through to its instance and can list nothing.
 package struct DataDirectory: Sendable {
     package static let format = 1
 
-    /// What the loader, or an engine in its configuration, does not take for a part of a path.
+    /// Characters that the dynamic loader or an engine's configuration would not treat as part of a path.
     private static let special = #":,#$\'""#
 
     package let path: String
@@ -51,7 +51,7 @@ package struct DataDirectory: Sendable {
     }
 
     package var metadata: String { "\(path)/metadata.sqlite" }
-    /// For the host of a zone.
+    /// The invitation file for a zone's host.
     package func invitation(_ zone: String) -> String { "\(path)/hosts/\(zone).json" }
     package var ownInvitation: String { "\(path)/host.json" }
     var supervisorWord: String { "\(path)/supervisor.json" }
@@ -70,7 +70,7 @@ package struct DataDirectory: Sendable {
     package func instance(_ id: String) -> String { "\(path)/instances/\(id)" }
     package func engine(_ instance: String) -> String { "\(self.instance(instance))/engine" }
 
-    /// Throws if an engine's account could not pass through to its instance.
+    /// Throws if an engine's account could not traverse the path to its instance directory.
     package func checkPassage(of account: EngineAccount?) throws {
         guard let account, let obstacle = account.obstacle(on: path) else { return }
         throw RegionError(
@@ -78,7 +78,7 @@ package struct DataDirectory: Sendable {
             remedy: "choose --data under /var/lib, or run `chmod o+x \(obstacle)`")
     }
 
-    /// Makes what is missing and checks the rest. Repeatable; the caller holds the lock.
+    /// Creates missing directories and checks existing ones. Idempotent. The caller holds the lock.
     package func prepare() throws {
         try make()
         try checkFormat()
@@ -93,8 +93,8 @@ package struct DataDirectory: Sendable {
     /// Whether this machine takes orders from the supervisor of another one.
     package var isOfHost: Bool { FileManager.default.fileExists(atPath: ownInvitation) }
 
-    /// Whether there are metadata. An empty file is none: `sqlite3` leaves one where it is to look into a file that is gone. One
-    /// that cannot be looked at is there: a copy would take its place, and may be older.
+    /// Whether the metadata file exists. An empty file does not count, because `sqlite3` creates one when pointed at a
+    /// missing file. A file that cannot be examined does count, or a possibly older copy would replace it.
     var hasMetadata: Bool {
         guard let size = try? FileManager.default.attributesOfItem(atPath: metadata)[.size] as? UInt64 else {
             return access(metadata, F_OK) == 0 || errno != ENOENT
@@ -121,8 +121,8 @@ package struct DataDirectory: Sendable {
         }
     }
 
-    /// Makes the directory itself. What is there already may be something else: before that is ruled out, nothing of it is
-    /// touched, not even its mode.
+    /// Creates the directory itself. An existing directory may be unrelated, so nothing is changed, not even its mode,
+    /// until that is ruled out.
     package func make() throws {
         if exists {
             try checkFormat()
@@ -141,14 +141,14 @@ package struct DataDirectory: Sendable {
         try make(path, mode: 0o711)
     }
 
-    /// Whether an entry is what a first start leaves that ends before it has noted the format.
+    /// Whether an entry could be left over from a first start that exited before writing the format file.
     private func isOfFirstStart(_ name: String) -> Bool {
         guard name == "logs" else { return name == "lock" || name.hasPrefix("format.") && name.hasSuffix(".new") }
         return Self.names(in: "\(path)/logs").allSatisfy { $0.hasPrefix("region.log") }
     }
 
-    /// For a directory that a user has named for something new: what is in it already would be taken for ours. Comes before
-    /// `make`, which changes the mode.
+    /// Requires a user-supplied directory to be empty or absent, since existing files would be mistaken for ours. Call
+    /// this before `make`, which changes the mode.
     static func checkUnused(_ path: String) throws {
         guard FileManager.default.fileExists(atPath: path) else { return }
         guard (try? FileManager.default.contentsOfDirectory(atPath: path))?.isEmpty == true else {
@@ -173,7 +173,7 @@ package struct DataDirectory: Sendable {
         }
     }
 
-    /// The longest path of a socket that a region here needs must fit an address.
+    /// Checks that the longest socket path that the region needs fits in a Unix socket address.
     package func checkSocketPaths(instance: String, port: Int) throws {
         let longest = max(
             "\(engine(instance))/run/.s.PGSQL.\(port)".utf8.count,

@@ -12,7 +12,7 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
 
     package var description: String { "\(problem) (\(remedy))" }
 
-    /// Somebody asks for a start where a supervisor has the data directory; nil: it does not say which process it is.
+    /// The error for starting on a data directory that a supervisor holds. `pid` is nil if the lock file names none.
     static func isRunning(_ pid: Int32?) -> RegionError {
         RegionError(
             "already running (pid \(pid.map(String.init) ?? "unknown"))",

@@ -7,38 +7,39 @@ internal import Glibc
 package struct AdminClient: Sendable {
     private enum Place: Sendable {
         case path(String)
-        /// Nil: the host itself.
+        /// A nil role addresses the host itself.
         case host(HostLine, role: String?)
     }
 
     private let place: Place
 
     package init(path: String) { place = .path(path) }
-    /// - Parameter role: a process of the host's; nil: the host itself
+    /// - Parameter role: the process on the host to address, or nil for the host itself
     package init(_ line: HostLine, role: String? = nil) { place = .host(line, role: role) }
 
-    /// Whether somebody accepts connections now.
+    /// Whether the server currently accepts connections.
     package var isListening: Bool {
         switch place {
         case .path(let path): LineSocket.connect(path, timeoutSeconds: 1) != nil
-        // The host takes requests also for a process that takes none.
+        // The host accepts connections even if the process does not, so probe with a request.
         case .host: (try? send(AdminRequest(.instances), timeoutSeconds: 1)) != nil
         }
     }
 
-    /// Sends a request and returns the last reply.
+    /// Sends a request and returns the final reply.
     ///
     /// - Parameters:
     ///   - timeoutSeconds: how long the server may be silent
-    ///   - intermediate: called with each reply that comes before the last; what it throws ends the request
-    /// - Throws: `RegionError` if nobody listens, the server falls silent, or it refuses
+    ///   - intermediate: called with each reply before the final one; throwing aborts the request
+    /// - Throws: `RegionError` if the connection fails or times out; `RemoteError` or `Superseded` if the server
+    ///   refuses
     package func send(
         _ request: AdminRequest, timeoutSeconds: Int = 30, intermediate: (AdminReply) throws -> Void = { _ in }
     ) throws -> AdminReply {
         try exchange(request, on: connect(timeoutSeconds: timeoutSeconds), intermediate)
     }
 
-    /// Sends one request after the other on one connection, for as long as there is another one.
+    /// Sends requests in sequence on one connection until `next` returns nil.
     func converse(
         timeoutSeconds: Int, _ next: () throws -> AdminRequest?, answer: (AdminReply) throws -> Void
     ) throws {
@@ -86,7 +87,7 @@ package struct AdminClient: Sendable {
         }
     }
 
-    /// Why there is no connection: errno is that of the attempt.
+    /// Explains a failed connection attempt, whose errno must still be set.
     private static func silence(of path: String) -> RegionError {
         if errno == EACCES {
             return RegionError(
@@ -107,7 +108,7 @@ package struct AdminClient: Sendable {
     }
 }
 
-/// What a server said went wrong: its text already names the remedy.
+/// An error reported by a server. Its text already includes the remedy.
 package struct RemoteError: Error, CustomStringConvertible {
     package let description: String
 }

@@ -6,63 +6,63 @@ package import Keyring
 package import StorageNode
 package import VolumeDriver
 
-/// What is said on the admin sockets: one JSON object a line.
+/// The protocol of the admin sockets: one JSON object per line.
 ///
-/// A client sends an `AdminRequest`; the server answers with any number of `AdminReply` that have only `line` or
-/// `progress`, and then with one that has `ok`. A connection may carry any number of requests, one after the other.
-/// `borealis status` and the like talk to the supervisor's socket, the supervisor to those of its processes. To hosts it talks in the same
-/// way, over TLS, and they pass on what has a `role`.
+/// A client sends an `AdminRequest`. The server answers with any number of `AdminReply` that have only `line` or
+/// `progress`, followed by one that has `ok`. A connection may carry any number of requests in sequence. Commands such
+/// as `borealis status` use the supervisor's socket, and the supervisor uses the sockets of its processes. It speaks
+/// the same protocol over TLS to hosts, which forward requests that have a `role`.
 package struct AdminRequest: Codable, Sendable {
     package enum Command: String, Codable, Sendable {
         /// The supervisor answers with `region`, a process with `process`.
         case status
-        /// A process: as `status`, but without its storage nodes, which may have very many segments.
+        /// A process: like `status`, but omits the storage nodes, which may have very many segments.
         case instances
-        /// Shuts down cleanly; the answer comes at once.
+        /// Replies immediately and shuts down cleanly.
         case stop
-        /// `fault` says which.
+        /// Injects `fault`.
         case fault
-        /// `volume` says what to do with which volume; the report comes as lines.
+        /// Runs the operation in `volume` and streams the report as lines.
         case volume
-        /// Supervisor: makes a new version of the region's master key and seals anew what is sealed under it.
+        /// Supervisor: creates a new version of the region's master key and reseals everything sealed under that key.
         case rotateKeys
-        /// Supervisor: does what `keys` says with the master keys.
+        /// Supervisor: runs the master key operation in `keys`.
         case keys
         /// Supervisor: a configuration for a copy-on-write mount of a volume (`volume` has its LSN and directory).
         case mount
-        /// Supervisor: where the files of a volume are read (`volume` has its LSN), as `export`.
+        /// Supervisor: returns in `export` where to read a volume's files (`volume` has its LSN).
         case export
-        /// Replaces a storage node: `node` says which. The supervisor reports progress until it is done; a process takes the
-        /// order up and answers at once.
+        /// Replaces the storage node in `node`. The supervisor reports progress until completion; a process accepts the
+        /// order and replies immediately.
         case replaceNode
         /// A process: forgets the node that `node` names.
         case removeNode
-        /// Supervisor: what the control plane wants of a cluster or an instance (`cluster`).
+        /// Supervisor: runs the control plane's order for a cluster or an instance (`cluster`).
         case cluster
-        /// A process: take a volume's key, and run an instance on it if there is one (`adoption`).
+        /// A process: adds a volume's key and, if an instance is given, runs it on the volume (`adoption`).
         case adopt
-        /// Supervisor: what can be restored, as `backups`; with `isFresh`, asks the object store.
+        /// Supervisor: lists what can be restored in `backups`. With `isFresh`, queries the object store.
         case backups
-        /// Supervisor: answers the endpoints' process with `topology`; `endpoints` is how that is.
+        /// Supervisor: receives the endpoint process's status (`endpoints`) and replies with `topology`.
         case endpoints
-        /// A process: stop an instance (`instance`), and be without it. Done when its status is gone.
+        /// A process: stops and drops `instance`. Complete once the instance disappears from the status.
         case release
-        /// A process: says how its instances are, as `process` of one reply after the other: when something changes, and
-        /// twice a second. Ends with the connection. A host does so with `report`.
+        /// A process: streams its instances' status in `process`, on every change and twice a second, until the
+        /// connection closes. A host streams `report` instead.
         case watch
-        /// A process: let go of everything that its storage nodes have of a volume (`removedVolume`).
+        /// A process: deletes a volume (`removedVolume`) from its storage nodes.
         case removeVolume
-        /// A process: tells its readers of a cluster (`mark`) what the writer said.
+        /// A process: passes a writer's stream mark (`mark`) to the cluster's readers.
         case mark
-        /// A process: have a writer's engine write out what it can, so that it shuts down quickly (`instance`).
+        /// A process: makes a writer's engine (`instance`) flush what it can, so that it shuts down quickly.
         case settle
-        /// A process: answers with how many use the engine of an instance (`instance`) besides the region, as `users`.
+        /// A process: returns in `users` the number of clients of `instance`, excluding the region's own.
         case users
-        /// What the clients of an instance (`instance`) did, as `activity`, but for the batches that are `done`.
+        /// Returns the client activity of `instance` in `activity`, excluding the batches in `done`.
         case activity
-        /// What an instance (`instance`) says to a `question`, as `facts`.
+        /// Puts `question` to `instance` and returns the answer in `facts`.
         case inspect
-        /// A host: do what `order` says. Answered with `report`, as is `watch`.
+        /// A host: runs `order`. Like `watch`, replies with `report`.
         case host
     }
 
@@ -78,16 +78,16 @@ package struct AdminRequest: Codable, Sendable {
     package var endpoints: EndpointReport?
     package var removedVolume: String?
     package var isFresh: Bool?
-    /// Names of batches that somebody has elsewhere by now.
+    /// Names of the activity batches that have already been stored elsewhere.
     package var done: [String]?
     package var question: InstanceQuestion?
     package var keys: KeyOrder?
     package var order: HostOrder?
-    /// A host: who asks. Without it only `claim` is answered.
+    /// To a host: the sender's term. Without it, only `claim` is accepted.
     package var term: Term?
-    /// A host: which of its processes is asked; nil: the host itself.
+    /// To a host: the process to forward to, or nil for the host itself.
     package var role: String?
-    /// A host: what the settings in a request need on its machine.
+    /// To a host: the files that the request's settings refer to.
     package var parcel: Parcel?
 
     package init(
@@ -101,9 +101,9 @@ package struct AdminRequest: Codable, Sendable {
 }
 
 package struct AdminReply: Codable, Sendable {
-    /// Present in the last reply only: whether the request was done.
+    /// Whether the request succeeded. Present only in the final reply.
     package var ok: Bool?
-    /// Why not, and what to do.
+    /// The error message, with its remedy.
     package var error: String?
     /// A remark for the user about what was done.
     package var note: String?
@@ -128,14 +128,14 @@ package struct AdminReply: Codable, Sendable {
     package var activity: [ActivityBatch]?
     package var facts: InstanceFacts?
     package var report: HostReport?
-    /// Another machine has the region, and its orders are followed.
+    /// If the sender has been superseded, the term of the current supervisor.
     package var term: Term?
-    /// How many there were, for `signalEngine`.
+    /// The number of processes signalled, for `signalEngine`.
     package var count: Int?
-    /// One of the two, for `keys`.
+    /// A reply to `keys` has either this or `refusal`.
     package var keys: KeyAnswer?
     package var refusal: KeyRefusal?
-    /// For `cluster`, where other regions replicate from it.
+    /// For `cluster`: the source from which other regions replicate the cluster.
     package var source: GlobalSource?
     package var export: VolumeExport.Place?
 
@@ -159,7 +159,7 @@ package struct AdminReply: Codable, Sendable {
 }
 
 extension AdminReply {
-    /// What every answer to such a request has. Throws if it comes from another version of the program, which gives none.
+    /// Returns a field that the reply must have. Throws if it is missing, as in a reply from another program version.
     package func required<Value>(_ member: KeyPath<AdminReply, Value?>, _ name: String) throws -> Value {
         guard let value = self[keyPath: member] else {
             throw RegionError("the answer has no \(name)", remedy: "restart the region with this borealis")
@@ -168,25 +168,25 @@ extension AdminReply {
     }
 }
 
-/// What a cluster that has gone back has now.
+/// The result of a backtrack.
 package struct BacktrackReport: Codable, Sendable {
     package var volume: String
-    /// The moment that it went back to, seconds since 1970.
+    /// The target time, in seconds since 1970.
     package var time: Double
 }
 
-/// What a cluster's writer said of its stream.
+/// A stream mark reported by a cluster's writer.
 package struct ClusterMark: Codable, Sendable {
     package var cluster: String
     package var mark: StreamMark
 }
 
-/// A fault to inject, as the user asks for it and as the supervisor hands it on.
+/// A fault to inject, as requested by the user and forwarded by the supervisor.
 package struct FaultOrder: Codable, Hashable, Sendable {
     package enum Kind: String, Codable, Sendable {
         case killAZ, killNode, startNode, heal, slowDisk, corrupt, partition, crashWriter
         case freezeWriter, partitionWriter
-        /// Of a process, in the layout compact: an instance of a zone that is lost.
+        /// Sent to the process of the `compact` layout: kills an instance of a lost zone.
         case killInstance
     }
 
@@ -195,11 +195,11 @@ package struct FaultOrder: Codable, Hashable, Sendable {
     package var zone: String?
     /// killNode, startNode, corrupt.
     package var node: String?
-    /// slowDisk: what each flush takes longer.
+    /// slowDisk: the delay added to each flush.
     package var milliseconds: Int?
     /// corrupt: how many blocks get flipped bits.
     package var blocks: Int?
-    /// crashWriter, freezeWriter, partitionWriter: whose; nil is the only one there is.
+    /// crashWriter, freezeWriter, partitionWriter: the target cluster; nil selects the only one.
     package var cluster: String?
     /// killInstance.
     package var instance: String?
@@ -216,7 +216,7 @@ package struct FaultOrder: Codable, Hashable, Sendable {
         self.cluster = cluster
     }
 
-    /// As the command line would say it.
+    /// The fault in command-line syntax.
     package var text: String {
         switch kind {
         case .killAZ: "kill-az \(zone ?? "?")"
@@ -239,11 +239,11 @@ package struct NodeOrder: Codable, Hashable, Sendable {
     package var node: String
     /// The node that takes its place; the supervisor chooses it.
     package var by: String?
-    /// Those whose place `node` had begun to take: they leave with it.
+    /// The nodes that `node` had itself begun to replace. They leave with it.
     package var others: [String]?
     /// Where the new node keeps its segments; nil: in the storage process's directory.
     package var directory: String?
-    /// Calls the replacement off, or takes it back.
+    /// Cancels or reverses the replacement.
     package var undo = false
 
     package init(node: String) { self.node = node }
@@ -254,7 +254,7 @@ package struct VolumeOrder: Codable, Hashable, Sendable {
     package enum Action: String, Codable, Sendable { case dump, stat, verify, detachCache }
 
     package var action: Action?
-    /// Nil is the only one there is, or else `demo`; the supervisor puts the name in before it hands the order on.
+    /// Nil selects the only cluster, or else `demo`. The supervisor fills in the name before forwarding the order.
     package var cluster: String?
     package var fromLSN: UInt64?
     package var toLSN: UInt64?
@@ -264,7 +264,7 @@ package struct VolumeOrder: Codable, Hashable, Sendable {
     package var directory: String?
     package var at: UInt64?
     package var port: Int?
-    /// export: whether it is to be of an LSN from which an engine can replicate exactly.
+    /// export: whether to use an LSN from which an engine can replicate exactly.
     package var isForReplica: Bool?
 
     package init(_ action: Action?, cluster: String?) {
@@ -273,7 +273,7 @@ package struct VolumeOrder: Codable, Hashable, Sendable {
     }
 }
 
-/// How one process of the region is.
+/// The status of one process of the region.
 package struct ProcessStatus: Codable, Sendable {
     package var role: String
     package var pid: Int32
@@ -282,14 +282,14 @@ package struct ProcessStatus: Codable, Sendable {
     package var instances: [InstanceStatus]
 }
 
-/// How one DB instance is.
+/// The status of one DB instance.
 package struct InstanceStatus: Codable, Sendable {
     package enum Phase: String, Codable, Sendable {
         /// The process has just started.
         case starting
         /// The driver takes the epoch and recovers the volume.
         case attaching
-        /// The engine's files are being made.
+        /// The engine's files are being created.
         case creating
         /// The engine replays its log.
         case recovering
@@ -298,7 +298,8 @@ package struct InstanceStatus: Codable, Sendable {
         /// A clean shutdown is under way.
         case stopping
         case stopped
-        /// The last attempt failed (`reason`); the next one comes after a back-off, or (`incompleteVolume`) on another volume.
+        /// The last attempt failed (`reason`). It is retried after a backoff, or on another volume
+        /// (`incompleteVolume`).
         case failed
     }
 
@@ -307,65 +308,65 @@ package struct InstanceStatus: Codable, Sendable {
     package var phase: Phase
     package var enginePid: Int32?
     package var url: String
-    /// What is wrong, or what it waits for.
+    /// What is wrong, or what the instance is waiting for.
     package var reason: String?
-    /// What it does at the moment.
+    /// What the instance is currently doing.
     package var progress: String?
-    /// How often the engine was started again since the process began.
+    /// The number of engine restarts since the process started.
     package var restarts: Int
-    /// From the engine's end to the next accepted connection, milliseconds, the last time.
+    /// Milliseconds from the engine's last exit to the next accepted connection.
     package var lastRecoveryMilliseconds: Int?
     /// Whether the volume is known to be filled.
     package var created: Bool
     package var driver: DriverStatus?
-    /// That of its settings; an older one waits for its restart.
+    /// The generation of the instance's settings. An instance with an older one is awaiting a restart.
     package var generation: Int
     package var part: RoleConfiguration.Part
     /// A reader's distance from the writer, end to end; nil while it is not known.
     package var lagMilliseconds: Int?
-    /// How far it has replayed another region's log, if that is what its cluster's writer does; nil: it takes writes.
+    /// For the writer of a secondary cluster, its replay position in the other region's log. Nil if it accepts writes.
     package var replayed: UInt64?
-    /// What the supervisor judges it by.
+    /// The supervisor's input for failure detection.
     package var watch: WatchFacts
-    /// Whether nobody asked for the engine's newest end.
+    /// Whether the engine's last exit was unrequested.
     package var endedByItself = false
-    /// The volume that is of no use, after an interrupted creation, or as it cannot follow the primary cluster in another region any more: the
-    /// instance waits for another one.
+    /// A volume that is unusable, because its creation was interrupted or it can no longer follow the primary cluster
+    /// in another region. The instance is waiting for a new one.
     package var incompleteVolume: String?
-    /// The one that it has, or will make.
+    /// The volume that the instance uses or will create.
     package var volume: String?
-    /// Whether the file system encrypts its local copy of the volume; nil until it has one.
+    /// Whether the file system encrypts the local cache. Nil until the cache exists.
     package var isCacheEncrypted: Bool?
-    /// Whether its engine's account is its cluster's alone; nil: an older version says this.
+    /// Whether the engine's account is exclusive to its cluster. Nil in reports from older versions.
     package var hasOwnAccount: Bool?
 }
 
-/// Signs of life of an instance, for whoever may have to give its part to another.
+/// An instance's liveness data, on which failover decisions are based.
 package struct WatchFacts: Codable, Sendable, Equatable {
-    /// How an engine that clients were let into was lost; nil: it was not, or is available again.
+    /// How the engine failed after it had accepted clients. Nil if it has not failed or is available again.
     package var lost: String?
-    /// From the first to the newest failure to come up, if there were several and it was not available in between.
+    /// Time from the first to the latest of several consecutive start failures.
     package var failingMilliseconds: Int?
-    /// Since the newest failure to come up; nil: there was none since it was available.
+    /// Time since the latest start failure. Nil if there has been none since the instance was last available.
     package var sinceFailureMilliseconds: Int?
-    /// Since the engine answered the instance the last time, by committing or by an error; nil unless it is available.
+    /// Time since the engine last responded to the instance, with a commit or an error. Nil unless available.
     package var silentMilliseconds: Int?
-    /// How many storage nodes answer its driver, when that was asked last; nil: it was not asked lately.
+    /// How many storage nodes answered the driver's last probe. Nil if there was no recent probe.
     package var answeringNodes: Int?
-    /// For how long that has been a write quorum, or has been none.
+    /// How long `answeringNodes` has stayed on the same side of the write quorum.
     package var answeringMilliseconds: Int?
     /// Whether commits wait for storage nodes.
     package var commitsWait = false
-    /// Writer: since its volume's log went on the last time; nil unless it is available.
+    /// Writer: time since the volume's log last advanced. Nil unless available.
     package var stillMilliseconds: Int?
     /// Writer: the newest position of the stream that was durable when the volume was durable up to `vdl`.
     package var mark: StreamMark?
 }
 
-/// Ties the engine's stream to the volume: whoever has replayed up to `position` has replayed all changes that the volume
+/// Ties the engine's stream to the volume: a reader that has replayed up to `position` has all changes that the volume
 /// has at `vdl`.
 package struct StreamMark: Codable, Sendable, Equatable {
-    /// A position in the stream before which no recovery of the volume, at `vdl` or later, begins.
+    /// Any recovery of the volume at `vdl` or later starts at or after this stream position.
     package var checkpoint: UInt64
     package var vdl: UInt64
     package var position: UInt64

@@ -6,21 +6,21 @@ internal import Glibc
 package import StorageNode
 internal import Synchronization
 
-/// Serves `AdminMessages` on a Unix socket that only the owner of the data directory can open, or to one other machine.
+/// Serves `AdminMessages` on a Unix socket that only the data directory's owner can open, or to one other machine.
 ///
-/// One thread accepts and one serves each connection; requests of a connection are served in order, those of different
-/// connections at once. The handler may block; it returns the last reply and sends what comes before with `emit`, which
-/// is false once the client is gone.
+/// One thread accepts, and each connection has its own thread. A connection's requests are served in order, and
+/// different connections concurrently. The handler may block. It returns the final reply and sends earlier ones with
+/// `emit`, which returns false once the client has disconnected.
 package final class AdminServer: Sendable {
     package typealias Handler = @Sendable (_ request: AdminRequest, _ emit: (AdminReply) -> Bool) throws -> AdminReply
 
-    /// More connections than these wait to be accepted. A supervisor has one or more for each process of a host.
+    /// Further connections wait to be accepted. A supervisor holds at least one for each process of a host.
     private static let connectionsMax = (here: 64, host: 1000)
 
     private let path: String?
     private let listener: Int32
     private let handler: Handler
-    /// Makes a stream of a connection, on the thread that serves it; nil: whoever it is has nothing to ask here.
+    /// Wraps a connection in a stream, on the thread that serves it. Returns nil to reject the peer.
     private let open: @Sendable (Int32) -> LineSocket?
     private let places: DispatchSemaphore
     private let stopped = Atomic<Bool>(false)
@@ -48,7 +48,7 @@ package final class AdminServer: Sendable {
         }
     }
 
-    /// Serves whoever has the certificate of that name, and nobody else.
+    /// Serves only clients whose certificate names `peer`.
     package convenience init(
         at address: MachineAddress, _ context: TLSContext, peer: String, handler: @escaping Handler
     ) throws {

@@ -2,14 +2,14 @@
 
 package import VolumeModel
 
-/// A block of which two copies, each sound by itself, have different bytes.
+/// A block whose content differs between two individually intact copies.
 package struct BlockDifference {
-    /// From the first block that was compared.
+    /// Relative to the first block compared.
     package let offset: Int
     package let one: NodeID
     package let other: NodeID
 
-    /// Where others differ from the first copy.
+    /// Finds the blocks in which other copies differ from the first.
     ///
     /// - Parameter copies: each node's CRC32C of the same blocks
     package static func among(_ copies: [(node: NodeID, digests: [UInt32])]) -> [BlockDifference] {

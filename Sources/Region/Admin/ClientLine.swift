@@ -2,9 +2,9 @@
 
 internal import Foundation
 
-/// The command that a person connects with.
+/// The shell command with which a user connects.
 package enum ClientLine {
-    /// - Parameter url: complete, as an engine's adapter gives it
+    /// - Parameter url: a complete URL from an engine adapter
     package static func text(for url: String) -> String {
         guard let parts = URLComponents(string: url), parts.scheme == "mysql" else { return "psql '\(url)'" }
         let host = parts.host ?? RegionDefaults.host

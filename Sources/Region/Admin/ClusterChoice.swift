@@ -2,11 +2,11 @@
 
 /// Which cluster a command is about.
 package enum ClusterChoice {
-    /// The one that is named, or else the only one, or else `demo`.
+    /// Returns the named cluster, or else the only one, or else `demo`.
     ///
     /// - Parameters:
-    ///   - known: those that run here
-    ///   - id: a cluster's name
+    ///   - known: the clusters that run here
+    ///   - id: returns a cluster's name
     package static func find<Cluster>(
         _ named: String?, among known: [Cluster], _ id: (Cluster) -> String
     ) throws -> Cluster {

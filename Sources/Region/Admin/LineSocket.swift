@@ -8,31 +8,31 @@ internal import StorageNode
 
 /// A stream that is read and written line by line. Blocking; owned by one thread at a time.
 final class LineSocket {
-    /// The longest line taken, bytes: a peer that sends more is cut off. A volume of 128 TiB has 78,642 segments, and a status
-    /// tells of each: 20 MB.
+    /// The maximum line length in bytes. A peer that exceeds it is disconnected. A 128 TiB volume has 78,642 segments,
+    /// and a status that lists them all takes 20 MB.
     static let lineBytesMax = 64 << 20
-    /// A machine that is gone says nothing. It is noticed after some ten seconds, whoever waits for whom.
+    /// A dead machine does not close its connections. Either side detects that after about ten seconds.
     private static let silenceSeconds: Int32 = 10
 
     private enum Stream {
-        /// A Unix socket, which blocks for as long as it was told.
+        /// A Unix socket, which blocks up to its configured timeout.
         case local(Int32)
-        /// TLS to another machine; how long that may be silent, milliseconds, or -1.
+        /// TLS to another machine, with an idle timeout in milliseconds (-1 for none).
         case remote(SecureSocket, patience: Int32)
     }
 
     private let stream: Stream
     private var buffered: [UInt8] = []
 
-    /// - Parameter descriptor: of a Unix socket; belongs to this object from now on
+    /// - Parameter descriptor: a Unix socket, of which this object takes ownership
     init(_ descriptor: Int32) { stream = .local(descriptor) }
 
-    /// Puts TLS over a connection to another machine; nil if somebody else than the named one is there, or nobody answers.
+    /// Starts TLS on a connection to another machine. Fails if the other side is not `peer` or does not answer.
     ///
     /// - Parameters:
-    ///   - descriptor: belongs to this object from now on
+    ///   - descriptor: the connection, of which this object takes ownership
     ///   - peer: the name in the other side's certificate
-    ///   - patienceSeconds: how long it may be silent; nil: for as long as its machine is there
+    ///   - patienceSeconds: the idle timeout; nil waits as long as the peer's machine is alive
     init?(
         securing descriptor: Int32, _ context: TLSContext, isServer: Bool, peer: String, patienceSeconds: Int?
     ) {
@@ -46,7 +46,7 @@ final class LineSocket {
 
     deinit { if case .local(let descriptor) = stream { close(descriptor) } }
 
-    /// Connects to a server on this machine. Nil, with errno set, if nobody listens.
+    /// Connects to a server on this machine. On failure, returns nil with errno set.
     static func connect(_ path: String, timeoutSeconds: Int) -> LineSocket? {
         LocalSocket.connect(path, timeoutMilliseconds: timeoutSeconds * 1000).map { LineSocket($0) }
     }
@@ -67,7 +67,7 @@ final class LineSocket {
         }
     }
 
-    /// The next line without its end; nil at the end of the stream, after the time limit, or if the line is too long.
+    /// The next line without its newline. Nil at the end of the stream, on timeout, or if the line is too long.
     func readLine() -> Data? {
         var chunk = [UInt8](repeating: 0, count: 65536)
         var searched = 0
@@ -100,7 +100,7 @@ final class LineSocket {
 
     // MARK: - Bytes
 
-    /// How many bytes have come; 0: there will be no more.
+    /// Returns the number of bytes received, or 0 if the stream has ended or timed out.
     private func receive(into room: UnsafeMutableRawBufferPointer) -> Int {
         while true {
             switch stream {
@@ -117,7 +117,7 @@ final class LineSocket {
         }
     }
 
-    /// How many of the bytes were taken; 0: no more will be.
+    /// Returns the number of bytes sent, or 0 if the stream has ended or timed out.
     private func send(_ bytes: UnsafeRawBufferPointer) -> Int {
         while true {
             switch stream {

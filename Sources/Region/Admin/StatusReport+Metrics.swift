@@ -4,10 +4,10 @@ internal import StorageNode
 internal import VolumeDriver
 
 extension StatusReport {
-    /// What monitoring wants of a region, in Prometheus' text format 0.0.4, under the names that CloudWatch has for Aurora
-    /// where it has one: `AuroraReplicaLag` is in milliseconds, as there.
+    /// The region's metrics in Prometheus text format 0.0.4. They use CloudWatch's names for Aurora where those exist.
+    /// As in CloudWatch, `AuroraReplicaLag` is in milliseconds.
     ///
-    /// An instance whose lag is not known has no sample, rather than a wrong one.
+    /// An instance whose lag is unknown has no sample, rather than a wrong one.
     package var metrics: String {
         var text = MetricsText()
         for cluster in clusters {
@@ -24,7 +24,7 @@ extension StatusReport {
             let instances = (cluster.writer.map { [($0, "WRITER")] } ?? []) + cluster.readers.map { ($0, "READER") }
             for (instance, role) in instances {
                 let own = labels + [("DBInstanceIdentifier", instance.id), ("Role", role)]
-                // Whoever connects to a paused one is served.
+                // A paused instance resumes when a client connects.
                 let isAvailable = instance.state == "available" || instance.state == "paused"
                 text.add(.gauge, "InstanceAvailable", own, isAvailable ? 1 : 0)
                 text.add(.counter, "EngineRestarts", own, instance.restarts ?? 0)
@@ -43,8 +43,8 @@ extension StatusReport {
 }
 
 extension StatusReport {
-    /// What one copy of a cluster's volume takes on the nodes' disks, without the newest of its log, which is not in layers yet.
-    /// Nil while nothing is, or no node says so.
+    /// The disk space of one copy of a cluster's volume, excluding the log's tail, which is not in layers yet. Nil if
+    /// no node reports any layers.
     package func volumeBytes(of cluster: Cluster) -> Int64? {
         var groups: [UInt32: Int64] = [:]
         for segment in nodes.compactMap(\.detail).flatMap(\.segments)
@@ -57,8 +57,8 @@ extension StatusReport {
 }
 
 extension StatusReport.Cluster {
-    /// What its writer has sent to the volume and read from it since it was attached, under CloudWatch's names for how much of
-    /// that there is in a second.
+    /// The writer's volume I/O totals since the attach, under CloudWatch's names for the corresponding per-second
+    /// rates.
     package var volumeTraffic: [(name: String, unit: String, value: UInt64)] {
         guard let driver else { return [] }
         return [
@@ -69,7 +69,7 @@ extension StatusReport.Cluster {
     }
 }
 
-/// Samples grouped by name, as the format wants them.
+/// Samples grouped by name, as the format requires.
 private struct MetricsText {
     enum Kind: String { case gauge, counter }
 

@@ -12,9 +12,9 @@ package struct StatusReport: Codable, Sendable {
     package struct Cluster: Codable, Sendable {
         package var id: String
         package var engine: String
-        /// `available`, `starting`, `attaching`, `creating`, `recovering`, `waiting` (no write quorum), `stopping`, `failed`, `locked` (it
-        /// starts when its master key can be used again), `paused` (it starts when somebody connects), `backtracking` (it stops, to
-        /// start as it was earlier).
+        /// `available`, `starting`, `attaching`, `creating`, `recovering`, `waiting` (no write quorum), `stopping`,
+        /// `failed`, `locked` (starts when its master key is usable again), `paused` (starts when a client connects),
+        /// `backtracking` (stopping, to restart from an earlier state).
         package var status: String
         /// The volume durable LSN; null while it is not known.
         @NullCodable package var vdl: UInt64?
@@ -25,41 +25,41 @@ package struct StatusReport: Codable, Sendable {
         /// Why it is not available, or what commits wait for.
         package var reason: String?
         package var driver: DriverStatus?
-        /// Where the writer is reached, whichever instance that is, and as whom one logs in.
+        /// The address that leads to the current writer, and the user to log in as.
         package var host: String?
         package var port: Int?
         package var superuser: String?
-        /// All of its instances, also those that do not run.
+        /// All instances, including those that are not running.
         package var instances: [String]?
-        /// The newest change of its writer; left out if there was none.
+        /// The latest failover; omitted if there was none.
         package var failover: Failover?
         package var endpoints: [Endpoint]?
-        /// For how many days its backups are kept; 0: there are none.
+        /// Backup retention in days; 0 disables backups.
         package var backupDays: Int?
-        /// For how long nobody has used it when it is paused; left out if it never is.
+        /// The idle time after which the cluster pauses; omitted if it never does.
         package var pauseSeconds: Int?
-        /// Whether its volume has been filled: until its first writer has done that, there are no data.
+        /// Whether the first writer has filled the volume. Until then the cluster has no data.
         package var isFilled: Bool?
-        /// Why its newest backup has failed; left out if it has not.
+        /// The error of the latest backup; omitted unless it failed.
         package var backupTrouble: String?
-        /// What its volume's data key is sealed under; left out if that is the region's own.
+        /// The master key that seals the volume's data key; omitted for the region's own key.
         package var masterKey: String?
         /// The `DbClusterResourceId` by which its activity stream is named; nil: it has none.
         package var activityStream: String?
-        /// The clients that its endpoints let in; left out if that is everybody.
+        /// The client addresses that the endpoints admit; omitted if unrestricted.
         package var allowed: [AddressRange]?
-        /// Where the writer is reached through any of the region's machines, whichever are left: an address for all of them, or where
-        /// clients take only one, an address each. Left out if that cannot be.
+        /// URLs that reach the writer through any surviving machine of the region: one multi-host URL, or one URL per
+        /// machine if clients accept only a single host. Omitted if unavailable.
         package var machineURLs: [String]?
     }
 
     package struct Failover: Codable, Sendable {
-        /// 1 is the first of the cluster's life.
+        /// Counts the cluster's failovers, from 1.
         package var number: Int
         package var from: String
         package var to: String
         package var reason: String
-        /// Whether somebody asked for it.
+        /// Whether the failover was requested.
         package var isPlanned: Bool
         /// Whether the new writer has accepted connections since.
         package var isComplete: Bool
@@ -67,7 +67,7 @@ package struct StatusReport: Codable, Sendable {
         package var milliseconds: Int?
     }
 
-    /// An address that leads to whichever instance serves: it stays while instances come and go.
+    /// A stable address that routes to a serving instance as instances come and go.
     package struct Endpoint: Codable, Sendable {
         package var id: String
         /// `writer`, `reader`, `custom-reader`, `custom-any`.
@@ -75,16 +75,16 @@ package struct StatusReport: Codable, Sendable {
         package var host: String
         package var port: Int
         package var url: String?
-        /// The same for other machines; left out if they do not reach it.
+        /// The address for other machines; omitted if they cannot reach the endpoint.
         package var networkHost: String?
         package var networkURL: String?
         package var isListening: Bool
-        /// Clients that are connected, and that wait for an instance.
+        /// The numbers of connected clients and of clients waiting for an instance.
         package var connections: Int
         package var waiting: Int
-        /// Clients that may not connect, and have tried since the endpoints' process began.
+        /// Connection attempts by disallowed clients since the endpoint process started.
         package var refused: Int?
-        /// Why it does not listen.
+        /// Why the endpoint is not listening.
         package var reason: String?
     }
 
@@ -92,38 +92,37 @@ package struct StatusReport: Codable, Sendable {
         package var id: String
         /// The engine's first process; null while there is none.
         @NullCodable package var pid: Int32?
-        /// At its own address.
+        /// The URL of the instance's own address.
         package var url: String
         /// A reader's distance from the writer, end to end; null while it is not known.
         @NullCodable package var lagMs: Int?
-        /// In a secondary cluster: how far the primary one's log is replayed; left out if it takes writes.
+        /// In a secondary cluster, the replay position in the primary's log; omitted if the instance accepts writes.
         package var replayed: UInt64?
         package var restarts: Int?
         package var lastRecoveryMs: Int?
-        /// Of the settings that the control plane gave it.
+        /// The generation of the settings from the control plane.
         package var generation: Int?
-        /// What it does: `available`, `starting`, `attaching`, `creating`, `recovering`, `stopping`, `stopped`, `failed`,
-        /// `paused`.
+        /// `available`, `starting`, `attaching`, `creating`, `recovering`, `stopping`, `stopped`, `failed` or `paused`.
         package var state: String?
         package var reason: String?
         package var az: String?
         /// Promotion tier: 0 is promoted first, 15 last.
         package var tier: Int?
-        /// Its own loopback address; in a region of several machines that of its machine.
+        /// The instance's own loopback address, or its machine's address in a multi-machine region.
         package var host: String?
-        /// Where its engine listens there.
+        /// The engine's port on `host`.
         package var port: Int?
-        /// The machine that it is on; left out if that is the supervisor's.
+        /// The instance's machine; omitted for the supervisor's machine.
         package var machine: String?
         /// The DB instance class that was asked for.
         package var `class`: String?
-        /// Whether nobody asked for its engine's newest end; left out when somebody did, and before the first.
+        /// True if the engine's last exit was unrequested; otherwise omitted.
         package var endedByItself: Bool?
-        /// Whether its local copy of the volume is encrypted as well, which takes a file system that can; left out while it does not run.
+        /// Whether the local cache is encrypted too, which requires file system support; omitted while not running.
         package var isCacheEncrypted: Bool?
-        /// Whether its engine runs under an account that no other cluster's has, which takes root; left out while it does not run.
+        /// Whether the engine's account is exclusive to its cluster, which requires root; omitted while not running.
         package var hasOwnAccount: Bool?
-        /// Whether its settings have the engine refuse clients without TLS.
+        /// Whether the engine is configured to refuse clients without TLS.
         package var demandsTLS: Bool?
     }
 
@@ -146,24 +145,24 @@ package struct StatusReport: Codable, Sendable {
         package var restarts: Int
         package var reason: String?
         package var residentBytes: UInt64?
-        /// The machine that it is on; left out if that is the supervisor's.
+        /// The process's machine; omitted for the supervisor's machine.
         package var machine: String?
     }
 
     /// Where other machines reach the region.
     package struct Network: Codable, Sendable {
-        /// As 192.168.1.224/28.
+        /// For example, 192.168.1.224/28.
         package var range: String
-        /// What is not reached from there, each with the reason and what to do.
+        /// What other machines cannot reach, each with a reason and a remedy.
         package var troubles: [String]
     }
 
-    /// What a machine says that is a host of a region.
+    /// The status of a machine that is a host of a region.
     package struct Host: Codable, Sendable {
         package var zone: String
-        /// Since the supervisor gave it an order; left out if none has since the host began.
+        /// Time since the supervisor's last order; omitted if there has been none since the host started.
         package var silentSeconds: Double?
-        /// Why it has not taken the region over when it tried; left out if it had no reason to.
+        /// Why the host's attempt to take over the region failed; omitted if it had no reason to try.
         package var trouble: String?
     }
 
@@ -175,14 +174,14 @@ package struct StatusReport: Codable, Sendable {
     package var uptimeSeconds: Double
     /// Faults that were injected and not healed.
     package var faults: [String]
-    /// Left out if only this machine reaches it.
+    /// Omitted if the region is reachable only from this machine.
     package var network: Network?
-    /// The address of the machine that has the region; left out if there is only one.
+    /// The address of the supervisor's machine; omitted in a single-machine region.
     package var supervisor: String?
-    /// Left out where the region's supervisor runs.
+    /// Omitted on the supervisor's machine.
     package var host: Host?
 
-    /// Where clients connect, wherever they are: the endpoints of each cluster, the writer's first.
+    /// Connection commands for local and remote clients: each cluster's endpoints, the writer's first.
     package var clientLines: [(cluster: String, lines: [String])] {
         clusters.compactMap { cluster in
             guard let url = cluster.shownURL else { return nil }
@@ -194,7 +193,7 @@ package struct StatusReport: Codable, Sendable {
         }
     }
 
-    /// Whether every cluster that should run and may can be used.
+    /// Whether every cluster that is neither stopped nor locked is usable.
     package var isAvailable: Bool {
         clusters.allSatisfy { $0.isReady || $0.awaitsClients || ["stopped", "locked"].contains($0.status) }
     }
@@ -209,20 +208,20 @@ extension StatusReport.Cluster {
         writer.map { writer in endpoints?.first { $0.kind == "writer" }?.url ?? writer.url }
     }
 
-    /// The same for people, who may be elsewhere.
+    /// Like `url`, but for display to users, who may be on another machine.
     package var shownURL: String? {
         url.map { url in endpoints?.first { $0.kind == "writer" }?.networkURL ?? url }
     }
 
-    /// Whether it accepts connections, and the region has noted that it is filled: before that it has no backups and no readers.
+    /// Whether the cluster accepts connections and is recorded as filled. Until then it has no backups or readers.
     package var isReady: Bool { status == "available" && isFilled != false }
 
-    /// Whether it is paused, and whoever connects has it resumed.
+    /// Whether the cluster is paused and will resume when a client connects.
     package var awaitsClients: Bool {
         status == "paused" && endpoints?.contains { $0.kind == "writer" && $0.isListening } == true
     }
 
-    /// Reads `name=value` as its engine takes it.
+    /// Parses `name=value` by the rules of the cluster's engine.
     package func parseSetting(_ text: String) throws -> (name: String, value: String) {
         guard let kind = EngineKind(rawValue: engine) else {
             throw RegionError("the engine \(engine) is not known", remedy: "use the borealis that runs the region")

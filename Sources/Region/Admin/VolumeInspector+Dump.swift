@@ -6,7 +6,7 @@ internal import NIOCore
 internal import VolumeDriver
 internal import VolumeModel
 
-/// The log, one record a line.
+/// Dumps the log, one record per line.
 extension VolumeInspector {
     private struct Row: Encodable {
         var lsn: UInt64

@@ -29,7 +29,7 @@ extension VolumeInspector {
         }
     }
 
-    /// Where the work goes: the moment that is verified, the copies that can be, and who listens.
+    /// The state of a verification: the point being verified, the readable copies and the output callbacks.
     private struct Verification {
         let first: View
         let view: View
@@ -40,7 +40,7 @@ extension VolumeInspector {
         var damaged: Set<NodeID> = []
         var told = Date()
 
-        /// Tells at most once a second; false when nobody listens any more.
+        /// Reports progress at most once a second. Returns false if the client has disconnected.
         mutating func tell(_ text: @autoclosure () -> String) -> Bool {
             guard Date().timeIntervalSince(told) >= 1 else { return true }
             told = Date()
@@ -49,7 +49,7 @@ extension VolumeInspector {
     }
 
     private static let blocksACall = 512
-    /// A copy that is behind is caught up by gossip within seconds; it is waited for.
+    /// How long to wait for a lagging copy. Gossip catches it up within seconds.
     private static let catchUpSeconds = 30.0
 
     /// - Throws: at the end, if any copy is damaged, differs or could not be read
@@ -72,8 +72,8 @@ extension VolumeInspector {
         }
     }
 
-    /// Waits until every copy has what the volume had at `first`: the survey of that moment, and the members that are not
-    /// there. Nil when nobody listens any more.
+    /// Waits until every copy has caught up with `first`. Returns the last survey and the members that are still
+    /// missing or behind, or nil if the client has disconnected.
     private func caughtUp(_ first: View, _ progress: (String) -> Bool) throws -> (View, unread: [NodeID])? {
         let deadline = Date().addingTimeInterval(Self.catchUpSeconds)
         var view = first
@@ -84,7 +84,7 @@ extension VolumeInspector {
                     return Set(view.wanted(group)).subtracting(there)
                 }
             ).sorted()
-            // Nobody waits for a node that is down.
+            // Do not wait for nodes that are down.
             let isHopeless = unread.allSatisfy { node in !view.nodes.contains { $0.node == node && $0.state == "up" } }
             if isHopeless || Date() > deadline { return (view, unread) }
             let names = unread.map(\.description).joined(separator: ", ")
@@ -94,8 +94,8 @@ extension VolumeInspector {
         }
     }
 
-    /// Every byte of every copy, as it is on disk: layers, and what only the journal has.
-    /// - Returns: false when nobody listens any more
+    /// Checks every byte of every copy on disk: the layers, and the log that is only in the journal.
+    /// - Returns: false if the client has disconnected
     private func scrub(_ work: inout Verification) -> Bool {
         var goesOn = true
         for (node, segment) in work.view.segments where goesOn {
@@ -128,8 +128,8 @@ extension VolumeInspector {
         _ = work.emit("\(node): \(what): \(error)")
     }
 
-    /// Whether the copies say the same of every block.
-    /// - Returns: false when nobody listens any more
+    /// Checks that the copies agree on every block.
+    /// - Returns: false if the client has disconnected
     private func compare(_ work: inout Verification) throws -> Bool {
         let namespace = try work.view.reader.namespace(
             at: work.first.vdl, from: work.view.members(of: .namespace).map(\.node),

@@ -13,11 +13,11 @@ struct VolumeInspector {
     let access: StorageAccess
     let chunkBytes: UInt64
 
-    /// Does what the order says.
+    /// Runs the inspection that `order` requests.
     ///
     /// - Parameters:
-    ///   - emit: takes one line of the report; false when nobody reads any more
-    ///   - progress: takes what long work is doing now
+    ///   - emit: receives one line of the report; returns false if the client has disconnected
+    ///   - progress: receives progress messages during long operations
     func perform(_ order: VolumeOrder, emit: (String) -> Bool, progress: (String) -> Bool) throws {
         let reader = try VolumeReader(volume: volume, access: access)
         defer { reader.close() }
@@ -30,12 +30,12 @@ struct VolumeInspector {
         }
     }
 
-    /// One moment's picture of the volume's segments.
+    /// A snapshot of the state of the volume's segments.
     struct View {
         let reader: VolumeReader
-        /// The highest LSN that a node knew to be durable and had the log up to.
+        /// The highest LSN up to which some node had the log and knew it to be durable.
         let vdl: LSN
-        /// Up to where a segment of each group has to be complete to answer for the VDL.
+        /// For each group, the SCL that a segment needs to serve reads at the VDL.
         private let ends: [GroupID: LSN]
         let nodes: [NodeStatus]
         let silent: [NodeID]
@@ -50,7 +50,7 @@ struct VolumeInspector {
             }
             vdl = LSN(known)
             ends = try reader.ends(at: vdl)
-            // What was durable then is what the nodes have now.
+            // Survey again, so that the nodes' state covers everything durable at that VDL.
             (nodes, silent) = reader.survey()
             segments = reader.segments(of: nodes)
         }
@@ -61,17 +61,18 @@ struct VolumeInspector {
             segments.filter { $0.segment.group == group.value }.map { ($0.node, LSN($0.segment.scl)) }
         }
 
-        /// The nodes that are to have a copy of the group, as its newest membership says.
+        /// The nodes that should have a copy of the group, according to its newest membership.
         func wanted(_ group: GroupID) -> [NodeID] {
             let copies = segments.filter { $0.segment.group == group.value }.map(\.segment)
             let newest = copies.max { $0.membership < $1.membership }
             return Set(newest?.sets.flatMap { $0 } ?? []).sorted()
         }
 
-        /// Up to where a segment of the group has to be complete to answer for the VDL.
+        /// The SCL that a segment of the group needs to serve reads at the VDL.
         func complete(_ group: GroupID) -> LSN { ends[group] ?? .zero }
 
-        /// The node that tells most of the group's log: none tells what it does not know to be durable.
+        /// The node that can return the most of the group's log. Nodes return only records that they know to be
+        /// durable.
         func teller(of group: GroupID) -> NodeID? {
             func end(_ copy: NodeStatus.Segment) -> UInt64 { min(copy.scl, copy.vdl) }
             return segments.filter { $0.segment.group == group.value }.max { end($0.segment) < end($1.segment) }?.node

@@ -7,17 +7,18 @@ internal import Glibc
 internal import Logging
 internal import Synchronization
 
-/// What a host does with its supervisor's word, and when that is silent: `Succession` says what, this does it.
+/// Handles the supervisor's heartbeats and their absence. `Succession` decides, and this extension acts.
 ///
-/// If it has the word of most zones, its main thread ends the processes here, which start again under the new supervisor.
+/// If this host wins the votes of a majority of zones, its main thread stops the local processes, which restart under
+/// the new supervisor.
 extension HostAgent {
     struct Standing {
         var succession: Succession
-        /// When a supervisor gave an order last.
+        /// When the last order from a supervisor arrived.
         var heard: ContinuousClock.Instant?
-        /// Why this host has not taken the region over when it tried.
+        /// Why this host's attempt to take over the region failed.
         var trouble: String?
-        /// Set once it has.
+        /// Set once this host has won an election.
         var victory: TakeOver.Victory?
 
         init(_ invitation: Invitation, in directory: DataDirectory) {
@@ -33,10 +34,10 @@ extension HostAgent {
     }
 
     private static let lookMicroseconds: UInt32 = 500_000
-    /// Time that this machine has slept through says nothing of others.
+    /// Caps each tick: time during which this machine was suspended says nothing about the others.
     private static let lookMillisecondsMax = 1000
 
-    /// What it promises is on disk when this returns.
+    /// Applies a change and persists any new term before returning.
     private func promise(_ change: (inout Succession) throws -> Void) throws {
         try standing.withLock { standing in
             let before = standing.succession.term
@@ -45,13 +46,13 @@ extension HostAgent {
         }
     }
 
-    /// Somebody gives an order as the region's supervisor.
+    /// Records that an order has arrived from the supervisor of `term`.
     func hear(_ term: Term) throws {
         try promise { try $0.hear(term) }
         standing.withLock { ($0.heard, $0.trouble) = (.now, nil) }
     }
 
-    /// Gives a machine that takes the region over this host's word.
+    /// Grants this host's vote to a machine that is taking over the region.
     func grant(_ claim: Succession.Claim) throws {
         let own = MetadataCopies(directory: directory, logger: logger).newest()?.knowledge ?? .none
         try promise { try $0.grant(claim, knowing: own) }
@@ -75,7 +76,7 @@ extension HostAgent {
             guard let term = standing.withLock({ $0.succession.pass(milliseconds: milliseconds) }) else { continue }
             do { try takeOver(in: term) } catch {
                 let trouble = "\(error)"
-                // It tries again every few seconds.
+                // The attempt repeats every few seconds, so log only new errors.
                 let isNews = standing.withLock { standing in
                     defer { standing.trouble = trouble }
                     return standing.trouble != trouble
@@ -101,7 +102,7 @@ extension HostAgent {
 
     // MARK: - Endpoints
 
-    /// What the endpoints' process here has to know: engines of this machine get their clients directly.
+    /// The topology for the local endpoint process, which hands clients directly to engines on this machine.
     var topology: EndpointTopology {
         var topology = standing.withLock { $0.succession.word.topology }
         for cluster in topology.clusters.indices {
@@ -115,7 +116,7 @@ extension HostAgent {
         return topology
     }
 
-    /// Starts that process once clients are to come to this machine.
+    /// Starts the endpoint process once this machine has an open endpoint.
     func serveEndpoints() throws {
         let endpoints = standing.withLock { $0.succession.word.topology.clusters.flatMap(\.endpoints) }
         guard endpoints.contains(where: { $0.isShut != true }) else { return }

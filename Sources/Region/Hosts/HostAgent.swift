@@ -8,17 +8,18 @@ package import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// What `borealis host` runs: the processes of one zone, on the word of the region's supervisor.
+/// The agent behind `borealis host`: runs one zone's processes as directed by the region's supervisor.
 ///
-/// It has a data directory like the supervisor's, but no metadata. Settings that it was told stay there, and with them storage processes
-/// start with the host: after a power failure a region comes back whichever machine is up first. An instance's process is started only on
-/// the supervisor's word, each time: another instance may have its part by now.
+/// It has a data directory like the supervisor's, but no metadata. It saves the settings that it receives and starts
+/// storage processes from them on startup, so a region recovers from a power failure whichever machine boots first.
+/// Every start of an instance process needs the supervisor's permission, because another instance may have taken over
+/// its role.
 ///
-/// If the supervisor falls silent, this machine may take its place: see `HostAgent+Succession`.
+/// If the supervisor falls silent, this machine may replace it: see `HostAgent+Succession`.
 package final class HostAgent: Sendable {
     private static let instanceStopSeconds = 90
     private static let storageStopSeconds = 30
-    /// When this machine takes the region over, which nobody supervises meanwhile. An engine that is killed loses nothing.
+    /// The stop timeout when taking over the region, which is unsupervised meanwhile. Killing an engine loses no data.
     private static let hurriedStopSeconds = 3
     private static let reportMilliseconds: Int32 = 500
     private static let logSeconds: UInt32 = 10
@@ -32,21 +33,21 @@ package final class HostAgent: Sendable {
     private let started = ContinuousClock.now
     private let reports = Atomic<UInt64>(0)
     let standing: Mutex<Standing>
-    /// What its endpoints' process said last.
+    /// The endpoint process's latest report.
     let endpointReport = Mutex<EndpointReport?>(nil)
-    /// Signalled when a process has ended.
+    /// Signalled when a process exits.
     private let news = EventCount()
-    /// Processes that have ended and wait for the supervisor's word.
+    /// Processes that have exited and await the supervisor's permission to restart.
     private let waiting = Mutex<Set<String>>([])
-    /// Signalled when one of them has it.
+    /// Signalled when a waiting process gets that permission.
     private let words = EventCount()
 
-    /// Runs until it is told to stop, or until this machine takes the region over.
+    /// Runs until told to stop, or until this machine takes over the region.
     ///
     /// - Parameters:
-    ///   - options: the directory, and which engines are used
-    ///   - invitation: the path of one; nil: that of the last start
-    /// - Returns: whether this machine is to go on, as its `MachineRole` says
+    ///   - options: the directory and the engines to use
+    ///   - invitation: the invitation's path; nil reuses the invitation of the last start
+    /// - Returns: whether this machine should continue in its `MachineRole`
     package static func run(
         _ options: UpOptions, invitation: String?, executable: String, environment: [String: String], logger: Logger
     ) throws -> Bool {
@@ -91,9 +92,9 @@ package final class HostAgent: Sendable {
             directory: directory, executable: executable, environment: environment, logger: logger)
     }
 
-    /// The machine of a region that another one has taken over can become its host, with all that its storage nodes have.
+    /// Turns a superseded supervisor's machine into a host, keeping its storage nodes' data.
     private static func retire(_ directory: DataDirectory, for path: String?) throws {
-        // One that has an invitation is a host, whatever it was about to become when it ended.
+        // A directory with an invitation is a host's, even if a change of role was interrupted.
         if !directory.isOfHost {
             let authority = try? String(contentsOfFile: directory.authorityFile, encoding: .utf8)
             guard let path, try Invitation.load(path).authority == authority else {
@@ -104,7 +105,7 @@ package final class HostAgent: Sendable {
         try Retirement.setAside(directory)
     }
 
-    /// The one that was given, which is kept for later starts, or the one that was kept.
+    /// Returns the given invitation, saving it for later starts, or else the saved one.
     private static func accept(_ path: String?, in directory: DataDirectory) throws -> Invitation {
         let isMember = directory.isOfHost
         guard let path else {
@@ -133,7 +134,7 @@ package final class HostAgent: Sendable {
             throw RegionError("there is no TLS", remedy: "ask for another invitation")
         }
         _ = HugePages.offer()
-        // A machine that had the region has the settings of all zones.
+        // Start only this zone: a former supervisor's machine has the settings of all zones.
         let storage = RegionSetup.storageRole(ofZone: invitation.zone)
         if FileManager.default.fileExists(atPath: directory.configuration(storage)) { keep(storage) }
         try serveEndpoints()
@@ -183,11 +184,11 @@ package final class HostAgent: Sendable {
         return (keeper, isNew)
     }
 
-    /// Called when a process has ended, before it is started again.
+    /// Called after a process exits and before it is restarted.
     private func awaitWord(for role: String) {
         defer { news.signal() }
         guard role.hasPrefix("instance-") else { return }
-        // What is left of its engine can commit nothing any more, but would keep its clients waiting.
+        // Leftover engine processes can no longer commit, but would keep their clients waiting.
         _ = try? signalEngine(of: role, SIGKILL)
         waiting.withLock { _ = $0.insert(role) }
         news.signal()
@@ -210,7 +211,7 @@ package final class HostAgent: Sendable {
 
     // MARK: - Requests
 
-    /// What the owner of the data directory asks.
+    /// Handles a request from the owner of the data directory.
     private func answerOwner(_ request: AdminRequest) throws -> AdminReply {
         var reply = AdminReply(ok: true)
         switch request.command {
@@ -227,7 +228,7 @@ package final class HostAgent: Sendable {
         return reply
     }
 
-    /// What the region's supervisor asks, or a machine that is to have it.
+    /// Handles a request from the region's supervisor or from a candidate to succeed it.
     private func answer(_ request: AdminRequest, emit: (AdminReply) -> Bool) throws -> AdminReply {
         var reply = AdminReply(ok: true)
         do {
@@ -256,7 +257,7 @@ package final class HostAgent: Sendable {
     private static let unclear = RegionError(
         "the request is not for a host", remedy: "use the same borealis on all machines")
 
-    /// Asks one of the processes here for the supervisor.
+    /// Forwards the supervisor's request to a local process.
     private func pass(_ request: AdminRequest, to role: String, emit: (AdminReply) -> Bool) throws -> AdminReply {
         var request = request
         if let parcel = request.parcel {
@@ -270,7 +271,7 @@ package final class HostAgent: Sendable {
         }
     }
 
-    /// Settings of an instance as they have to be on this machine, where engines may be elsewhere and accounts have other numbers.
+    /// Adapts an instance's settings to this machine, where engine paths and account ids may differ.
     private func adapt(
         _ settings: RoleConfiguration.Instance, from old: String
     ) throws -> RoleConfiguration.Instance {
@@ -287,7 +288,7 @@ package final class HostAgent: Sendable {
         return settings
     }
 
-    /// - Returns: how many there were, where that is the question
+    /// - Returns: for `signalEngine`, the number of processes signalled
     private func perform(_ order: HostOrder, _ parcel: Parcel?) throws -> Int? {
         switch order {
         case .run(let settings, let isAnew):
@@ -298,7 +299,7 @@ package final class HostAgent: Sendable {
             try run(own, isAnew: isAnew)
         case .end(let role, let seconds):
             guard let keeper = children.withLock({ $0[role] }) else { return nil }
-            // Or it would start with the host. What is left of an instance is removed by its settings.
+            // Otherwise the process would start with the host. An instance's settings are still needed for its cleanup.
             if keeper.hostsNodes { unlink(directory.configuration(role)) }
             giveWord(to: role)
             keeper.stop(timeoutSeconds: seconds)
@@ -329,12 +330,12 @@ package final class HostAgent: Sendable {
         if isAnew, !isNew, let known { tell(keeper, settings, since: known) }
     }
 
-    /// Has a process that runs know what came while the supervisor was not heard.
+    /// Updates a running process with the changes made while the supervisor was unreachable.
     ///
-    /// - Parameter known: the settings that it was started with, or told last
+    /// - Parameter known: the settings that the process started with or last received
     private func tell(_ keeper: any RoleKeeper, _ settings: RoleConfiguration, since known: RoleConfiguration) {
         if settings.storage != known.storage || settings.peers != known.peers {
-            // Storage nodes have come or gone.
+            // Storage nodes were added or removed.
             return keeper.signal(SIGTERM)
         }
         let volumes = Set(known.keys.map(\.volume))
@@ -343,14 +344,14 @@ package final class HostAgent: Sendable {
             guard instance != nil || !volumes.contains(key.volume) else { continue }
             var request = AdminRequest(.adopt)
             request.adoption = Adoption(key: key, instance: instance)
-            // One that does not answer is starting, and reads its settings.
+            // A process that does not answer is starting and will read its settings file.
             _ = try? keeper.client.send(request, timeoutSeconds: 5)
         }
     }
 
     // MARK: - Reports
 
-    /// Says how this host is, for as long as it follows whoever asks.
+    /// Streams this host's status for as long as the host follows the caller's term.
     private func watch(in term: Term?, _ emit: (AdminReply) -> Bool) throws {
         var reply = AdminReply()
         while true {
@@ -377,7 +378,7 @@ package final class HostAgent: Sendable {
             }, instances: instances, endpoints: endpointReport.withLock { $0 })
     }
 
-    /// Of which there is a directory, with the volume that each has filled.
+    /// The instances that have a directory here, each with the volume that it has filled.
     private var instances: [String: String] {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: "\(directory.path)/instances")) ?? []
         return Dictionary(

@@ -3,22 +3,22 @@
 internal import Engines
 package import StorageNode
 
-/// The way from the supervisor to one host: TLS, by which each side knows the other's name.
+/// The supervisor's channel to one host, over mutually authenticated TLS.
 ///
-/// Every process of a region has a certificate that its storage processes believe. A host takes orders only from the one that is named
-/// `supervisor`, and that one gives them only to who is named as the zone's host.
+/// Every process of a region has a certificate that the storage processes trust. A host accepts orders only from the
+/// certificate named `supervisor`, and the supervisor sends them only to the one that names the zone's host.
 package final class HostLine: Sendable {
     /// The name in the supervisor's certificate.
     package static let supervisor = "supervisor"
     private static let connectMilliseconds = 2000
 
     let host: HostRecord
-    /// The supervisor's.
+    /// The supervisor's data directory.
     private let directory: DataDirectory
     private let context: TLSContext
     private let term: Term?
 
-    /// - Parameter term: the supervisor's; nil: it has yet to begin one
+    /// - Parameter term: the supervisor's term, or nil if it has not begun one yet
     package init(_ host: HostRecord, _ context: TLSContext, from directory: DataDirectory, in term: Term?) {
         self.host = host
         self.directory = directory
@@ -26,7 +26,7 @@ package final class HostLine: Sendable {
         self.term = term
     }
 
-    /// What the supervisor shows and believes.
+    /// The supervisor's TLS identity and trusted authority.
     static func context(_ authority: LocalAuthority) throws -> TLSContext {
         let identity = try authority.identity(role: supervisor, hosts: [])
         let security = TransportSecurity.mutual(
@@ -61,7 +61,7 @@ package final class HostLine: Sendable {
         return socket
     }
 
-    /// A request as a host takes it.
+    /// Adds the term, role and files that a host needs to a request.
     func addressed(_ request: AdminRequest, to role: String?) throws -> AdminRequest {
         var request = request
         request.term = term

@@ -2,47 +2,48 @@
 
 package import Endpoints
 
-/// What a supervisor wants of a host. Every order can be repeated with the same effect.
+/// An order from a supervisor to a host. All orders are idempotent.
 package enum HostOrder: Codable, Sendable {
-    /// Keeps settings, and a process running with them. One that runs reads them when it starts again, unless `isAnew` says that the
-    /// host was away: then it is told now what it may have missed.
+    /// Saves the settings and keeps a process running with them. A running process reads them at its next start. If
+    /// `isAnew` indicates that the host was unreachable, the process immediately gets the changes it may have missed.
     case run(RoleConfiguration, isAnew: Bool)
-    /// Ends a process for good; kills it after so many seconds.
+    /// Stops a process permanently, and kills it after `seconds`.
     case end(role: String, seconds: Int)
-    /// Kills a process, which stays down until it is to run.
+    /// Kills a process and keeps it down until the next `run`.
     case hold(role: String, fault: String)
     case signal(role: String, number: Int32)
-    /// Answered with how many there were: every process of an instance's engine.
+    /// Signals every process of an instance's engine. The reply has their count.
     case signalEngine(instance: String, number: Int32)
-    /// Removes all that there is of an instance.
+    /// Removes all of an instance's files.
     case removeInstance(String)
     /// Makes an empty directory for a storage node.
     case makeNodeDirectory(String)
-    /// Keeps the files of the request's parcel.
+    /// Stores the files of the request's parcel.
     case keep
-    /// Only answers: whoever does not have the region any more is told so.
+    /// Only replies, which tells a supervisor whether it has been superseded.
     case report
-    /// Keeps what the supervisor says to all hosts.
+    /// Stores the supervisor's heartbeat.
     case heed(SupervisorWord)
-    /// Gives this host's word to a machine that takes the region over.
+    /// Requests this host's vote for a machine that is taking over the region.
     case claim(Succession.Claim)
 }
 
-/// What a supervisor says to all hosts, at least once a second. A host goes by its last word when it falls silent.
+/// The heartbeat that a supervisor sends to all hosts at least once a second. If the supervisor falls silent, a host
+/// acts on the last one.
 package struct SupervisorWord: Codable, Sendable, Equatable {
-    /// What their endpoints lead to, and where each of the machines has some.
+    /// Where each machine's endpoints listen, and what they route to.
     package var topology = EndpointTopology(clusters: [])
-    /// After how many seconds of silence a host tries to take the region over; 0: it does not.
+    /// Seconds of silence after which a host tries to take over the region; 0 means never.
     package var patienceSeconds = 0
-    /// The zones whose hosts do that, in their order.
+    /// The zones whose hosts may take over, in order.
     package var successors: [String] = []
-    /// Whether the region is shut down, and nobody has to take it over.
+    /// Whether the region is being shut down, so that no host needs to take over.
     package var isLast = false
 
     package init() {}
 }
 
-/// How a host is, as it says twice a second.
+/// A host's status, reported twice a second.
 package struct HostReport: Codable, Sendable {
     package struct Process: Codable, Sendable {
         package var role: String
@@ -51,15 +52,15 @@ package struct HostReport: Codable, Sendable {
         package var residentBytes: UInt64?
         package var heldBy: String?
         package var reason: String?
-        /// Whether it has ended, and is started again once the supervisor says so.
+        /// Whether the process has exited and awaits the supervisor's permission to restart.
         package var isWaiting: Bool
     }
 
-    /// Grows with each report of one host's process.
+    /// Increases with each report during the life of the host process.
     package var number: UInt64
     package var processes: [Process]
-    /// The instances that it has a directory of, each with the volume that it has filled; empty: none.
+    /// The instances that have a directory on the host, each with the volume that it has filled (empty if none).
     package var instances: [String: String]
-    /// What its endpoints' process said last.
+    /// The latest report of the host's endpoint process.
     package var endpoints: EndpointReport?
 }

@@ -3,9 +3,10 @@
 internal import Foundation
 package import StorageNode
 
-/// What makes a machine a host of a region: `borealis up` writes it, somebody carries it there, and `borealis host` takes it.
+/// The credentials that make a machine a host of a region. `borealis up` writes the file, an operator copies it to the
+/// machine, and `borealis host` reads it.
 ///
-/// Whoever has it can pass for that host, and is then told the region's keys.
+/// Anyone with the file can impersonate that host and receive the region's keys.
 package struct Invitation: Codable, Hashable, Sendable {
     package static let format = 1
 
@@ -13,7 +14,7 @@ package struct Invitation: Codable, Hashable, Sendable {
     package var zone: String
     /// Where the host listens.
     package var address: MachineAddress
-    /// In PEM: whom it believes, and what it shows.
+    /// The trusted authority and the host's certificate and key, in PEM.
     package var authority: String
     package var certificate: String
     package var key: String
@@ -41,7 +42,7 @@ package struct Invitation: Codable, Hashable, Sendable {
     /// The name in the certificate of a zone's host.
     package static func name(ofZone zone: String) -> String { "host-\(zone)" }
 
-    /// Puts what is in PEM where connections take it from.
+    /// Writes the PEM files that TLS connections load.
     package func install(in directory: DataDirectory) throws -> TransportSecurity {
         let base = "\(directory.tls)/\(Self.name(ofZone: zone))"
         for (path, text) in [(directory.authorityFile, authority), ("\(base).pem", certificate), ("\(base).key", key)] {

@@ -42,11 +42,11 @@ struct LocalMachine: Machine {
         Milestone.volumeFilled.isReached(by: instance)
     }
 
-    /// Its directory is a cache, a configuration and logs: the volume has all the rest.
+    /// The directory holds only a cache, configuration and logs. Everything else is in the volume.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
         DataDirectory.emptyInstance(directory.instance(id), of: engine)
         try? FileManager.default.removeItem(atPath: directory.instance(id))
-        // What its process was told has the master password in it.
+        // The process's settings contain the master password.
         try? FileManager.default.removeItem(atPath: directory.configuration("instance-\(id)"))
     }
 

@@ -4,56 +4,57 @@ internal import Engines
 
 /// A machine of the region: this one (`LocalMachine`), or one where `borealis host` runs (`RemoteMachine`).
 ///
-/// `LocalMachine` is what a host does its work with as well.
+/// Hosts also use `LocalMachine` to carry out their orders.
 protocol Machine: Sendable {
-    /// Keeps a process running from its `start` on. What is in its file of settings holds whenever it starts.
+    /// Returns a keeper that, once started, keeps a process running. The process reads its settings file at every
+    /// start.
     ///
-    /// - Parameter onExit: called when the process has ended, before it is started again
+    /// - Parameter onExit: called after the process exits and before it is restarted
     func keeper(of role: String, onExit: @escaping @Sendable () -> Void) -> any RoleKeeper
     /// Signals every process of an instance's engine.
-    /// - Returns: how many there were
+    /// - Returns: the number of processes signalled
     func signal(_ number: Int32, engineOf instance: RoleConfiguration.Instance) throws -> Int
-    /// Whether an instance has filled its volume, which nobody else may know yet.
+    /// Whether an instance has filled its volume, which may not be recorded anywhere else yet.
     func hasFilledVolume(_ instance: RoleConfiguration.Instance) throws -> Bool
-    /// Removes all that there is of an instance whose process has ended.
-    /// - Parameter engine: nil if that is not known any more
+    /// Removes all files of an instance whose process has exited.
+    /// - Parameter engine: nil if the engine's settings are no longer known
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws
-    /// Makes the directory that somebody has named for a new storage node.
+    /// Creates a user-specified directory for a new storage node.
     func makeNodeDirectory(_ path: String) throws
 }
 
 /// Keeps one process of the region running.
 protocol RoleKeeper: AnyObject, Sendable {
     var role: String { get }
-    /// Nil while the process does not run, or nobody knows of it.
+    /// Nil while the process is not running or its state is unknown.
     var pid: Int32? { get }
-    /// How often it has ended.
+    /// How many times the process has exited.
     var restarts: Int { get }
     var residentBytes: UInt64? { get }
-    /// The address of the machine that it is on; nil: this one.
+    /// The address of the process's machine, or nil for this machine.
     var machine: String? { get }
     /// The fault that keeps it down.
     var heldBy: String? { get }
-    /// Why it is not running, or why it ended the last time.
+    /// Why the process is not running, or why it last exited.
     var reason: String? { get }
-    /// Asks the process.
+    /// A client for the process's admin socket.
     var client: AdminClient { get }
 
     func start()
-    /// Signals the process, if it runs. It is started again after any end.
+    /// Signals the process if it is running. It is restarted after any exit.
     func signal(_ number: Int32)
-    /// SIGKILL, and no new start until `release`.
+    /// Sends SIGKILL and suppresses restarts until `release`.
     func hold(by fault: String)
     func release()
-    /// Whether the caller is the first who wants it gone for good, and so the one to stop it.
+    /// Marks the process for permanent shutdown. Returns true only to the first caller, which must then stop it.
     func beginEnd() -> Bool
-    /// Whether somebody has wanted that.
+    /// Whether `beginEnd` has been called.
     var isEnding: Bool { get }
-    /// Asks the process to shut down and waits for its end; kills it after the time limit.
+    /// Asks the process to shut down and waits for it to exit. Kills it after the timeout.
     func stop(timeoutSeconds: Int)
 }
 
 extension RoleKeeper {
-    /// Whether its process has storage nodes, and in the layout compact the instances as well.
+    /// Whether the process hosts storage nodes (and, in the `compact` layout, the instances too).
     var hostsNodes: Bool { role.hasPrefix("storage") }
 }

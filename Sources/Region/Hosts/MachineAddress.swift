@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Where a machine of a region is reached: its IPv4 address, and the first of the ports that the region has there.
+/// A machine's IPv4 address and the first of the ports that the region uses on it.
 ///
-/// That one is the host's own, on which it takes the supervisor's orders. The next three are for the storage processes of the
-/// zones, and engines have those that follow.
+/// The host receives the supervisor's orders on the first port. The next three are for the zones' storage processes,
+/// and engines use the ports after those.
 package struct MachineAddress: Codable, Hashable, Sendable, CustomStringConvertible {
-    /// Below Linux's range for outgoing connections, and below the one that a region on one machine chooses from.
+    /// Below Linux's ephemeral port range, and below the range that a single-machine region chooses from.
     package static let standardPort = 14500
     private static let lastPort = 65_000
 
@@ -25,11 +25,11 @@ package struct MachineAddress: Codable, Hashable, Sendable, CustomStringConverti
 
     package var description: String { "\(host):\(port)" }
 
-    /// Of a zone's storage process.
+    /// The port of a zone's storage process.
     package func storagePort(ofZone zone: String) -> Int {
         port + 1 + (RegionDefaults.zones.firstIndex(of: zone) ?? 0)
     }
 
-    /// Engines have this one and those that follow.
+    /// Engines use this port and those above it.
     package var firstEnginePort: Int { port + 1 + RegionDefaults.zones.count }
 }

@@ -2,22 +2,23 @@
 
 internal import Foundation
 
-/// What a machine of a region of several is: that may change while nobody looks, and `up` and `host` start it as what it is.
+/// A machine's role in a multi-machine region. It can change unattended, so both `up` and `host` start the machine in
+/// its current role.
 package enum MachineRole: Sendable {
     case host
-    /// - Parameter arguments: of `borealis up`, as the region was started with them last
+    /// - Parameter arguments: the `borealis up` arguments of the region's last start
     case supervisor(arguments: [String])
 
     static let argumentsSetting = "startArguments"
 
-    /// Nil: it is no machine of such a region, or not yet.
+    /// Nil if the machine is not, or not yet, part of a multi-machine region.
     package init?(_ directory: DataDirectory) throws {
         if directory.isOfHost {
             self = .host
             return
         }
         guard directory.hasMetadata else { return nil }
-        // Not for reading alone: a crash may have left a transaction to roll back, or migrations to do.
+        // Open read-write: a crash may have left a transaction to roll back, or pending migrations.
         let metadata = try MetadataStore(path: directory.metadata)
         guard try !metadata.hosts().isEmpty else { return nil }
         self = .supervisor(
@@ -26,7 +27,7 @@ package enum MachineRole: Sendable {
 }
 
 extension UpOptions {
-    /// What a region is not started with again unless somebody says so.
+    /// The options that a later start applies only if they are passed again.
     var lastingArguments: [String] {
         (demo ? [] : ["--no-demo"]) + (api ? [] : ["--no-api"]) + (engine.map { ["--engine", $0.rawValue] } ?? [])
     }

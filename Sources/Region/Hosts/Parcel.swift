@@ -3,11 +3,11 @@
 internal import Engines
 package import Foundation
 
-/// What settings need on another machine than the one that they were written on.
+/// The files that accompany settings sent to another machine.
 package struct Parcel: Codable, Hashable, Sendable {
-    /// The data directory that their paths are in.
+    /// The data directory that the settings' paths refer to.
     package var directory: String
-    /// Files that they name, by their place in it.
+    /// File contents, by path relative to `directory`.
     package var files: [String: Data]
 
     package init(directory: String, files: [String: Data]) {
@@ -26,7 +26,7 @@ package struct Parcel: Codable, Hashable, Sendable {
         }
     }
 
-    /// Writes the files to the same places of another data directory, for its owner only.
+    /// Writes the files to the same relative paths in another data directory, accessible only to its owner.
     func unpack(in directory: DataDirectory) throws {
         for (place, content) in files.sorted(by: { $0.key < $1.key }) {
             guard !place.split(separator: "/").contains("..") else {
@@ -40,12 +40,12 @@ package struct Parcel: Codable, Hashable, Sendable {
 }
 
 extension DataDirectory {
-    /// Where in the directory a path is; nil: elsewhere.
+    /// The path relative to this directory, or nil if it lies outside.
     func place(of file: String) -> String? {
         file.hasPrefix(path + "/") ? String(file.dropFirst(path.count + 1)) : nil
     }
 
-    /// The same place in this directory; a path that is not in the other one stays as it is.
+    /// Rebases a path from `other` onto this directory. A path outside `other` is unchanged.
     func relocate(_ file: String, from other: String) -> String {
         DataDirectory(path: other).place(of: file).map { "\(path)/\($0)" } ?? file
     }
@@ -57,9 +57,9 @@ extension RoleConfiguration {
         [keyring, tls.certificate, tls.key, tls.authority] + instances.flatMap { $0.engine.identity?.files ?? [] }
     }
 
-    /// The same settings for another data directory: all paths in the one that they were written for lead there.
+    /// The settings with all paths rebased from the `old` data directory onto the `new` one.
     ///
-    /// Directories that somebody has named for single nodes are the other machine's already.
+    /// User-specified node directories already refer to the target machine.
     package func relocated(from old: String, to new: DataDirectory) -> RoleConfiguration {
         func moved(_ path: String) -> String { new.relocate(path, from: old) }
         var settings = self

@@ -7,8 +7,8 @@ internal import Synchronization
 
 /// Keeps a process running on a host.
 ///
-/// Its settings are in a file here, as those of a process of this machine are. The host is told them, with the keys and certificates that
-/// they name, when it does not run the process, when any of them has changed, and when it has been away.
+/// Its settings are in a local file, like those of a local process. They are sent to the host, with the keys and
+/// certificates that they refer to, when the process is not running, when they change, and when the host reconnects.
 final class RemoteKeeper: RoleKeeper {
     /// What may change while the region is up.
     private struct Told: Equatable {
@@ -21,9 +21,9 @@ final class RemoteKeeper: RoleKeeper {
         var heldBy: String?
         var isStopping = false
         var isEnding = false
-        /// What the host has been told last.
+        /// What was last sent to the host.
         var told: Told?
-        /// Why it could not be told.
+        /// Why the last attempt to send failed.
         var trouble: String?
     }
 
@@ -37,7 +37,7 @@ final class RemoteKeeper: RoleKeeper {
     private let state = Mutex(State())
     private let ended = Latch()
 
-    /// - Parameter directory: has the settings
+    /// - Parameter directory: the data directory that holds the settings
     init(
         _ role: String, on host: RemoteMachine, settings directory: DataDirectory, logger: Logger,
         onExit: @escaping @Sendable () -> Void
@@ -76,7 +76,7 @@ final class RemoteKeeper: RoleKeeper {
         }
     }
 
-    /// Sees that the host does what is wanted of it.
+    /// Reconciles the host with the process's desired state.
     private func look() throws {
         guard let contact = host.contact else { return }
         let process = host.process(role)
@@ -125,7 +125,7 @@ final class RemoteKeeper: RoleKeeper {
     func stop(timeoutSeconds: Int) {
         state.withLock { $0.isStopping = true }
         host.news.signal()
-        // Or it would be run again.
+        // Wait for the keeper's thread, which would otherwise restart the process.
         _ = ended.wait(.seconds(timeoutSeconds))
         guard host.contact != nil else { return }
         attempt("end") {
@@ -134,10 +134,10 @@ final class RemoteKeeper: RoleKeeper {
         }
     }
 
-    /// For a process that has to be killed in the end.
+    /// Extra time in case the process has to be killed.
     private static let stopMarginSeconds = 10
 
-    /// A host that does not answer has lost its process, as far as the region can tell.
+    /// Only logs failures: the region treats the process of an unreachable host as lost.
     private func attempt(_ what: String, _ body: () throws -> Void) {
         do { try body() } catch {
             logger.warning(

@@ -7,16 +7,16 @@ internal import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// A machine where `borealis host` runs, as the supervisor knows it: by what the host says twice a second.
+/// The supervisor's view of a machine that runs `borealis host`, based on the reports that it sends twice a second.
 ///
-/// One that falls silent is a lost zone. What it runs goes on without us; when it answers again it is told what it has missed, which
-/// `contact` is known by.
+/// A silent host counts as a lost zone, although its processes keep running. When it reconnects, `contact` changes and
+/// the host is sent what it missed.
 final class RemoteMachine: Machine {
     private struct State {
         var report: HostReport?
-        /// How often it has been found.
+        /// How many times contact with the host has been established.
         var contacts = 0
-        /// Why nothing is known of it.
+        /// Why there is no report.
         var trouble: String?
     }
 
@@ -29,7 +29,7 @@ final class RemoteMachine: Machine {
     private let directory: DataDirectory
     private let logger: Logger
     private let state = Mutex(State())
-    /// Signalled when it has said something, and when it has fallen silent.
+    /// Signalled when the host reports and when contact is lost.
     let news = EventCount()
 
     private init(_ line: HostLine, _ directory: DataDirectory, logger: Logger) {
@@ -49,9 +49,9 @@ final class RemoteMachine: Machine {
         return Dictionary(uniqueKeysWithValues: machines)
     }
 
-    /// Listens to the host for as long as this process lives.
+    /// Watches the host for the life of this process.
     ///
-    /// - Parameter superseded: called once it says that another machine has the region
+    /// - Parameter superseded: called if the host reports that another machine has taken over the region
     func start(superseded: @escaping @Sendable (Superseded) -> Void) {
         Thread.detachNewThread { [self] in watch(superseded) }
     }
@@ -79,7 +79,7 @@ final class RemoteMachine: Machine {
             if isNew {
                 state.contacts += 1
             } else if report.number <= state.report?.number ?? .max {
-                // The answer to an order has overtaken it, or the host is lost again.
+                // The report is stale: the reply to an order overtook it, or the host is lost again.
                 return
             }
             state.report = report
@@ -99,20 +99,20 @@ final class RemoteMachine: Machine {
         news.signal()
     }
 
-    /// Another number each time the host has been away; nil while it is.
+    /// A number that changes each time the host reconnects. Nil while it is unreachable.
     var contact: Int? { state.withLock { $0.report == nil ? nil : $0.contacts } }
 
-    /// Why it is not known how the host is; nil: it answers.
+    /// Why the host's state is unknown. Nil if it is reachable.
     var trouble: String? { state.withLock { $0.report == nil ? $0.trouble ?? "it is looked for" : nil } }
 
-    /// What it has said last; nil while it does not answer.
+    /// The host's latest report. Nil while it is unreachable.
     var report: HostReport? { state.withLock { $0.report } }
 
     func process(_ role: String) -> HostReport.Process? { report?.processes.first { $0.role == role } }
 
-    /// Has the host do something. How it is then is known when this returns.
+    /// Runs an order on the host. On return, `report` reflects the result.
     ///
-    /// - Parameter files: what it needs for that
+    /// - Parameter files: the files that the order needs
     @discardableResult
     func perform(_ order: HostOrder, files: Parcel? = nil, timeoutSeconds: Int = 10) throws -> AdminReply {
         var request = AdminRequest(.host)
@@ -123,7 +123,7 @@ final class RemoteMachine: Machine {
         return reply
     }
 
-    /// Says one word after the other, for as long as there is another one and the host answers.
+    /// Sends heartbeats until `next` returns nil or the host stops answering.
     func tell(_ next: () -> SupervisorWord?) throws {
         try AdminClient(line).converse(timeoutSeconds: Self.silenceSeconds) {
             next().map { word in
@@ -136,7 +136,7 @@ final class RemoteMachine: Machine {
         }
     }
 
-    /// Brings copies of what the region is there, and what it takes besides to make that machine the region's own.
+    /// Sends the host copies of the region's state, and the other files that it needs to become the supervisor.
     func keep(_ copies: [String: Data]) throws {
         let others = [directory.keyring, "\(directory.tls)/authority.key"] + directory.controlFiles
         var parcel = try Parcel(others.filter { access($0, F_OK) == 0 }, in: directory)
@@ -162,7 +162,7 @@ final class RemoteMachine: Machine {
         return report.instances[instance.id] == instance.volume
     }
 
-    /// On a host that is lost it waits until that is back: see `Supervisor.tidy`.
+    /// On a lost host, removal is deferred until the host is back: see `Supervisor.tidy`.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
         try? FileManager.default.removeItem(atPath: directory.configuration("instance-\(id)"))
         if contact != nil { try perform(.removeInstance(id), timeoutSeconds: Self.removalSeconds) }

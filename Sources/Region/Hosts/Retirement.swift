@@ -5,11 +5,11 @@ internal import Glibc
 internal import Logging
 internal import Synchronization
 
-/// Making a machine that has had the region one of its hosts, because another one has taken it over.
+/// Demotes a supervisor's machine to a host after another machine has taken over the region.
 ///
-/// Its zone's storage nodes go on with what they have. What it knew of the region is set aside: the new supervisor knows better.
+/// Its zone's storage nodes keep their data. Its metadata is set aside, because the new supervisor's is authoritative.
 enum Retirement {
-    /// Repeatable; the caller holds the directory's lock.
+    /// Idempotent. The caller holds the directory's lock.
     static func run(in directory: DataDirectory, for term: Term?, logger: Logger) throws {
         do {
             let metadata = try MetadataStore(path: directory.metadata)
@@ -32,9 +32,9 @@ enum Retirement {
         }
     }
 
-    /// Asks the region's hosts whether another machine has it by now.
+    /// Asks the hosts whether another machine has taken over the region.
     ///
-    /// - Throws: `Superseded` if one of them says so; whoever does not answer, does not
+    /// - Throws: `Superseded` if any host says so. Unreachable hosts are ignored.
     static func check(_ directory: DataDirectory) throws {
         let metadata = try MetadataStore(path: directory.metadata)
         let hosts = try metadata.hosts().filter { $0.address != nil }

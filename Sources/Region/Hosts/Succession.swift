@@ -1,30 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Whose orders a host follows, to whom it gives its word, and when it tries to become the region's supervisor itself. A value without a
-/// clock, a file or a network.
+/// Decides which supervisor a host follows, which candidate it votes for (gives its *word* to), and when it tries to
+/// become the supervisor itself. Uses no clock, file or network.
 ///
-/// - *One supervisor a term.* A host follows one holder of a term's number, and never an older term. A new supervisor needs most zones to
-///   follow its term, its own included. Two such majorities have a zone in common, so one number has one supervisor, and most zones refuse
-///   whoever had the region before.
-/// - *An attempt in vain changes nothing* for the host that makes it: it follows its own term last. So one that is cut off from the
-///   supervisor alone leaves it where it is.
-/// - *Nobody takes the region from a supervisor that lives*: a host that has heard it lately gives nobody its word.
-/// - *One tries after the other*, in the order that the supervisor has told them. If two try at once all the same, one wins or none, and
-///   the order tells them apart the next time.
+/// - *One supervisor per term.* A host follows only one holder of a term number, and never an older term. A new
+///   supervisor needs a majority of zones, counting its own. Any two majorities share a zone, so each number has one
+///   supervisor, and a majority refuses the previous supervisor.
+/// - *A failed attempt changes nothing* for the candidate, which adopts its own term last. A host that is cut off only
+///   from the supervisor therefore does not depose it.
+/// - *A live supervisor is never replaced.* A host that has heard from it recently grants no vote.
+/// - *Candidates take turns*, in the order set by the supervisor. If two still try at once, at most one wins, and the
+///   order separates their next attempts.
 package struct Succession: Sendable {
-    /// A supervisor that has said nothing for so long may be replaced. It speaks at least once a second.
+    /// A supervisor that has been silent for this long may be replaced. It sends a heartbeat at least once a second.
     package static let presenceMilliseconds = 5000
-    /// Between the attempts of two hosts.
+    /// The delay between the attempts of successive hosts.
     package static let turnMilliseconds = 5000
-    /// What a host allows on top after its own start, as after a power failure, and to a supervisor that has just been chosen.
+    /// Extra waiting time after the host's own start, as after a power failure, and after it votes for a new
+    /// supervisor.
     package static let graceMilliseconds = 30_000
 
-    /// What a machine shows that wants to have the region.
+    /// A candidate's request for a vote.
     package struct Claim: Codable, Sendable {
         package var term: Term
-        /// Its newest copy of the metadata.
+        /// The version of the candidate's newest metadata copy.
         package var knowledge: Knowledge
-        /// Whether somebody wants it so, who knows that the region was shut down.
+        /// Whether an operator ordered the takeover, which is then allowed even if the region was shut down.
         package var isOrdered: Bool
 
         package init(_ term: Term, knowledge: Knowledge, isOrdered: Bool) {
@@ -41,16 +42,16 @@ package struct Succession: Sendable {
     }
 
     private let zone: String
-    /// Of this machine, as the holder of its terms.
+    /// This machine's address, which identifies it as the holder of a term.
     private let address: String
-    /// What the supervisor has said last.
+    /// The supervisor's last heartbeat.
     package var word: SupervisorWord
-    /// The newest that it follows. Whoever is answered counts on it, so it has to be on disk before.
+    /// The newest term that this host follows. Peers rely on it, so it must be on disk before the host replies.
     package private(set) var term: Term?
-    /// The highest number that it knows of, also where it follows nobody in that.
+    /// The highest term number seen, including terms that this host does not follow.
     private var highest: Int
     private var sinceHeard = 0
-    /// For how long it has been waiting for a supervisor.
+    /// How long this host has been waiting for a supervisor.
     private var waited = -Self.graceMilliseconds
 
     package init(zone: String, address: String, term: Term?, word: SupervisorWord = SupervisorWord()) {
@@ -61,7 +62,7 @@ package struct Succession: Sendable {
         highest = term?.number ?? 0
     }
 
-    /// Somebody gives orders in a term.
+    /// Records an order from the supervisor of `term`.
     package mutating func hear(_ term: Term) throws(Superseded) {
         try follow(term)
         (sinceHeard, waited) = (0, 0)
@@ -73,10 +74,10 @@ package struct Succession: Sendable {
         highest = max(highest, new.number)
     }
 
-    /// Gives somebody this host's word, or says why not. Repeatable.
+    /// Grants this host's vote, or throws the reason for refusing. Idempotent.
     ///
-    /// - Parameter own: the newest copy of the metadata here
-    /// - Throws: a `Refusal`, or `Superseded` if it follows somebody else in that term or a newer one
+    /// - Parameter own: the version of the newest local metadata copy
+    /// - Throws: a `Refusal`, or `Superseded` if the host follows another holder in that term or a newer one
     package mutating func grant(_ claim: Claim, knowing own: Knowledge) throws {
         if claim.term == term { return }
         guard sinceHeard >= Self.presenceMilliseconds else { throw Refusal.supervisorIsHeard }
@@ -86,35 +87,35 @@ package struct Succession: Sendable {
         waited = -Self.graceMilliseconds
     }
 
-    /// Time has passed in which this host could have heard a supervisor.
+    /// Advances the time during which this host could have heard from a supervisor.
     ///
-    /// - Returns: the term to ask the other hosts' words for, if it is time for that
+    /// - Returns: the term to request votes for, if an attempt is due
     package mutating func pass(milliseconds: Int) -> Term? {
         sinceHeard += milliseconds
         waited += milliseconds
         guard !word.isLast, word.patienceSeconds > 0, let turn = word.successors.firstIndex(of: zone),
             waited >= word.patienceSeconds * 1000 + turn * Self.turnMilliseconds
         else { return nil }
-        // The others have their turns in between.
+        // Leave time for the other hosts' turns before the next attempt.
         waited -= RegionDefaults.zones.count * Self.turnMilliseconds
         return nextTerm
     }
 
-    /// The one that this machine would begin.
+    /// The term that this machine would claim.
     package var nextTerm: Term { Term(number: highest + 1, holder: address) }
 
-    /// Somebody follows a term that this host may not know.
+    /// Records a term that another machine follows.
     package mutating func learn(of other: Term) { highest = max(highest, other.number) }
 
-    /// - Parameter words: how many other zones follow the term
-    /// - Returns: whether this machine has the region. If so, that has to be on disk before anybody hears of it.
+    /// - Parameter words: how many other zones voted for the term
+    /// - Returns: whether this machine won. If so, the term must be on disk before it is announced.
     package mutating func conclude(_ attempt: Term, words: Int) -> Bool {
         guard Self.isEnough(words) else { return false }
-        // Another one may have had this host's word meanwhile.
+        // This host may have voted for another candidate meanwhile.
         return (try? follow(attempt)) != nil
     }
 
-    /// Whether a machine has most zones, its own included.
+    /// Whether the votes, plus the machine's own zone, form a majority of zones.
     package static func isEnough(_ words: Int) -> Bool { 2 * (1 + words) > RegionDefaults.zones.count }
 }
 

@@ -6,15 +6,16 @@ internal import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// Making a host's machine that of the region, because the region's own is lost.
+/// Promotes a host to supervisor after the supervisor's machine is lost.
 ///
-/// A host has all that this takes: a copy of what the region is, the key ring, the authority's key. What must not be is two supervisors:
-/// `Succession` has the rules. Most zones are also what storage takes: without them there is nothing to take over.
+/// A host has everything needed: a copy of the region's state, the key ring and the authority's key. The rules in
+/// `Succession` prevent two supervisors. Storage needs a majority of zones too, so without one there is nothing to take
+/// over.
 struct TakeOver: Sendable {
     private static let claimSeconds = 5
     private static let pauseMicroseconds: UInt32 = 250_000
 
-    /// A term that this machine has begun, with the word of most zones.
+    /// A term that this machine has won with a majority of zones.
     struct Victory: Sendable {
         var attempt: TakeOver
         var term: Term
@@ -22,11 +23,11 @@ struct TakeOver: Sendable {
         func complete(logger: Logger) throws { try attempt.complete(term, logger: logger) }
     }
 
-    /// The words that other machines have given, and why the rest has not.
+    /// The votes granted by other machines, and the reasons for the refusals.
     struct Answer {
         var words = 0
         var refusals: [String] = []
-        /// Terms that somebody follows instead.
+        /// Terms that other machines follow instead.
         var others: [Term] = []
     }
 
@@ -34,10 +35,10 @@ struct TakeOver: Sendable {
     private let invitation: Invitation
     private let copies: MetadataCopies
     private let knowledge: Knowledge
-    /// All zones but this machine's own, with the one whose machine has had the region.
+    /// All zones except this machine's, including that of the former supervisor.
     private let others: [HostRecord]
 
-    /// - Throws: if this host cannot have the region, whatever others say
+    /// - Throws: if this host cannot become the supervisor, regardless of votes
     init(in directory: DataDirectory, logger: Logger) throws {
         self.directory = directory
         invitation = try Invitation.load(directory.ownInvitation)
@@ -55,7 +56,7 @@ struct TakeOver: Sendable {
         }
     }
 
-    /// Asks the other machines for their word, all at once.
+    /// Requests the other machines' votes in parallel.
     func claim(_ term: Term, isOrdered: Bool) throws -> Answer {
         let context = try HostLine.context(LocalAuthority(directory: directory.tls))
         let claim = Succession.Claim(term, knowledge: knowledge, isOrdered: isOrdered)
@@ -77,7 +78,7 @@ struct TakeOver: Sendable {
         return answer.withLock { $0 }
     }
 
-    /// Puts what the region is in its place. Repeatable; once it is done, the directory is the region's and no host's.
+    /// Installs the copy of the region's state, which turns the host's directory into a supervisor's. Idempotent.
     ///
     /// The former supervisor's machine is expected to come back as a host: see `Retirement`.
     func complete(_ term: Term, logger: Logger) throws {
@@ -94,13 +95,14 @@ struct TakeOver: Sendable {
         logger.notice("the region is taken over", metadata: ["term": "\(term.number)"])
     }
 
-    /// The same on somebody's order, where no host runs. Repeatable, until the directory has a region.
+    /// Takes over on an operator's order, with no host agent running. Can be retried until the directory holds a
+    /// region.
     static func run(in directory: DataDirectory, logger: Logger) throws {
         let attempt = try TakeOver(in: directory, logger: logger)
         let allegiance = Allegiance(directory)
         let (zone, address) = (attempt.invitation.zone, "\(attempt.invitation.address)")
         var succession = Succession(zone: zone, address: address, term: allegiance.term)
-        // A machine that has just gone may have been heard until a moment ago.
+        // Hosts refuse to vote for a few seconds after they last heard from the supervisor.
         let end = ContinuousClock.now + .milliseconds(Succession.presenceMilliseconds + 2000)
         while true {
             let term = succession.nextTerm

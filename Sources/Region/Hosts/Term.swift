@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Which supervisor has the region: another number each time another machine takes it over.
+/// Identifies the region's supervisor. The number rises each time another machine takes over.
 package struct Term: Codable, Hashable, Sendable {
-    /// From 1.
+    /// Starts at 1.
     package var number: Int
     /// The address of the machine that began it.
     package var holder: String
@@ -13,15 +13,14 @@ package struct Term: Codable, Hashable, Sendable {
     }
 }
 
-/// What a supervisor is told whose region another machine has.
+/// Tells a supervisor that another machine has taken over its region.
 package struct Superseded: Error, CustomStringConvertible {
     package var term: Term
 
     package var description: String { "\(term.holder) has taken the region over" }
 }
 
-/// How much a machine knows of the region: of two copies of the metadata the newer one is that of the newer term, and then that with the
-/// higher revision.
+/// The version of a metadata copy, ordered by term and then by revision.
 package struct Knowledge: Codable, Hashable, Comparable, Sendable {
     package var term: Int
     package var revision: Int
@@ -38,7 +37,7 @@ package struct Knowledge: Codable, Hashable, Comparable, Sendable {
     }
 }
 
-/// The term that a host follows, in a file: what it has promised holds after its restart as well.
+/// Persists the term that a host follows, so that its vote survives a restart.
 struct Allegiance {
     private let file: String
 

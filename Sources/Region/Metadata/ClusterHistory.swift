@@ -3,15 +3,15 @@
 package import Backup
 package import VolumeModel
 
-/// A stretch of a cluster's life in which it had one volume.
+/// A period during which a cluster used one volume.
 ///
-/// A cluster that goes back gets another volume, which begins with what an older one was. What it was at a moment is
-/// therefore what the volume was that it had then. Times are microseconds since 1970.
+/// A backtrack gives a cluster a new volume that starts from an older one's content. The cluster's state at a given
+/// time is therefore in the volume that it used then. Times are microseconds since 1970.
 package struct VolumeSpan: Sendable, Equatable {
     package var volume: VolumeID
-    /// From when on clients were let in. Before, the volume was being filled, or its engine recovered.
+    /// When clients were first admitted. Before that, the volume was being filled or the engine was recovering.
     package var since: UInt64
-    /// When its engine had stopped; nil: the cluster has it now.
+    /// When the engine stopped. Nil for the cluster's current volume.
     package var until: UInt64?
 
     package init(volume: VolumeID, since: UInt64, until: UInt64?) {
@@ -23,14 +23,14 @@ package struct VolumeSpan: Sendable, Equatable {
     func contains(_ moment: UInt64) -> Bool { since <= moment && moment <= until ?? .max }
 }
 
-/// That a cluster went back to an earlier moment.
+/// The record of one backtrack.
 package struct BacktrackRecord: Sendable, Equatable {
-    /// Whoever asks twice with the same one gets it once.
+    /// The request's idempotency key.
     package var id: String
     package var cluster: String
-    /// What it had until then. The storage nodes keep it for a while: it can go back there, too.
+    /// The previous volume. Storage nodes keep it for a while, so that the cluster can backtrack into it too.
     package var former: VolumeSpan
-    /// The moment that it went back to.
+    /// The target time.
     package var moment: UInt64
 
     package init(id: String, cluster: String, former: VolumeSpan, moment: UInt64) {
@@ -41,17 +41,17 @@ package struct BacktrackRecord: Sendable, Equatable {
     }
 }
 
-/// A volume that takes the place of a cluster's.
+/// The replacement of a cluster's volume.
 package struct VolumeExchange: Sendable {
     package var cluster: ClusterRecord
     package var volume: VolumeRecord
-    /// What it is to be filled with; nil: it has its data.
+    /// The backup to fill the new volume from. Nil if it already has its data.
     package var origin: RestoreOrder?
-    /// Where its own log begins, if it has its data.
+    /// Where the new volume's own log begins, if it already has its data.
     package var start = LSN.zero
     package var id: String
     package var moment: UInt64
-    /// Since when the cluster could go back until now, if that is known.
+    /// The cluster's earliest backtrack time before the exchange, if known.
     package var earliest: UInt64?
 
     package init(cluster: ClusterRecord, volume: VolumeRecord, origin: RestoreOrder?, id: String, moment: UInt64) {

@@ -12,7 +12,7 @@ extension DatabaseQueue {
         return try DatabaseQueue(path: path, configuration: configuration)
     }
 
-    /// Writes a copy of everything, durably, in the place of an older one.
+    /// Durably copies the whole database to `path`, replacing any older copy.
     func copy(to path: String) throws {
         let new = path + ".new"
         unlink(new)

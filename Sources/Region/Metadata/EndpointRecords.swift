@@ -3,13 +3,13 @@
 package import Endpoints
 internal import GRDB
 
-/// An endpoint as the metadata store knows it: where it listens is chosen once and stays.
+/// An endpoint's metadata record. Its address is chosen once and never changes.
 package struct EndpointRecord: Sendable, Equatable {
     package var id: String
     package var cluster: String
     package var kind: EndpointTopology.Kind
     package var host: String
-    /// Instances that it has; nil is all but `excluded`.
+    /// The member instances. Nil means all except `excluded`.
     package var members: [String]?
     package var excluded: [String] = []
 }
@@ -20,10 +20,10 @@ extension EndpointRecord {
 
     static func id(_ kind: EndpointTopology.Kind, of cluster: String) -> String { "\(kind.rawValue):\(cluster)" }
     static func id(custom name: String) -> String { "custom:\(name)" }
-    /// A cluster's endpoint at the address of one of the region's machines, of which there is no record either.
+    /// The id of a cluster's endpoint at a machine's address. Such endpoints have no record.
     static func id(machineOfZone zone: String, of cluster: String) -> String { "machine-\(zone):\(cluster)" }
-    /// An instance's own address, of which there is no record: its engine listens there, and while it is paused the
-    /// endpoints' process.
+    /// The id of an instance's own address, which has no record. The engine listens there, or the endpoint process
+    /// while the cluster is paused.
     static func id(instance name: String) -> String { "instance:\(name)" }
 }
 

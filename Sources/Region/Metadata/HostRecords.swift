@@ -2,11 +2,11 @@
 
 internal import GRDB
 
-/// A zone that is on another machine than the supervisor.
+/// A zone that is not on the supervisor's machine.
 package struct HostRecord: Sendable, Equatable, CustomStringConvertible {
-    /// Its letter.
+    /// The zone's letter.
     package var zone: String
-    /// Nil: that machine is lost, and no other has taken its place.
+    /// Nil if the zone's machine is lost and has not been replaced.
     package var address: MachineAddress?
 
     package init(zone: String, address: MachineAddress?) {
@@ -43,7 +43,7 @@ extension MetadataStore {
         }
     }
 
-    /// Puts these in the place of those that are known: all of them, or nothing.
+    /// Atomically replaces all host records.
     package func replace(hosts: [HostRecord]) throws {
         try database.write { db in
             try db.execute(sql: "DELETE FROM host")

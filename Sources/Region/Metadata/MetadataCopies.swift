@@ -10,29 +10,30 @@ internal import Synchronization
 
 /// Copies of the metadata beside the storage nodes, so that losing `metadata.sqlite` loses nothing.
 ///
-/// Each storage process's directory holds one, on whichever machine; all are written anew whenever a process is told something new.
-/// They hold what the metadata holds: data keys and passwords are sealed, so the key ring is needed as well, and is in no copy.
-/// The map of protection groups needs neither: group 0's segments have it, and every attach reads it there.
+/// Each storage process's directory, local or remote, holds a copy. All are rewritten whenever a process's settings
+/// change. As in the original, data keys and passwords are sealed, so a restore also needs the key ring, which no copy
+/// includes. The map of protection groups depends on neither: every attach reads it from group 0's segments.
 ///
-/// Where there are several machines, a copy of the control plane's state is beside each, for whichever takes the region over. It is made
-/// first: a cluster that it lacks is in the metadata, from which the control plane adopts it.
+/// In a multi-machine region, each copy comes with a copy of the control plane's state, for the machine that takes
+/// over. That state is copied first, so any cluster that it lacks is in the metadata, from which the control plane
+/// adopts it.
 package final class MetadataCopies: Sendable {
     private static let name = "metadata.sqlite"
     private static let controlName = "control.sqlite"
     private static let revision = "revision"
-    /// Between two attempts at a copy that cannot be written, while nothing changes.
+    /// The longest delay between retries of a failed copy while nothing changes.
     private static let longestPause: Duration = .seconds(300)
 
     private let directory: DataDirectory
     private let logger: Logger
-    /// The storage processes whose copy a thread is writing, and whether there has been a change since it took the metadata.
+    /// The storage processes whose copy is being written, each with whether the metadata has changed since it was read.
     private let changed = Mutex<[String: Bool]>([:])
     /// Signalled with each change.
     private let news = EventCount()
-    /// What brings a copy to another machine, by storage process.
+    /// The callbacks that send a copy to another machine, by storage process.
     private let carriers = Mutex<[String: Carrier]>([:])
 
-    /// Takes files by their place in a data directory.
+    /// Receives file contents, keyed by path relative to the data directory.
     typealias Carrier = @Sendable ([String: Data]) throws -> Void
 
     package init(directory: DataDirectory, logger: Logger) {
@@ -40,7 +41,7 @@ package final class MetadataCopies: Sendable {
         self.logger = logger
     }
 
-    /// Has the copy of a storage process on another machine brought there.
+    /// Registers the callback that delivers a remote storage process's copy.
     func carry(to role: String, _ carrier: @escaping Carrier) { carriers.withLock { $0[role] = carrier } }
 
     /// How many other machines have the newest copy.
@@ -49,10 +50,10 @@ package final class MetadataCopies: Sendable {
         return changed.withLock { changed in roles.count { changed[$0] == nil } }
     }
 
-    /// Has copies that could not be written tried again now.
+    /// Retries failed copies now.
     func retry() { news.signal() }
 
-    /// Has a copy written for every storage process, each by a thread of its own: a disk that hangs keeps nobody else.
+    /// Starts writing a copy for every storage process, each on its own thread, so that a hung disk blocks no other.
     package func save(_ metadata: MetadataStore) throws {
         try metadata.set(Self.revision, to: "\(try Self.number(of: metadata) + 1)")
         for role in storageRoles() + carriers.withLock({ Array($0.keys) }) {
@@ -62,8 +63,8 @@ package final class MetadataCopies: Sendable {
         news.signal()
     }
 
-    /// Returns once the copy is the newest. One that cannot be written, as on a full disk, stays as it is and is tried again: with
-    /// the next change, and in between ever more seldom.
+    /// Returns once the copy is up to date. If a write fails, as on a full disk, the old copy stays, and the write is
+    /// retried on the next change and otherwise with backoff.
     private func writeChanges(of metadata: MetadataStore, for role: String) {
         var backoff = Backoff(longest: Self.longestPause)
         var trouble: String?
@@ -91,7 +92,7 @@ package final class MetadataCopies: Sendable {
         }
     }
 
-    /// SQLite copies to the metadata's own disk: everybody else waits for it meanwhile.
+    /// SQLite first copies to the metadata's own disk, because all other access to the database blocks meanwhile.
     private func write(_ metadata: MetadataStore, for role: String) throws {
         let copy = "\(directory.run)/\(role).sqlite"
         defer { unlink(copy) }
@@ -108,7 +109,7 @@ package final class MetadataCopies: Sendable {
         for (place, content) in files { try PrivateFile.write(content, to: "\(directory.path)/\(place)") }
     }
 
-    /// The newest copy on this machine, and which it is.
+    /// The path and version of the newest copy on this machine.
     func newest() -> (path: String, knowledge: Knowledge)? {
         let copies = storageRoles().compactMap { role -> (path: String, knowledge: Knowledge)? in
             let path = "\(directory.path)/\(Self.place(of: role))"
@@ -120,11 +121,11 @@ package final class MetadataCopies: Sendable {
         return copies.max { $0.knowledge < $1.knowledge }
     }
 
-    /// Puts the newest copy in the place of metadata that are gone.
+    /// Restores missing metadata from the newest copy.
     ///
-    /// - Parameter hasControlState: whether the control plane's state is to be that of the copy, too
-    /// - Returns: where it was found; nil if there was never anything here
-    /// - Throws: if storage nodes have data but no copy can be read: a new region must not be made over them
+    /// - Parameter hasControlState: whether to restore the control plane's state too
+    /// - Returns: the copy's path, or nil if the directory was never used
+    /// - Throws: if storage nodes have data but no copy is readable: a new region must not be created over them
     func restore(hasControlState: Bool = false) throws -> String? {
         if let best = newest() {
             let control = "\((best.path as NSString).deletingLastPathComponent)/\(Self.controlName)"
@@ -142,15 +143,15 @@ package final class MetadataCopies: Sendable {
     }
 
     private static func put(_ copy: DatabaseQueue, in path: String) throws {
-        // The write-ahead files of the lost database would be taken for the copy's.
+        // The lost database's journal files would be mistaken for the copy's.
         for suffix in ["-wal", "-shm", "-journal"] { unlink(path + suffix) }
         try copy.copy(to: path)
     }
 
-    /// In a data directory.
+    /// A copy's path relative to the data directory.
     private static func place(of role: String, _ name: String = name) -> String { "storage/\(role)/\(name)" }
 
-    /// Those that have a directory here. Nothing in it is looked at.
+    /// The storage processes that have a directory here. Does not access the directories' content.
     private func storageRoles() -> [String] { (try? listDirectory("\(directory.path)/storage")) ?? [] }
 
     private static func number(of metadata: MetadataStore) throws -> Int {

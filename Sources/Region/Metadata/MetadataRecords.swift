@@ -12,7 +12,7 @@ package struct ClusterRecord: Sendable {
     package enum State: String, Sendable {
         /// Not yet, or not completely.
         case creating
-        /// It is a clone, and has its source's data. Its engine has yet to take them over.
+        /// A clone that has its source's data, which its engine has yet to take over.
         case cloned
         case available
     }
@@ -25,37 +25,38 @@ package struct ClusterRecord: Sendable {
     package var superuser: String
     /// Sealed under the key provider, bound to the cluster's id.
     package var password: WrappedKey
-    /// Whether the control plane asked for it; `borealis up` runs those of its own that it is told to.
+    /// Whether the control plane created the cluster. `borealis up` runs its own clusters only as its options say.
     package var isManaged = false
-    /// The instance that is the writer, by what was decided last; nil: the first one that there will be.
+    /// The most recently chosen writer. If nil, the next instance to be added becomes the writer.
     package var writer: String?
     package var failover: FailoverRecord?
-    /// What its volume is filled with while it is being created; nil: a new database.
+    /// The backup that fills the volume during creation. Nil for a new database.
     package var origin: RestoreOrder?
-    /// For how many days its backups are kept; 0: there are none.
+    /// Backup retention in days; 0 disables backups.
     package var backupDays = 0
-    /// The clients that its endpoints let in; nil: everybody.
+    /// The client addresses that the endpoints admit. Nil admits all.
     package var allowed: [AddressRange]?
-    /// Who logs in with IAM tokens, sealed; nil: nobody.
+    /// The sealed settings for IAM token logins. Nil if disabled.
     package var logins: WrappedKey?
-    /// For how long nobody has used it when it is paused; 0: it never is.
+    /// The idle time after which the cluster pauses; 0 means never.
     package var pauseSeconds = 0
-    /// Whether its instances are not to run until somebody comes.
+    /// Whether the instances stay stopped until a client connects.
     package var isPaused = false
-    /// When it got its state; microseconds since 1970. Of one that is available: since when it has what it had then.
+    /// When `state` was set, in microseconds since 1970. For an available cluster, the start of its current volume
+    /// span.
     package var since: UInt64 = 0
-    /// Where its volume's own log begins: what is before is that of the volume that it was made of.
+    /// Where the volume's own log begins. Earlier LSNs belong to the volume that it was cloned from.
     package var start: UInt64 = 0
-    /// For how long it is to be able to go back to every moment; 0: nobody has said.
+    /// The backtrack window; 0 if unspecified.
     package var backtrackSeconds = 0
-    /// What it is in a global cluster, sealed (`RegionSetup.globalPart`); nil: it never was in one.
+    /// The cluster's sealed role in a global cluster (`RegionSetup.globalPart`). Nil if it was never a member.
     package var global: WrappedKey?
-    /// The number of the account that its engines run under, on whichever machine: `EngineAccounts`.
+    /// The number of the account that the cluster's engines run under, on any machine: see `EngineAccounts`.
     package var account = Int32.random(in: EngineAccounts.numbers)
 }
 
 extension ClusterRecord {
-    /// One that has yet to be filled.
+    /// A cluster whose volume has yet to be filled.
     package init(
         id: String, engine: EngineKind, volume: VolumeID, host: String, port: Int, superuser: String,
         password: WrappedKey
@@ -66,8 +67,8 @@ extension ClusterRecord {
     }
 }
 
-/// The newest change of a cluster's writer. It is stored together with the new writer's name, in one transaction: what is
-/// stored is what has to happen, and repeating it is harmless.
+/// A cluster's latest failover. It is stored in the same transaction as the new writer's name. The record states the
+/// intent, and carrying it out is idempotent.
 package struct FailoverRecord: Codable, Sendable, Equatable {
     package var number: Int
     package var from: String
@@ -96,14 +97,14 @@ package struct VolumeRecord: Sendable {
 package struct InstanceRecord: Sendable, Equatable {
     package var id: String
     package var cluster: String
-    /// What the control plane wants of it.
+    /// The desired state, as set by the control plane.
     package var isRunning = true
     package var generation = 0
-    /// Of its engine; they outrank those of the cluster.
+    /// Engine settings, which override the cluster's.
     package var settings: [String: String] = [:]
-    /// A loopback address of its own; in a region of several machines that of its machine.
+    /// The instance's own loopback address, or its machine's address in a multi-machine region.
     package var host = ""
-    /// Where its engine listens there; nil: on the cluster's port.
+    /// The engine's port on `host`. Nil means the cluster's port.
     package var port: Int?
     /// The letter of its availability zone.
     package var zone = ""
@@ -112,11 +113,11 @@ package struct InstanceRecord: Sendable, Equatable {
     package var memoryBytes = 0
     /// A DB instance class, such as `db.r6g.large`; empty: none was asked for.
     package var instanceClass = ""
-    /// From 1; no other instance of the cluster has it.
+    /// Starts at 1 and is unique within the cluster.
     package var number = 1
 
-    /// Whether an instance can have this name. Its directory, its process and its certificate have it too, and AWS's
-    /// clients ask for it in lower case.
+    /// Whether this is a valid instance name. It also names the instance's directory, process and certificate, and AWS
+    /// clients look it up in lower case.
     package static func isName(_ text: String) -> Bool { text.wholeMatch(of: /[a-z][a-z0-9-]{0,62}/) != nil }
 }
 
@@ -127,7 +128,7 @@ package struct NodeRecord: Sendable {
     package var host: String
     package var port: Int
     package var state = State.member
-    /// The node whose place it is to take, while it is joining; or had begun to take, while it is replaced itself.
+    /// The node that this one is replacing while it joins, or had begun to replace before being replaced itself.
     package var replaces: NodeID?
     /// Where its segments are; nil: in its process's directory.
     package var directory: String?
@@ -156,15 +157,15 @@ package struct NodeRecord: Sendable {
         self.directory = directory
     }
 
-    /// Whether its segments are at that path of its machine.
+    /// Whether the node's segments are at this path on its machine.
     func has(_ path: String) -> Bool { directory.map { $0 == path } ?? path.hasSuffix("/\(role)/\(id)") }
 }
 
 extension [NodeRecord] {
-    /// Those that leave at the end of the replacement that is under way.
+    /// The nodes that leave when the current replacement completes.
     package var replaced: [NodeID] { compactMap(\.replaces) }
 
-    /// The six nodes that a new volume is put on, sorted: one that is being replaced has given way already.
+    /// The six nodes for a new volume, sorted. Excludes nodes that are being replaced.
     package var placement: [NodeID] {
         filter { [.member, .joining].contains($0.state) && !replaced.contains($0.id) }.map(\.id).sorted()
     }

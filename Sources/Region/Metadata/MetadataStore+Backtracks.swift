@@ -5,7 +5,7 @@ internal import GRDB
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Which volumes clusters had before they went back. Times are microseconds since 1970.
+/// The volumes that clusters used before backtracks. Times are microseconds since 1970.
 extension MetadataStore {
     static let backtrackSchema = """
         CREATE TABLE backtrack (
@@ -16,12 +16,12 @@ extension MetadataStore {
         ALTER TABLE cluster ADD COLUMN backtrackSeconds INTEGER NOT NULL DEFAULT 0;
         UPDATE cluster SET since = CAST(strftime('%s', 'now') AS INTEGER) * 1000000;
         """
-    /// How long the storage nodes keep what a cluster had before it went back, at least.
+    /// The minimum time for which storage nodes keep a cluster's pre-backtrack volume.
     private static let keptSeconds = 86_400
-    /// Backups are kept for 35 days, and for as long it has to be known of which volume they are.
+    /// Backups are kept for 35 days, and the volume history that identifies them must last as long.
     private static let knownSeconds = 36 * 86_400
 
-    /// - Parameter seconds: for how long it can go back to every moment, if backups are needed for that
+    /// - Parameter seconds: the backtrack window, which backups cover where necessary
     package func setBacktrack(seconds: Int, cluster: String) throws {
         try database.write {
             try $0.execute(
@@ -29,7 +29,7 @@ extension MetadataStore {
         }
     }
 
-    /// How a cluster went back, the first time first.
+    /// A cluster's backtracks, oldest first.
     package func backtracks(of cluster: String) throws -> [BacktrackRecord] {
         try database.read { db in
             let rows = try Row.fetchAll(
@@ -44,14 +44,14 @@ extension MetadataStore {
         }
     }
 
-    /// The volumes that a cluster has had, the one that it has now last.
+    /// The volumes that a cluster has used, ending with the current one.
     package func history(of cluster: ClusterRecord) throws -> [VolumeSpan] {
         let former = try backtracks(of: cluster.id).map(\.former)
         guard cluster.state == .available else { return former }
         return former + [VolumeSpan(volume: cluster.volume, since: cluster.since, until: nil)]
     }
 
-    /// What clusters had before they went back, as far as the storage nodes still keep it.
+    /// The pre-backtrack volumes that storage nodes still keep.
     func backtrackedVolumes() throws -> [VolumeID] {
         try database.read { db in
             try String.fetchAll(
@@ -60,7 +60,7 @@ extension MetadataStore {
         }
     }
 
-    /// Since when a cluster could go back when it did so the last time, if what it had then is still kept.
+    /// A cluster's earliest backtrack time as of its last backtrack, if the volume from then is still kept.
     func earliestKept(of cluster: ClusterRecord) throws -> UInt64? {
         try database.read { db in
             let found = try Int64.fetchOne(
@@ -73,10 +73,10 @@ extension MetadataStore {
         }
     }
 
-    /// Gives a cluster that is paused another volume, and has it start on that. The one that it had is kept for a while,
-    /// and so are its backups; one that was not filled yet is removed.
+    /// Gives a paused cluster a new volume and unpauses it. The old volume and its backups are kept for a while, unless
+    /// it was never filled, in which case it is removed.
     ///
-    /// - Returns: false if it has another volume by now, or is not paused any more
+    /// - Returns: false if the cluster's volume has changed or it is no longer paused
     package func exchange(_ exchange: VolumeExchange) throws -> Bool {
         let (id, old) = (exchange.cluster.id, exchange.cluster)
         return try database.write { db in
@@ -110,7 +110,7 @@ extension MetadataStore {
         }
     }
 
-    /// Has the storage nodes let go of what clusters had before they went back, when its time is over.
+    /// Marks pre-backtrack volumes for removal once their retention has expired.
     package func expireFormerVolumes(now: Date = Date()) throws {
         func moment(_ seconds: Int) -> Int64 { Int64(now.addingTimeInterval(-Double(seconds)).microseconds) }
         try database.write { db in
@@ -124,7 +124,7 @@ extension MetadataStore {
         }
     }
 
-    /// In the transaction that forgets the cluster: what it had before it went back goes as well.
+    /// Removes a cluster's pre-backtrack volumes. Runs in the transaction that deletes the cluster.
     static func removeBacktracks(of cluster: String, keepingBackups days: Int, _ db: Database) throws {
         let former = "(SELECT volume FROM backtrack WHERE cluster = ?)"
         try db.execute(sql: "UPDATE volume SET isRemoved = 1 WHERE id IN \(former)", arguments: [cluster])
@@ -136,6 +136,6 @@ extension MetadataStore {
 }
 
 extension ClusterRecord {
-    /// For how many days its backups are needed: to restore it, or to take it back.
+    /// How many days of backups the cluster needs for restores and backtracks.
     package var backupDaysKept: Int { backupDays == 0 ? 0 : max(backupDays, (backtrackSeconds + 86_399) / 86_400) }
 }

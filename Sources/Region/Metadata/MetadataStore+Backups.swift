@@ -5,17 +5,17 @@ internal import GRDB
 internal import VolumeDriver
 package import VolumeModel
 
-/// A volume whose cluster was removed, as long as the object store may have something of it.
+/// The volume of a removed cluster, tracked while the object store may hold backups of it.
 package struct FormerVolume: Sendable, Equatable {
     package var id: VolumeID
-    /// For how many days every moment can be restored.
+    /// The point-in-time restore window, in days.
     package var backupDays: Int
-    /// When the last of them goes, but for snapshots; microseconds since 1970.
+    /// When the last backup other than snapshots expires, in microseconds since 1970.
     package var keptUntil: UInt64
 }
 
-/// Which backups may go. Only this says so: metadata may be an older copy, which does not know of a cluster whose backups are needed
-/// then.
+/// Records which backups may be deleted. An explicit record is required, because the metadata may be an older copy that
+/// lacks a cluster whose backups are still needed.
 extension MetadataStore {
     static let formerVolumeSchema = """
         CREATE TABLE formerVolume (id TEXT PRIMARY KEY, backupDays INTEGER NOT NULL, keptUntil INTEGER NOT NULL) STRICT;
@@ -27,7 +27,7 @@ extension MetadataStore {
         }
     }
 
-    /// In the transaction that forgets the cluster. One that was never filled has no backups.
+    /// Runs in the transaction that deletes the cluster. A cluster that was never filled has no backups.
     static func retire(volumeOf cluster: String, keepingBackups days: Int, _ db: Database) throws {
         let end = Date(timeIntervalSinceNow: Double(days) * 86400)
         try db.execute(
@@ -47,14 +47,14 @@ extension MetadataStore {
         }
     }
 
-    /// Nothing of a volume is kept any longer, but for snapshots. One that a cluster has is left alone.
+    /// Expires all of a volume's backups except snapshots. Has no effect on a volume that a cluster uses.
     package func endRetention(of volume: String) throws {
         try database.write {
             try $0.execute(sql: "UPDATE formerVolume SET keptUntil = 0 WHERE id = ?", arguments: [volume])
         }
     }
 
-    /// The object store has nothing of it any more.
+    /// Deletes the record once the object store holds nothing of the volume.
     package func forget(_ former: FormerVolume) throws {
         try database.write {
             try $0.execute(sql: "DELETE FROM formerVolume WHERE id = ?", arguments: ["\(former.id)"])

@@ -4,7 +4,7 @@ internal import Foundation
 internal import GRDB
 internal import Keyring
 
-/// What clusters are in global clusters: sealed, for it has passwords of other regions in it.
+/// Clusters' roles in global clusters. They are sealed because they contain other regions' passwords.
 extension MetadataStore {
     static let globalSchema = "ALTER TABLE cluster ADD COLUMN global BLOB"
 
@@ -15,8 +15,8 @@ extension MetadataStore {
         }
     }
 
-    /// Has a cluster that was filled be filled once more, on another volume. Its backups are kept as if it had been
-    /// removed: they may have what no other region has.
+    /// Resets a filled cluster so that it is refilled on a new volume. Its backups are kept as if it had been removed,
+    /// because they may hold data that no other region has.
     func beginAnew(_ cluster: ClusterRecord, on volume: VolumeRecord) throws {
         try database.write { db in
             try Self.retire(volumeOf: cluster.id, keepingBackups: cluster.backupDays, db)

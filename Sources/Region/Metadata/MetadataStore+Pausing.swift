@@ -8,14 +8,14 @@ extension MetadataStore {
         ALTER TABLE cluster ADD COLUMN isPaused INTEGER NOT NULL DEFAULT 0;
         """
 
-    /// - Parameter seconds: for how long nobody has used the cluster when it is paused; 0: never
+    /// - Parameter seconds: the idle time after which the cluster pauses; 0 means never
     package func setPause(after seconds: Int, cluster: String) throws {
         try database.write {
             try $0.execute(sql: "UPDATE cluster SET pauseSeconds = ? WHERE id = ?", arguments: [seconds, cluster])
         }
     }
 
-    /// - Returns: false if it was so before
+    /// - Returns: false if the cluster was already in that state
     package func setPaused(_ isPaused: Bool, cluster: String) throws -> Bool {
         try database.write {
             try $0.execute(

@@ -11,15 +11,16 @@ internal import Synchronization
 internal import VolumeDriver
 package import VolumeModel
 
-/// The region's desired state in SQLite: clusters, volumes with their wrapped keys, instances, nodes, protection groups.
+/// The region's desired state in SQLite: clusters, volumes with their wrapped keys, instances, nodes, protection
+/// groups.
 ///
-/// Only the supervisor writes it. It holds no secret in the clear: data keys and passwords are sealed by the key provider.
-/// The schema only grows, by migrations that are never changed once released.
+/// Only the supervisor writes it. It holds no secret in the clear: data keys and passwords are sealed by the key
+/// provider. The schema only grows, by migrations that are never changed once released.
 package final class MetadataStore: Sendable {
     let database: DatabaseQueue
-    /// Held while files are written that follow from what is stored, so that the newest state is written last.
+    /// Held while writing files derived from the metadata, so that the newest state is written last.
     let writing = Mutex<Void>(())
-    /// Lists as they were read last, good for as long as nothing is written: the supervisor looks at them several times a second.
+    /// Cached lists, valid until the next write. The supervisor reads them several times a second.
     private let known = Mutex<(changes: Int, lists: Lists)>((0, Lists()))
 
     struct Lists: Sendable {
@@ -31,7 +32,7 @@ package final class MetadataStore: Sendable {
         var networkAddresses: [NetworkAddressRecord]?
     }
 
-    /// - Parameter isReadOnly: for a copy, which is left as it is
+    /// - Parameter isReadOnly: opens a copy without modifying it
     package init(path: String, isReadOnly: Bool = false) throws {
         do {
             var configuration = Configuration()
@@ -119,7 +120,7 @@ package final class MetadataStore: Sendable {
             try db.execute(sql: "ALTER TABLE instance ADD COLUMN class TEXT NOT NULL DEFAULT ''")
         }
         migrator.registerMigration("removed volumes") { db in
-            // So far, a volume stayed known when its cluster was forgotten.
+            // Before this migration, a volume's row remained after its cluster was deleted.
             try db.execute(
                 sql: """
                     ALTER TABLE volume ADD COLUMN isRemoved INTEGER NOT NULL DEFAULT 0;
@@ -160,7 +161,7 @@ package final class MetadataStore: Sendable {
         return migrator
     }
 
-    /// A list as it is, read anew only if something has been written since. Its database is written by nobody else.
+    /// Returns a cached list, rereading it only after a write. Relies on this connection being the only writer.
     func remembered<Record: Sendable>(
         _ list: WritableKeyPath<Lists, [Record]?>, _ read: (Database) throws -> [Record]
     ) throws -> [Record] {
@@ -210,7 +211,7 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Forgets a removed volume, with its key. No storage node holds anything of it.
+    /// Deletes a removed volume's record and key. Call only once no storage node holds any of its data.
     package func erase(_ volume: VolumeID) throws {
         try database.write { db in
             try db.execute(sql: "DELETE FROM protectionGroup WHERE volume = ?", arguments: ["\(volume)"])
@@ -224,7 +225,7 @@ package final class MetadataStore: Sendable {
             arguments: [cluster])
     }
 
-    /// - Parameter isUnfinished: no cluster has it yet; one that is inserted again has one
+    /// - Parameter isUnfinished: no cluster owns the volume yet. It is inserted again, without the flag, once one does.
     static func insert(_ volume: VolumeRecord, isUnfinished: Bool = false, _ db: Database) throws {
         try db.execute(
             sql: """
@@ -237,15 +238,15 @@ package final class MetadataStore: Sendable {
             ])
     }
 
-    /// Notes a volume before storage nodes have anything of it. `insert` gives it a cluster, or `giveUp` has it
-    /// removed.
+    /// Records a volume before storage nodes hold any of it. Later, `insert` gives it a cluster or `giveUp` discards
+    /// it.
     package func begin(_ volume: VolumeRecord) throws {
         try database.write { try Self.insert(volume, isUnfinished: true, $0) }
     }
 
-    /// Has a volume removed unless a cluster has it.
+    /// Marks a volume for removal unless a cluster owns it.
     ///
-    /// - Parameter volume: nil: all that were begun
+    /// - Parameter volume: nil selects all unfinished volumes
     package func giveUp(_ volume: VolumeID?) throws {
         try database.write {
             try $0.execute(
@@ -254,7 +255,7 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Stores a data key that was wrapped again.
+    /// Stores a rewrapped data key.
     package func update(dataKey: WrappedKey, of volume: VolumeID) throws {
         try database.write {
             try $0.execute(
@@ -288,7 +289,7 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Adds a cluster with its volume, its engine's settings and its first instance, if it has one yet: all of them, or nothing.
+    /// Atomically adds a cluster with its volume, its engine settings and, if given, its first instance.
     package func insert(
         _ cluster: ClusterRecord, volume: VolumeRecord, settings: [String: String] = [:],
         instance: InstanceRecord? = nil
@@ -363,7 +364,7 @@ package final class MetadataStore: Sendable {
         try db.execute(sql: "UPDATE cluster SET volume = ? WHERE id = ?", arguments: ["\(volume.id)", cluster])
     }
 
-    /// Stores a password that was wrapped again.
+    /// Stores a rewrapped password.
     package func update(password: WrappedKey, of cluster: String) throws {
         try database.write {
             try $0.execute(
@@ -380,7 +381,7 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// - Parameter value: nil takes the setting back
+    /// - Parameter value: nil removes the setting
     package func setEngineSetting(_ name: String, to value: String?, cluster: String) throws {
         try database.write {
             guard let value else {
@@ -414,10 +415,10 @@ package final class MetadataStore: Sendable {
 
     // MARK: - Nodes and protection groups
 
-    /// The nodes that there are.
+    /// The nodes that are not retired.
     package func nodes() throws -> [NodeRecord] { try allNodes().filter { $0.state != .retired } }
 
-    /// The nodes that there are or ever were.
+    /// All nodes, including retired ones.
     package func allNodes() throws -> [NodeRecord] {
         try remembered(\.nodes) { db in
             try Row.fetchAll(db, sql: "SELECT * FROM node ORDER BY id").map { row in
@@ -447,9 +448,9 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Ends a replacement that is under way: the new node is a member, and those that it replaces leave or, if it was called off,
-    /// the old one joins again in its place.
-    /// - Returns: false if it had ended before
+    /// Ends the current replacement. The new node becomes a member and the nodes that it replaces leave. If the
+    /// replacement was cancelled, the old node instead rejoins to replace the new one.
+    /// - Returns: false if the replacement had already ended
     package func endReplacement(of old: NodeID, by new: NodeID, isCalledOff: Bool) throws -> Bool {
         try database.write { db in
             let names: StatementArguments = ["old": "\(old)", "new": "\(new)"]
@@ -487,8 +488,8 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Records a group, unless as new a membership of it is known already.
-    /// - Returns: whether it was news
+    /// Records a group, unless the stored membership is at least as new.
+    /// - Returns: whether the record changed
     @discardableResult
     package func save(_ group: GroupRecord) throws -> Bool {
         let names = group.membership.sets.map { $0.map { "\($0)" } }
@@ -505,11 +506,11 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    // MARK: - What the control plane asks for
+    // MARK: - Control plane orders
 
-    /// Forgets a cluster that has no instance. Its volume is removed, and stays known as long as storage nodes hold it.
+    /// Deletes a cluster without instances. Its volume is marked for removal and tracked while storage nodes hold it.
     ///
-    /// - Parameter days: for how long its backups are kept; 0: only snapshots are
+    /// - Parameter days: how long to keep its backups; 0 keeps only snapshots
     package func removeCluster(_ id: String, keepingBackups days: Int) throws {
         try database.write { db in
             try Self.remove(volumeOf: id, db)
@@ -543,13 +544,13 @@ package final class MetadataStore: Sendable {
                 instance.port, instance.zone, instance.tier, instance.memoryBytes, instance.instanceClass,
                 instance.number,
             ])
-        // The first is the writer; a cluster without one gets it here.
+        // If the cluster has no writer yet, this instance becomes the writer.
         try db.execute(
             sql: "UPDATE cluster SET writer = ? WHERE id = ? AND writer IS NULL",
             arguments: [instance.id, instance.cluster])
     }
 
-    /// Forgets an instance. A cluster whose last one it was has no writer any more.
+    /// Deletes an instance. Deleting a cluster's last instance leaves it without a writer.
     package func removeInstance(_ id: String) throws {
         try database.write {
             try $0.execute(sql: "DELETE FROM instance WHERE id = ?", arguments: [id])
@@ -557,8 +558,8 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Makes an instance the writer and notes why, or neither.
-    /// - Returns: false if the writer is another than `failover.from` by now
+    /// Atomically changes the writer and records the failover.
+    /// - Returns: false if the writer is no longer `failover.from`
     package func decide(_ failover: FailoverRecord, cluster: String) throws -> Bool {
         let text = try Self.text(failover)
         return try database.write {
@@ -569,7 +570,7 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    /// Notes how the newest failover went.
+    /// Records the outcome of the latest failover.
     package func complete(_ failover: FailoverRecord, cluster: String) throws {
         let text = try Self.text(failover)
         try database.write {
@@ -590,12 +591,12 @@ package final class MetadataStore: Sendable {
         try JSONDecoder().decode(WrappedKey.self, from: data)
     }
 
-    /// JSON, as columns have what is not looked for.
+    /// Encodes a value as JSON, the format of columns that are not searched.
     static func text(_ value: some Encodable) throws -> String {
         String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
     }
 
-    /// Reads what `text` gives.
+    /// Decodes the output of `text`.
     static func document<Value: Decodable>(_ text: String) throws -> Value {
         try JSONDecoder().decode(Value.self, from: Data(text.utf8))
     }

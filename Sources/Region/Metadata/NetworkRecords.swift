@@ -2,11 +2,11 @@
 
 internal import GRDB
 
-/// An address of the region's network, and whose it is: a cluster's endpoint, a proxy's, or the AWS API.
+/// An address in the region's network and its owner: a cluster endpoint, a proxy endpoint or the AWS API.
 package struct NetworkAddressRecord: Sendable, Equatable {
-    /// An endpoint's id, or one of those below.
+    /// An endpoint id, `api`, or a result of `owner(proxy:)`.
     package var owner: String
-    /// Nil: there was none left.
+    /// Nil if no address was free.
     package var host: String?
     package var port: Int
 
@@ -19,7 +19,7 @@ package struct NetworkAddressRecord: Sendable, Equatable {
 
 extension NetworkAddressRecord {
     static let api = "api"
-    /// - Parameter id: that of the proxy for the endpoint that it has by itself, or that of a further endpoint
+    /// - Parameter id: the proxy's id for its default endpoint, or the id of an additional endpoint
     static func owner(proxy id: String) -> String { "proxy:\(id)" }
 }
 
@@ -36,7 +36,7 @@ extension MetadataStore {
         }
     }
 
-    /// Where those are reached who have an address, by owner.
+    /// The assigned addresses, by owner.
     func networkHosts() throws -> [String: String] {
         try networkAddresses().reduce(into: [:]) { hosts, address in hosts[address.owner] = address.host }
     }

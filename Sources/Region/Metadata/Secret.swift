@@ -3,7 +3,7 @@
 internal import Crypto
 internal import Foundation
 
-/// Passwords as the key provider takes them.
+/// Converts passwords to and from the key provider's representation.
 enum Secret {
     static func key(_ text: String) -> SymmetricKey { SymmetricKey(data: Data(text.utf8)) }
     static func text(_ key: SymmetricKey) -> String { key.withUnsafeBytes { String(decoding: $0, as: UTF8.self) } }

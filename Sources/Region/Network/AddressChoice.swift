@@ -3,35 +3,35 @@
 package import NetworkModel
 
 extension AddressRange {
-    /// How many addresses are looked at.
+    /// The maximum number of addresses to try.
     private static let searchMax = 1 << 16
 
-    /// An address that nobody has. It is its owner's for life.
+    /// Chooses an unused address, which its owner keeps permanently.
     ///
-    /// The search starts where the region's directory and the owner's name say, so that two regions hardly ever choose the same one
-    /// while only one of them runs.
+    /// The search starts at a hash of the region's directory and the owner's name, so two regions rarely choose the
+    /// same address even if only one of them is running.
     ///
     /// - Parameters:
-    ///   - taken: addresses that are given already, whether or not somebody listens there
-    ///   - isFree: whether its owner could listen at one
+    ///   - taken: addresses that are already assigned, with or without a listener
+    ///   - isFree: whether the owner could listen at an address
     func choose(
         for owner: String, region: String, except taken: Set<String>, isFree: (String) -> Bool
     ) -> String? {
         let start = Int("\(region)\n\(owner)".stableHash)
         for step in 0..<min(count, Self.searchMax) {
             let host = address(at: (start + step) % count)
-            // These look like a network's own address and its broadcast.
+            // These look like network and broadcast addresses.
             guard count == 1 || !host.hasSuffix(".0") && !host.hasSuffix(".255") else { continue }
             if !taken.contains(host) && isFree(host) { return host }
         }
         return nil
     }
 
-    /// The same where addresses may be scarce: those who have different ports share one if there is no other.
+    /// Chooses from a range that may be small. If no address is unused, owners with different ports share one.
     ///
     /// - Parameters:
-    ///   - others: who has which already
-    ///   - reserved: what nobody can have
+    ///   - others: the existing assignments
+    ///   - reserved: addresses that must not be assigned
     package func choose(
         for owner: String, region: String, port: Int, besides others: [NetworkAddressRecord],
         except reserved: Set<String>, isFree: (String) -> Bool

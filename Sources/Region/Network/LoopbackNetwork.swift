@@ -2,16 +2,16 @@
 
 internal import NetworkModel
 
-/// The parts of 127.0.0.0/8 that addresses of a region are of. Every one of them is this machine, so each cluster can have its
-/// engine's usual port.
+/// The subnets of 127.0.0.0/8 from which a region assigns addresses. All of these are local, so each cluster can use
+/// its engine's standard port.
 enum LoopbackNetwork: Int {
     case clusters = 66
     case instances = 67
     case endpoints = 68
 
-    /// An address that nobody has and nobody listens on. It is its owner's for life.
+    /// Chooses an unassigned address without a listener, which its owner keeps permanently.
     ///
-    /// - Parameter taken: addresses that are given already, whether or not somebody listens there
+    /// - Parameter taken: addresses that are already assigned, with or without a listener
     func choose(for owner: String, region: String, port: Int, except taken: Set<String>) throws -> String {
         let host = AddressRange("127.\(rawValue).0.0/16")?.choose(for: owner, region: region, except: taken) {
             Ports.isFree(port, host: $0)

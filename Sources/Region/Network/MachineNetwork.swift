@@ -4,7 +4,7 @@ internal import Foundation
 internal import Glibc
 package import NetworkModel
 
-/// The IPv4 addresses that this machine has, the networks that they are of, and whom it sends to what is further away.
+/// This machine's IPv4 addresses, their subnets, and its gateways.
 package struct MachineNetwork: Sendable {
     package var addresses: [(address: String, network: AddressRange)]
     package var gateways: [String]
@@ -19,7 +19,8 @@ package struct MachineNetwork: Sendable {
         ("224.0.0.0/3", "for multicast, or reserved"),
     ].compactMap { text, use in AddressRange(text).map { (range: $0, use: use) } }
 
-    /// Why a region cannot be reached there; nil: it can. One address has to be this machine's already, of several none may be in use.
+    /// Why a region cannot use the range, or nil if it can. A single address must already belong to this machine. A
+    /// larger range must contain no address in use.
     package func obstacle(to range: AddressRange) -> RegionError? {
         let remedy =
             "give a range that nobody uses with --network, such as 192.168.1.224/28, or an address that this machine has"
@@ -38,7 +39,7 @@ package struct MachineNetwork: Sendable {
         }
     }
 
-    /// The networks' own addresses and those for broadcasts, which are no host's.
+    /// The subnets' network and broadcast addresses, which cannot be assigned.
     var edges: Set<String> {
         Set(
             addresses.map(\.network).filter { $0.count > 2 }.flatMap { network in
@@ -65,7 +66,7 @@ package struct MachineNetwork: Sendable {
         return found
     }
 
-    /// An IPv4 address as it is in memory, which is its order on the wire.
+    /// An IPv4 address in network byte order.
     private static func number(_ address: UnsafeMutablePointer<sockaddr>?) -> UInt32? {
         guard let address, address.pointee.sa_family == sa_family_t(AF_INET) else { return nil }
         return address.withMemoryRebound(to: sockaddr_in.self, capacity: 1) { $0.pointee.sin_addr.s_addr }
@@ -75,7 +76,7 @@ package struct MachineNetwork: Sendable {
         withUnsafeBytes(of: number) { bytes in bytes.map { "\($0)" }.joined(separator: ".") }
     }
 
-    /// The third column of /proc/net/route: a number as it is in memory, 0 where there is none.
+    /// Reads the third column of /proc/net/route: the gateway in network byte order, or 0 for none.
     private static func readGateways() -> [String] {
         let table = (try? String(contentsOfFile: "/proc/net/route", encoding: .utf8)) ?? ""
         return table.split(separator: "\n").dropFirst().compactMap { line in

@@ -5,18 +5,18 @@ internal import Glibc
 
 /// TCP ports, on loopback unless a host is named.
 package enum Ports {
-    /// Below Linux's range for outgoing connections (32768 and up), so that none of those takes one while we are down.
+    /// Below Linux's ephemeral range (32768 and up), so that no outgoing connection takes a port while we are down.
     private static let range = 20000...29999
 
-    /// Whether somebody could listen there now.
+    /// Whether the port can currently be bound.
     package static func isFree(_ port: Int, host: String = "127.0.0.1") -> Bool {
         LocalSocket.isFree(host: host, port: port)
     }
 
-    /// Whether somebody listens there now.
+    /// Whether the port currently has a listener.
     static func isTaken(_ port: Int, host: String) -> Bool { LocalSocket.isTaken(host: host, port: port) }
 
-    /// Whether somebody listens there, perhaps on another machine.
+    /// Whether the port accepts connections. The host may be another machine.
     static func isListening(_ port: Int, host: String) -> Bool {
         guard let found = LocalSocket.connect(host: host, port: port, timeoutMilliseconds: 1000) else { return false }
         close(found)

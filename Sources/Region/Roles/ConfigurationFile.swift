@@ -3,7 +3,7 @@
 internal import Foundation
 internal import Keyring
 
-/// JSON files that only their owner can read: what the supervisor tells the region's processes, and what people set.
+/// JSON files that only their owner can read: the settings of the region's processes, and user settings.
 package enum ConfigurationFile {
     static func load<Settings: Decodable>(_ path: String) throws -> Settings {
         guard let data = FileManager.default.contents(atPath: path) else {
@@ -20,8 +20,8 @@ package enum ConfigurationFile {
         try write(try encoder.encode(settings), to: path)
     }
 
-    /// What a file says already is durable: a failover waits for the files of all processes.
-    /// - Returns: whether it said something else
+    /// Skips the write if the content is unchanged and thus already durable: a failover waits for all processes' files.
+    /// - Returns: whether the content changed
     @discardableResult
     static func write(_ data: Data, to path: String) throws -> Bool {
         if FileManager.default.contents(atPath: path) == data { return false }

@@ -51,7 +51,7 @@ package struct ControlConfiguration: Codable, Sendable {
     package var region: String
     package var host: String
     package var port: Int
-    /// Nil: other machines do not reach it.
+    /// Nil if other machines cannot reach the API.
     package var network: Network?
     package var engines: [Engine]
     /// The supervisor's admin socket.
@@ -66,7 +66,7 @@ package struct ControlConfiguration: Codable, Sendable {
     /// Where the messages of SNS topics go.
     package var topics: String?
     package var instances: String
-    /// Nil: all.
+    /// Nil audits all calls.
     package var auditedCalls: AuditedCalls?
     package var authority: Authority
     package var lock: String
@@ -98,7 +98,7 @@ extension DataDirectory {
     package var controlLock: String { "\(run)/\(ControlConfiguration.role).lock" }
     package var controlStore: String { "\(path)/control.sqlite" }
     package var topics: String { "\(path)/topics.json" }
-    /// What the control plane keeps beside its state, and whoever takes the region over needs.
+    /// The control plane's files other than its state store. A machine that takes over the region needs them too.
     var controlFiles: [String] { [accessKeys, peers, topics] }
     package var audit: String { "\(path)/audit" }
     package var metrics: String { "\(path)/metrics.sqlite" }
@@ -116,7 +116,7 @@ extension RegionSetup {
 
     private var name: String { get throws { try metadata.setting(Self.nameSetting) ?? RegionDefaults.name } }
 
-    /// The region's name is in ARNs and signatures that others have noted, so it stays.
+    /// The region's name cannot change, because it is part of ARNs and signatures that clients have stored.
     func chooseName() throws {
         let isUsed = FileManager.default.fileExists(atPath: directory.accessKeys)
         let known = try metadata.setting(Self.nameSetting) ?? (isUsed ? RegionDefaults.name : nil)
@@ -149,7 +149,7 @@ extension RegionSetup {
         return true
     }
 
-    /// The place is chosen when the region is made: two places would be two truths.
+    /// The store is fixed when the region is created: two stores would be two sources of truth.
     private func store() throws -> String {
         let known = try metadata.setting(Self.stateSetting)
         let isUsed = known != nil || FileManager.default.fileExists(atPath: directory.controlStore)
@@ -164,7 +164,7 @@ extension RegionSetup {
         return chosen == Self.sqlite ? directory.controlStore : chosen
     }
 
-    /// The files of the last `up` that named some: they may move, as certificates are renewed.
+    /// The files most recently passed to `up`. Their paths may change when certificates are renewed.
     private func storeFiles() throws -> ControlConfiguration.StoreFiles? {
         let known = try metadata.setting(Self.filesSetting)
         var files =
@@ -192,7 +192,7 @@ extension RegionSetup {
         return try metadata.setting(Self.auditSetting).flatMap { AuditedCalls(rawValue: $0) }
     }
 
-    /// What was asked for has to be free; the remembered port and the default give way to another that is.
+    /// A requested port must be free. If the remembered and the default port are taken, another one is chosen.
     private func apiPort() throws -> Int {
         if let wanted = options.apiPort {
             guard Ports.isFree(wanted) else {

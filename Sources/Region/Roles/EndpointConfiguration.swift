@@ -3,18 +3,18 @@
 internal import Endpoints
 internal import Foundation
 
-/// The settings of the endpoints' process, written by the supervisor. Where it listens it is told while it runs.
+/// The settings of the endpoint process, written by the supervisor. It receives its listen addresses at run time.
 package struct EndpointConfiguration: Codable, Sendable {
     package static let role = "endpoint"
 
     /// Event loops.
     package var threads: Int
-    /// The admin socket of the supervisor, or of the host that has its word.
+    /// The admin socket of the supervisor, or of the host that relays the supervisor's topology.
     package var regionSocket: String
     package var lock: String
     package var logLevel: String
 
-    /// More event loops than this do not pass bytes on any faster: engines need the processors.
+    /// More event loops would not forward any faster, because the engines need the CPUs.
     private static let threadsMax = 4
 
     init(in directory: DataDirectory, logLevel: String) {
@@ -28,7 +28,7 @@ package struct EndpointConfiguration: Codable, Sendable {
 }
 
 extension RegionSetup {
-    /// Writes the settings of the endpoints' process, and gives every cluster its standard endpoints.
+    /// Writes the settings of the endpoint process, and gives every cluster its standard endpoints.
     func prepareEndpoints() throws {
         for cluster in try metadata.clusters() { try ensureStandardEndpoints(of: cluster) }
         try assignNetworkHosts()

@@ -21,7 +21,7 @@ package struct RoleConfiguration: Codable, Sendable {
         package var nodeDirectories: [String: String]?
         package var listenHost: String
         package var listenPort: Int
-        /// Log that is not in layers yet, bytes, beyond which commits wait; nil is the node's default.
+        /// Commits wait once this many bytes of log are not yet in layers. Nil uses the node's default.
         package var journalBytes: Int?
     }
 
@@ -37,23 +37,23 @@ package struct RoleConfiguration: Codable, Sendable {
         package var cacheBytesMax: UInt64?
         /// Nil: `DriverConfiguration.prefetchBytes`.
         package var prefetchBytes: UInt64?
-        /// The six nodes that the volume is made on.
+        /// The six nodes on which the volume is created.
         package var nodes: [String]
         package var engine: EngineSettings
-        /// Nil: the writer. Otherwise a copy-on-write mount at this LSN, or at the newest durable one if it is 0. A reader is
-        /// a mount whose engine has somebody to replicate from.
+        /// Nil for the writer. Otherwise the LSN of a copy-on-write mount, where 0 means the newest durable LSN. A
+        /// reader is a mount whose engine has a replication source.
         package var localAt: UInt64?
         /// Whether the volume may still have to be filled.
         package var mayCreate: Bool
-        /// Whether it has been, with what another cluster has, which the engine may have yet to take over; nil: no.
+        /// Whether the volume has cloned data that the engine may have yet to take over. Nil means false.
         package var isCloned: Bool?
-        /// What it is filled with then; nil: a new database.
+        /// The backup to fill the volume from. Nil for a new database.
         package var origin: RestoreOrder?
-        /// Raised by whoever wants the engine restarted; nil is 0.
+        /// Incremented to request an engine restart. Nil means 0.
         package var generation: Int?
-        /// Whether it is not started, because its volume's master key cannot be used; nil: it is. One that runs goes on.
+        /// Whether an unusable master key prevents the instance's start. Nil means false. A running instance continues.
         package var isLocked: Bool?
-        /// `ClusterRecord.account`, for another machine to make of it what it can; nil: an older version has written this.
+        /// `ClusterRecord.account`, which another machine maps to a local account. Nil in files from older versions.
         package var account: Int32?
     }
 
@@ -114,7 +114,7 @@ extension RoleConfiguration {
         .mutual(certificateFile: tls.certificate, keyFile: tls.key, authorityFile: tls.authority)
     }
 
-    /// - Parameter file: where these settings are kept up to date. A process that is just starting is told of no new volume
+    /// - Parameter file: the settings file, reread for unknown volumes because a starting process misses notifications
     package func volumeKeys(keptIn file: String) throws -> VolumeKeys {
         let ring = try LocalKeyring(path: keyring, create: false)
         let pairs = try keys.map { (try Self.volume($0.volume), $0.wrapped) }

@@ -20,9 +20,9 @@ package final class RoleProcess: Sendable {
     private let host: StorageHost?
     private let peers: PeerDirectory
     private let hosted: Mutex<[InstanceRunner]>
-    /// Settings of instances that come in the place of one that is on its way out, by name.
+    /// The settings of instances waiting to replace one that is stopping, by name.
     private let successors = Mutex<[String: RoleConfiguration.Instance]>([:])
-    /// Signalled when something has happened that a watcher wants to know at once.
+    /// Signalled on changes that watchers need to see immediately.
     private let changed = EventCount()
     /// By instance, for the life of the process.
     private let networkFaults = Mutex<[String: NetworkFault]>([:])
@@ -40,7 +40,7 @@ package final class RoleProcess: Sendable {
     package static func run(
         configurationPath: String, logger: Logger, started: () -> Void = {}
     ) throws {
-        // Blocked in the first thread before there is a second, so that all inherit it and only `sigwait` takes them.
+        // Block the signals before any other thread starts, so that all inherit the mask and only `sigwait` gets them.
         let signals = SignalWaiter()
         let configuration = try RoleConfiguration.load(configurationPath)
         unlink(configuration.failureFile)
@@ -56,7 +56,7 @@ package final class RoleProcess: Sendable {
         _ configuration: RoleConfiguration, keptIn file: String, logger: Logger, until signals: SignalWaiter,
         started: () -> Void
     ) throws {
-        // A process of this role that was killed a moment ago may still be on its way out.
+        // A recently killed process of this role may still be exiting.
         guard case .held(let lock) = try FileLock.acquire(configuration.lock, waitMilliseconds: 10_000) else {
             throw RegionError("another process has the role \(configuration.role)", remedy: "stop it first")
         }
@@ -64,8 +64,8 @@ package final class RoleProcess: Sendable {
         logger.logLevel = Logger.Level(rawValue: configuration.logLevel) ?? .info
         logger[metadataKey: "role"] = "\(configuration.role)"
         let process = try RoleProcess(configuration, keptIn: file, logger: logger)
-        // An engine that a predecessor left may not run beside new storage nodes, nor keep anything they need. One that hangs in the
-        // kernel never runs again once it is killed: only its instance, which looks again, waits until it is gone.
+        // A predecessor's leftover engine must not run beside the new storage nodes or hold resources that they need. A
+        // killed engine that hangs in the kernel never runs again, so only its instance, which rechecks, waits for it.
         process.instances.attemptEach { instance in
             try instance.killLeftovers(timeoutMilliseconds: leftoverMilliseconds)
         } failed: { instance, error in
@@ -192,10 +192,10 @@ package final class RoleProcess: Sendable {
         return found
     }
 
-    /// Runs an instance, in place of one of an older generation, with another part or on another volume; gives one that runs
-    /// its settings.
+    /// Starts an instance or reconfigures a running one. A runner with an older generation, a different role or a
+    /// different volume is replaced.
     ///
-    /// Returns at once: what is in the way is stopped in the background, and its successor starts when it is gone.
+    /// Returns immediately. The old runner stops in the background, and its successor starts afterwards.
     private func adopt(_ adoption: Adoption) throws {
         keys.add(adoption.key.wrapped, of: try RoleConfiguration.volume(adoption.key.volume))
         guard let role = adoption.instance else { return }
@@ -205,16 +205,16 @@ package final class RoleProcess: Sendable {
         let isSame =
             current.role.part == role.part && current.role.volume == role.volume
             && current.role.generation ?? 0 >= role.generation ?? 0
-        // One that has given its volume up, and is to be the primary cluster with it after all, has ended.
+        // A runner that gave up its volume has exited. Replace it if the cluster becomes primary on that volume anyway.
         let isCalledBack = current.isIncomplete && !role.mayCreate && role.engine.replication?.isPrimary == true
         if isSame && !current.isStopping && !isCalledBack { return try current.reconfigure(role.engine) }
         successors.withLock { $0[role.id] = role }
-        // A reader's files are thrown away, and a writer that is to be a reader has a successor already.
+        // Killing is safe: a reader's files are discarded, and a demoted writer already has a successor.
         let isKilled = current.role.part != .writer || role.part != .writer
         remove(current, isKilled ? .atOnce : nil)
     }
 
-    /// - Parameter old: makes room for it in the same moment: whoever watches never finds neither, which would be a loss
+    /// - Parameter old: the runner to swap out atomically. A watcher that saw neither would consider the instance lost.
     private func start(_ role: RoleConfiguration.Instance, replacing old: InstanceRunner? = nil) {
         let runner = runner(role)
         if let old, old.isIncomplete { runner.goOn(for: old) }
@@ -227,9 +227,9 @@ package final class RoleProcess: Sendable {
         if isNew { runner.start() }
     }
 
-    /// Returns at once; the instance's status is there until it has stopped.
+    /// Returns immediately. The instance stays in the status until it has stopped.
     ///
-    /// - Parameter part: whoever has another one stays, and so does a successor with another one
+    /// - Parameter part: if given, only a runner or pending successor with this role is affected
     private func release(_ id: String, _ milliseconds: Int?, of part: RoleConfiguration.Part? = nil) {
         successors.withLock { if part == nil || $0[id]?.part == part { $0[id] = nil } }
         guard let runner = instances.first(where: { $0.role.id == id }), part == nil || runner.role.part == part else {
@@ -238,7 +238,7 @@ package final class RoleProcess: Sendable {
         remove(runner, milliseconds.map { $0 == 0 ? .atOnce : .cleanly(milliseconds: $0) })
     }
 
-    /// - Parameter how: nil: as it usually is
+    /// - Parameter how: nil for a normal stop
     private func remove(_ runner: InstanceRunner, _ how: InstanceRunner.Stop?) {
         guard runner.beginRelease() else {
             if how == .atOnce { runner.hurry() }
@@ -249,10 +249,10 @@ package final class RoleProcess: Sendable {
             if let next = takeSuccessor(of: runner) {
                 start(next, replacing: runner)
             } else {
-                // One that is hurried makes room for another writer, who would wait for the disk; it comes back as a reader.
+                // Skipped in a hurried stop: the new writer would wait for the disk, and this one returns as a reader.
                 if how == nil { runner.lockCache() }
                 hosted.withLock { $0.removeAll { $0 === runner } }
-                // One that came meanwhile.
+                // A successor may have arrived meanwhile.
                 if let next = takeSuccessor(of: runner) { start(next) }
             }
             changed.signal()
@@ -265,7 +265,7 @@ package final class RoleProcess: Sendable {
 
     // MARK: - Being watched
 
-    /// How often a watcher hears from us if nothing happens.
+    /// The interval between reports to a watcher when nothing changes.
     private static let watchMilliseconds: Int32 = 500
 
     private func watch(_ emit: (AdminReply) -> Bool) {
@@ -324,8 +324,8 @@ package final class RoleProcess: Sendable {
         return found
     }
 
-    /// Takes part in the replacement of a node: knows the new one, hosts it if it hosts the old one, and has the volumes'
-    /// writers change their memberships. Repeatable.
+    /// This process's share of a node replacement: registers the new node, hosts it if the old one is hosted here, and
+    /// tells the writers to change their volumes' memberships. Idempotent.
     private func changeNodes(_ command: AdminRequest.Command, _ order: NodeOrder) throws {
         let node = try RoleConfiguration.node(order.node)
         guard command == .replaceNode else {
@@ -340,7 +340,7 @@ package final class RoleProcess: Sendable {
         for instance in instances where instance.role.localAt == nil { instance.driver?.replace(old, by: new) }
     }
 
-    /// Frees a volume's space on the nodes here. Repeatable.
+    /// Frees a volume's space on the local nodes. Idempotent.
     private func removeVolume(_ volume: String) throws {
         if let instance = instances.first(where: { $0.role.volume == volume }) {
             throw RegionError("\(instance.role.id) still uses \(volume)", remedy: "wait until it has stopped")

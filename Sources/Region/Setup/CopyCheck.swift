@@ -3,19 +3,19 @@
 internal import Engines
 internal import Foundation
 
-/// Keeps a copy of a data directory from what its original has elsewhere: it would write over that, and remove it.
+/// Stops a copied data directory from using the original's external resources, which it would overwrite or delete.
 ///
-/// The metadata know where they were last used. It is a copy if the same region is still there, and was moved if not. A copy on
-/// another machine is not told from a move.
+/// The metadata records the path where it was last used. If the same region is still there, this directory is a copy;
+/// otherwise it was moved. A copy on another machine cannot be distinguished from a move.
 struct CopyCheck {
     static let homeSetting = "home"
 
     let directory: DataDirectory
     let metadata: MetadataStore
 
-    /// - Parameter backups: the place that was named for them just now
+    /// - Parameter backups: the backup location passed to this start
     func run(backups: String?) throws {
-        // Several machines have each other's metadata on purpose.
+        // In a multi-machine region, the metadata is copied on purpose.
         guard let home = try metadata.setting(Self.homeSetting), isCopy(of: DataDirectory(path: home)),
             try metadata.hosts().isEmpty, let (place, remedy) = try shared(backups: backups)
         else { return }

@@ -6,7 +6,7 @@ internal import Glibc
 
 /// The running program itself.
 package enum Executable {
-    /// Its path, also when the file was replaced since.
+    /// The executable's path, even if the file has since been replaced.
     package static func path() throws -> String {
         let link = (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""
         let path = link.hasSuffix(" (deleted)") ? String(link.dropLast(10)) : link
@@ -16,7 +16,7 @@ package enum Executable {
         return path
     }
 
-    /// Whether a process runs another program than this one, as after an upgrade; false if nobody can tell.
+    /// Whether a process runs a different executable, as after an upgrade. False if that cannot be determined.
     package static func differs(from pid: Int32) -> Bool {
         guard let own = FileIdentity("/proc/self/exe"), let other = FileIdentity("/proc/\(pid)/exe") else {
             return false
@@ -28,12 +28,12 @@ package enum Executable {
 /// Starts a supervisor in the background and waits until its region accepts connections.
 package enum DetachedStart {
     /// - Parameters:
-    ///   - arguments: of `borealis`, for a foreground start
-    ///   - isHost: whether it is enough that it answers: a host runs what it is told later
-    ///   - progress: called when what the region is doing changes
-    /// - Returns: the first report that says that everything is available
-    /// - Throws: the supervisor's own error if it ends, or one that says what is missing after the time limit; then the
-    ///   supervisor goes on trying
+    ///   - arguments: the `borealis` arguments for a foreground start
+    ///   - isHost: return as soon as the process answers, since a host receives its orders later
+    ///   - progress: called when the progress text changes
+    /// - Returns: the first report in which everything is available
+    /// - Throws: the supervisor's own error if it exits. On timeout, an error that says what is missing; the supervisor
+    ///   then keeps trying.
     package static func run(
         directory: DataDirectory, arguments: [String], timeoutSeconds: Int, isHost: Bool = false,
         progress: (String) -> Void
@@ -87,7 +87,7 @@ extension StatusReport {
     package var progressText: String {
         let clusters = clusters.map { "\($0.id): \($0.status)\($0.reason.map { ", \($0)" } ?? "")" }
         let up = nodes.count { $0.state == "up" }
-        // Those of a zone have the same one.
+        // Deduplicate: the nodes of a zone have the same reason.
         var known: Set<String> = []
         let obstacles = nodes.filter { $0.state != "up" }.compactMap { node in
             node.reason.flatMap { known.insert($0).inserted ? ", \(node.id): \($0)" : nil }

@@ -7,12 +7,12 @@ internal import SwiftASN1
 internal import Synchronization
 internal import X509
 
-/// The certificate authority of one region: every process gets a certificate, and believes only this authority.
+/// The certificate authority of one region. Every process gets a certificate and trusts only this authority.
 ///
-/// ECDSA P-256 throughout. Files are PEM, keys 0600. Certificates last as long as the authority. What is missing, unreadable
-/// or in its last year is made again at the next start, so a region may stay up for a year at least; a new authority means new
-/// certificates for all, which is safe because all processes start after it. Clients have copies of the old one, so a start with
-/// a clock that is behind must not bring that about: certificates are valid from long before they are made.
+/// ECDSA P-256 throughout. Files are PEM, keys 0600. Certificates expire with the authority. Any that is missing,
+/// unreadable or in its last year is reissued at the next start, so a region can stay up for at least a year. A new
+/// authority reissues all certificates, which is safe because all processes start afterwards. Clients have copies of
+/// the old authority, so a clock that is behind must not trigger a renewal: certificates are backdated by years.
 package struct LocalAuthority {
     private static let authorityDays = 3650
     private static let renewalDays = 365
@@ -30,8 +30,8 @@ package struct LocalAuthority {
     private let now: @Sendable () -> Date
     private let served = Served()
 
-    /// Identities that were asked for since this start: processes use them, so they stay as they are. Its lock is held while
-    /// one is made: two that make the same one would leave the certificate of one beside the key of the other.
+    /// The identities requested since this start. Processes use them, so they do not change. The lock is held while
+    /// issuing, because two threads that issue the same identity could leave a mismatched certificate and key.
     private final class Served: Sendable { let identities = Mutex<[String: Identity]>([:]) }
 
     /// Opens the authority in `directory`, or makes one.
@@ -57,15 +57,15 @@ package struct LocalAuthority {
         try identity(role, hosts: hosts, usages: [.serverAuth, .clientAuth])
     }
 
-    /// The identity of a server that clients of databases connect to: with it nobody gets into the region's own processes.
+    /// The identity of a server that database clients connect to. It grants no access to the region's own processes.
     ///
-    /// Another set of hosts is another certificate.
+    /// Each set of hosts gets its own certificate.
     package func serverIdentity(role: String, hosts: [String]) throws -> Identity {
         let name = "\(role)-\(String(hosts.joined(separator: ",").stableHash, radix: 16))"
         return try identity(name, hosts: hosts, usages: [.serverAuth])
     }
 
-    /// Asked again, it costs nothing.
+    /// The result is cached.
     private func identity(_ name: String, hosts: [String], usages: [ExtendedKeyUsage.Usage]) throws -> Identity {
         try served.identities.withLock { known in
             if let identity = known[name] { return identity }
@@ -145,7 +145,7 @@ package struct LocalAuthority {
 
     // MARK: - Files
 
-    /// Nil when there is nothing usable for another `renewalDays`.
+    /// Nil unless the certificate and key are usable for another `renewalDays`.
     private static func load(_ base: String, now: Date) -> (Certificate, Certificate.PrivateKey)? {
         guard let pem = try? String(contentsOfFile: "\(base).pem", encoding: .utf8),
             let keyPEM = try? String(contentsOfFile: "\(base).key", encoding: .utf8),

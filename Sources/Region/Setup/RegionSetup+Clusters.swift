@@ -8,14 +8,14 @@ internal import NetworkModel
 internal import VolumeModel
 
 extension RegionSetup {
-    /// Makes a cluster of the control plane's, without an instance, at a loopback address of its own.
+    /// Creates a cluster for the control plane, with its own loopback address and no instance.
     ///
     /// - Parameters:
-    ///   - allowed: the clients that its endpoints let in from the start; nil: everybody
-    ///   - masterKey: what its volume's data key is sealed under; nil: the region's own
-    ///   - origin: what it is to be filled with; nil: a new database
-    ///   - clone: its volume, if that has its data already
-    ///   - settings: of its engine
+    ///   - allowed: the client addresses that its endpoints initially admit; nil admits all
+    ///   - masterKey: the key that seals the volume's data key; nil for the region's own
+    ///   - origin: the backup to fill it from; nil for a new database
+    ///   - clone: its volume, if that already has the data
+    ///   - settings: the engine settings
     func createManagedCluster(
         _ id: String, _ engine: EngineKind, port: Int, superuser: String, password: String, backupDays: Int,
         allowed: [AddressRange]?, masterKey: String?, origin: RestoreOrder?, clone: VolumeRecord?,
@@ -32,7 +32,7 @@ extension RegionSetup {
         return cluster
     }
 
-    /// What a cluster has besides its record. Repeatable.
+    /// Creates a cluster's first protection group, endpoints and network addresses. Idempotent.
     func completeManagedCluster(_ cluster: ClusterRecord) throws {
         if try metadata.groups(of: cluster.volume).isEmpty { try saveFirstGroup(cluster.volume) }
         try ensureStandardEndpoints(of: cluster)
@@ -44,8 +44,8 @@ extension RegionSetup {
         return try LoopbackNetwork.clusters.choose(for: id, region: directory.path, port: port, except: taken)
     }
 
-    /// Gives an instance its address, unless it has it: one of its own on loopback, or in a region of several machines a port of its own
-    /// at its machine's.
+    /// Assigns an instance an address if needed: its own loopback address or, in a multi-machine region, its own port
+    /// at its machine's address.
     private func place(_ record: inout InstanceRecord, in cluster: ClusterRecord) throws {
         let others = try metadata.instances().filter { $0.id != record.id }
         guard !hosts.isEmpty else {
@@ -54,7 +54,7 @@ extension RegionSetup {
                 for: record.id, region: directory.path, port: cluster.port, except: Set(others.map(\.host)))
             return
         }
-        // The address of a machine that is lost stays, until another one takes its place.
+        // Keep the address of a lost machine until the machine is replaced.
         guard let machine = machine(ofZone: record.zone) else { return }
         let first = machine.firstEnginePort
         guard record.host != machine.host || record.port ?? 0 < first else { return }
@@ -63,8 +63,8 @@ extension RegionSetup {
         record.port = (first...first + taken.count).first { !taken.contains($0) }
     }
 
-    /// The zones whose machines can run an instance of a cluster. What a volume is filled from by a backup may be in a directory of this
-    /// machine, or in a bucket whose keys only this one has.
+    /// The zones that can run an instance of the cluster. A restore must run on this machine, because the backup may be
+    /// in a local directory, or in a bucket whose credentials only this machine has.
     private func zones(for cluster: ClusterRecord) -> [String] {
         let isRestored = cluster.state == .creating && cluster.origin != nil
         return RegionDefaults.zones.filter { zone in
@@ -72,14 +72,14 @@ extension RegionSetup {
         }
     }
 
-    /// The zone with the fewest of a cluster's instances, by letter among equals.
+    /// The zone with the fewest of a cluster's instances. Ties are broken alphabetically.
     private func chooseZone(for cluster: ClusterRecord) throws -> String {
         let used = try metadata.instances().filter { $0.cluster == cluster.id }.map(\.zone)
         let zones = zones(for: cluster)
         return zones.min { left, right in used.count { $0 == left } < used.count { $0 == right } } ?? zones[0]
     }
 
-    /// Adds to the clusters of `up` the readers that were asked for and are not there yet.
+    /// Adds any missing requested readers to the clusters of `up`.
     func addReaders(to kinds: [EngineKind]) throws {
         guard let wanted = options.readers else { return }
         for cluster in try metadata.clusters() where !cluster.isManaged && kinds.contains(cluster.engine) {
@@ -97,7 +97,7 @@ extension RegionSetup {
         }
     }
 
-    /// Gives every instance a zone and an address: one of an older region may have neither, and its machine may have moved.
+    /// Gives every instance a zone and an address. Records from older versions may lack both, and machines may move.
     func completeInstances() throws {
         let clusters = try metadata.clusters()
         for var record in try metadata.instances() {
@@ -146,7 +146,7 @@ extension RegionSetup {
         record.zone = try zone.flatMap { zones(for: cluster).contains($0) ? $0 : nil } ?? chooseZone(for: cluster)
         try place(&record, in: cluster)
         record.number = (others.map(\.number).max() ?? 0) + 1
-        // Nobody fills its volume now, and a node of that may have been replaced.
+        // No instance is filling the volume yet, and one of its nodes may have been replaced.
         if others.isEmpty, cluster.state == .creating, try nodes(of: cluster) != metadata.nodes().placement {
             try replaceIncompleteVolume(of: id)
         }

@@ -2,15 +2,15 @@
 
 internal import VolumeModel
 
-/// Which machine a zone is on. That is chosen when the region is made; a host may get another address later.
+/// The assignment of zones to machines. It is fixed when the region is created, but a host's address may change.
 extension RegionSetup {
     static let addressSetting = "address"
     static let termSetting = "term"
-    /// The zone whose machine has had the region, until its host is found.
+    /// The former supervisor's zone, until its host connects.
     static let absentSetting = "absentZone"
     static let patienceSetting = "patienceSeconds"
 
-    /// This machine's address and the others, as they were asked for or else as they are known, and notes them.
+    /// Resolves this machine's address and the hosts from the options, or else from the metadata, and saves them.
     static func machines(_ options: UpOptions, _ metadata: MetadataStore) throws -> (MachineAddress?, [HostRecord]) {
         let known = try self.address(metadata)
         let (address, hosts) = try machines(
@@ -56,12 +56,12 @@ extension RegionSetup {
         return (address, hosts)
     }
 
-    /// Where the machine that the metadata are of is reached.
+    /// The address of the machine that owns the metadata.
     static func address(_ metadata: MetadataStore) throws -> MachineAddress? {
         try metadata.setting(addressSetting).flatMap { MachineAddress(argument: $0) }
     }
 
-    /// By which hosts know whose orders to follow.
+    /// The supervisor's term, which tells hosts whose orders to follow.
     static func term(_ metadata: MetadataStore) throws -> Term {
         if let known = try metadata.setting(termSetting) { return try MetadataStore.document(known) }
         let first = Term(number: 1, holder: try address(metadata)?.description ?? "")
@@ -69,19 +69,19 @@ extension RegionSetup {
         return first
     }
 
-    /// The zone whose machine had the region before this one, and was not found since.
+    /// The previous supervisor's zone, if its machine has not connected since the takeover.
     func absentZone() throws -> String? { try metadata.setting(Self.absentSetting) }
 
     func noteReturn(ofZone zone: String) throws {
         if try absentZone() == zone { try metadata.set(Self.absentSetting, to: "") }
     }
 
-    /// How long hosts bear that the supervisor is silent, before one of them takes its place; 0: for ever.
+    /// How long the supervisor may be silent before a host replaces it; 0 means forever.
     func patienceSeconds() throws -> Int {
         try metadata.setting(Self.patienceSetting).flatMap { Int($0) } ?? RegionDefaults.patienceSeconds
     }
 
-    /// The first zone on a machine whose region has these hosts.
+    /// The first zone on the supervisor's machine, given the region's hosts.
     static func ownZone(_ hosts: [HostRecord]) -> String? {
         RegionDefaults.zones.first { zone in !hosts.contains { $0.zone == zone } }
     }
@@ -89,20 +89,20 @@ extension RegionSetup {
     /// Nil: the zone is on this machine.
     func host(ofZone zone: String) -> HostRecord? { hosts.first { $0.zone == zone } }
 
-    /// Nil: a process with nodes or an instance is on this machine.
+    /// The host of a storage or instance process. Nil if the process is on this machine.
     func host(ofRole role: String) throws -> HostRecord? {
         guard !hosts.isEmpty else { return nil }
         if let node = try metadata.nodes().first(where: { $0.role == role }) { return host(ofZone: node.id.zoneName) }
         return try metadata.instances().first { "instance-\($0.id)" == role }.flatMap { host(ofZone: $0.zone) }
     }
 
-    /// Where a zone's machine is reached; nil: the region has only this one, or that one is lost.
+    /// The address of a zone's machine. Nil in a single-machine region, or if the machine is lost.
     func machine(ofZone zone: String) -> MachineAddress? {
         if let host = host(ofZone: zone) { return host.address }
         return address
     }
 
-    /// Writes down what the hosts have to be given.
+    /// Writes an invitation file for each host.
     func writeInvitations() throws {
         guard !hosts.isEmpty else { return }
         try directory.make("\(directory.path)/hosts", mode: 0o700)

@@ -4,9 +4,9 @@ internal import Keyring
 internal import VolumeModel
 
 extension RegionSetup {
-    /// Seals everything under the newest versions of its master keys, after a rotation. No data is rewritten.
+    /// Reseals everything under the newest master key versions after a rotation. No data is rewritten.
     ///
-    /// - Returns: whether there was something to do
+    /// - Returns: whether any data key, password or global cluster role was resealed
     func rewrapKeys() throws -> Bool {
         let volumes = try metadata.volumes().filter { keyring.isOutdated($0.dataKey) }
         for volume in volumes {
@@ -30,7 +30,8 @@ extension RegionSetup {
         return !volumes.isEmpty || !clusters.isEmpty || !members.isEmpty
     }
 
-    /// Why no instance of a cluster is started; nil: they are. Those that run have the data key, and go on.
+    /// The key error that keeps a cluster's instances from starting, if any. Running ones have the data key and
+    /// continue.
     func keyObstacle(to cluster: ClusterRecord) -> KeyringError? {
         let volume = try? metadata.volumes().first { $0.id == cluster.volume }
         return volume.flatMap { keyring.obstacle(to: $0.dataKey.masterKey) }

@@ -5,7 +5,7 @@ internal import Engines
 internal import Foundation
 internal import Keyring
 
-/// Who logs in with IAM tokens. The keys that sign these are sealed like passwords.
+/// IAM token logins. The keys that sign the tokens are sealed like passwords.
 extension RegionSetup {
     func setLogins(_ logins: TokenLogins?, of cluster: String) throws {
         let wrapped = try logins.map { logins in
@@ -15,7 +15,7 @@ extension RegionSetup {
         try metadata.set(logins: wrapped, of: cluster)
     }
 
-    /// For one of a cluster's instances, with the addresses at which clients reach that.
+    /// The login settings for one instance, with the addresses at which clients reach it.
     func logins(at instance: InstanceRecord, in cluster: ClusterRecord) throws -> TokenLogins? {
         guard let wrapped = cluster.logins else { return nil }
         let document = try keyring.unwrap(wrapped, context: Secret.context(loginsOf: cluster.id))

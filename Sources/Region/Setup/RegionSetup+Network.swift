@@ -6,17 +6,17 @@ internal import Engines
 internal import Glibc
 internal import NetworkModel
 
-/// The addresses at which other machines reach the region: a range of their network that is otherwise free, or an address that this
-/// machine has. Endpoints, proxies and the AWS API listen there besides their loopback addresses; engines do not.
+/// The addresses at which other machines reach the region: an unused range of their network, or one of this machine's
+/// addresses. Endpoints, proxies and the AWS API listen there in addition to loopback; engines do not.
 extension RegionSetup {
     private static let rangeSetting = "network"
-    /// The range that Linux has from us.
+    /// The range for which the region has installed a local route.
     private static let routeSetting = "networkRoute"
     private static let none = "none"
-    /// The addresses that the region's machines have among themselves.
+    /// Selects the addresses at which the region's machines reach each other.
     private static let machines = "machines"
 
-    /// Reads what was asked for; nil: to be without a range.
+    /// Parses the `--network` argument. Returns nil if it selects no range.
     static func readNetwork(_ text: String) throws -> AddressRange? {
         if [none, machines].contains(text) { return nil }
         guard let range = AddressRange(text) else {
@@ -31,18 +31,19 @@ extension RegionSetup {
         return range
     }
 
-    /// What was asked for last.
+    /// The most recently requested range.
     static func network(_ wanted: String?, _ metadata: MetadataStore) throws -> AddressRange? {
         if let wanted { try metadata.set(rangeSetting, to: try readNetwork(wanted).map { "\($0)" } ?? wanted) }
         return try metadata.setting(rangeSetting).flatMap { AddressRange($0) }
     }
 
-    /// Whether each of several machines has the clusters' endpoints at its own address: unless somebody wants something else.
+    /// Whether each machine of a multi-machine region serves cluster endpoints at its own address, which is the
+    /// default.
     static func servesAtMachines(_ hosts: [HostRecord], _ metadata: MetadataStore) throws -> Bool {
         try !hosts.isEmpty && metadata.setting(rangeSetting) ?? machines == machines
     }
 
-    /// The endpoints of clusters' writers at the machines' addresses, by cluster. Of several clusters with one port the oldest has them.
+    /// The writer endpoints at the machines' addresses, by cluster. If clusters share a port, the oldest gets them.
     func machineEndpoints() throws -> [String: [(id: String, host: String)]] {
         guard servesAtMachines else { return [:] }
         let addresses = RegionDefaults.zones.compactMap { zone in machine(ofZone: zone).map { (zone, $0.host) } }
@@ -52,12 +53,12 @@ extension RegionSetup {
         return Dictionary(uniqueKeysWithValues: clusters)
     }
 
-    /// The addresses of the region's machines; nil: there is only this one.
+    /// The addresses of the region's machines. Nil in a single-machine region.
     var machineHosts: [String]? {
         hosts.isEmpty ? nil : ([address].compactMap { $0 } + hosts.compactMap(\.address)).map(\.host).sorted()
     }
 
-    /// Who may come to the ports that a cluster's engines have at their machines' addresses; nil: they are on loopback.
+    /// The clients allowed on a cluster's engine ports at the machines' addresses. Nil if the engines are on loopback.
     func guests(of cluster: ClusterRecord) -> [AddressRange]? {
         guard let machineHosts else { return nil }
         let own =
@@ -66,9 +67,9 @@ extension RegionSetup {
         return own.compactMap { AddressRange($0) } + (isPublic ? cluster.allowed ?? [] : [])
     }
 
-    // MARK: - Who has which address
+    // MARK: - Address assignment
 
-    /// Gives every cluster's endpoints their addresses, as long as there are any: writers first. Repeatable.
+    /// Assigns addresses to all cluster endpoints, writers first, until the range is exhausted. Idempotent.
     func assignNetworkHosts() throws {
         for known in try metadata.networkAddresses() where !isOurs(known) {
             try metadata.removeNetworkAddress(of: known.owner)
@@ -80,13 +81,13 @@ extension RegionSetup {
         }
     }
 
-    /// Whether it is of this network, and not of an earlier one.
+    /// Whether the address belongs to the current network rather than an earlier one.
     private func isOurs(_ address: NetworkAddressRecord) -> Bool {
         guard let network else { return false }
         return address.host.map { network.contains($0) } ?? true
     }
 
-    /// The address of the network that somebody has, and keeps; nil: there is none left, or no network.
+    /// Returns or assigns an owner's permanent network address. Nil if none is free or there is no network.
     func networkHost(of owner: String, port: Int) throws -> String? {
         guard let network else { return nil }
         let all = try metadata.networkAddresses()
@@ -105,11 +106,12 @@ extension RegionSetup {
 
     // MARK: - Linux
 
-    /// Has Linux take the network's addresses for this machine's own, unless it does already, or nobody may who runs the region.
+    /// Installs a local route so that Linux treats the range as this machine's own. Does nothing if the route exists or
+    /// the region lacks the privilege.
     ///
-    /// It then answers for them on the local network, too: ip-sysctl's `arp_ignore`, where that is 0.
+    /// Linux then also answers ARP requests for the range, provided that `arp_ignore` is 0 (see ip-sysctl).
     func openNetwork() throws {
-        // One that was killed, or had another network, has left its own.
+        // A supervisor that was killed, or used another range, may have left its route behind.
         if try Self.routedRange(metadata) != network { try closeNetwork() }
         guard let network, network.count > 1, MachineNetwork.read().obstacle(to: network) == nil,
             bx_change_local_range(network.address(at: 0), CInt(network.bits), true) == 0
@@ -117,7 +119,7 @@ extension RegionSetup {
         try metadata.set(Self.routeSetting, to: "\(network)")
     }
 
-    /// Tells other machines that the addresses in use are this one's, whoever had them before. Not every packet arrives.
+    /// Announces that the assigned addresses now belong to this machine. Repeats, because packets can be lost.
     func announceNetwork() {
         guard let network, network.count > 1, let hosts = try? Set(metadata.networkHosts().values) else { return }
         for _ in 1...3 {
@@ -126,7 +128,7 @@ extension RegionSetup {
         }
     }
 
-    /// Takes back what `openNetwork` has done.
+    /// Undoes `openNetwork`.
     func closeNetwork() throws { try Self.closeNetwork(metadata) }
 
     static func closeNetwork(_ metadata: MetadataStore) throws {
@@ -139,7 +141,7 @@ extension RegionSetup {
         try metadata.setting(routeSetting).flatMap { AddressRange($0) }
     }
 
-    /// Why other machines do not reach the region, as far as this one can tell; nil: they do, or there is no network.
+    /// A locally detectable reason why other machines cannot reach the region. Nil if there is none, or no network.
     func networkObstacle() -> RegionError? {
         guard let network else { return nil }
         if let obstacle = MachineNetwork.read().obstacle(to: network) { return obstacle }

@@ -35,7 +35,7 @@ extension RegionSetup {
         return roles
     }
 
-    /// A reader needs a volume that is filled. Nobody needs the instances of a paused cluster.
+    /// A reader needs a filled volume. The instances of a paused cluster do not run.
     func mayRun(_ record: InstanceRecord) throws -> Bool {
         guard let cluster = try metadata.clusters().first(where: { $0.id == record.cluster }) else { return false }
         return !cluster.isPaused && !awaited.contains(cluster.id)
@@ -83,7 +83,7 @@ extension RegionSetup {
         try directory.make(path, mode: 0o711)
         var configuration = try base(role)
         configuration.instances = [settings]
-        // It runs in the foreground of a command, which says itself what went wrong.
+        // A mount runs in the foreground of a command, which reports errors itself.
         configuration.logLevel = "critical"
         return configuration
     }
@@ -109,7 +109,7 @@ extension RegionSetup {
             let installation = engines[cluster.engine]
         else { throw RegionError("the metadata is incomplete", remedy: "restore it from a backup") }
         let path = directory.instance(record.id)
-        // Whoever asks about an instance that is being removed must not bring its directory back.
+        // Looking up an instance that is being removed must not recreate its directory.
         if record.isRunning, host(ofZone: record.zone) == nil { try directory.make(path, mode: 0o711) }
         let password = try keyring.unwrap(cluster.password, context: Secret.context(cluster: cluster.id))
         var engine = EngineSettings(
@@ -142,14 +142,14 @@ extension RegionSetup {
             isLocked: keyObstacle(to: cluster) == nil ? nil : true, account: cluster.account)
     }
 
-    /// What an instance's engine is started with. Between machines a cluster replicates over TLS.
+    /// An instance's engine settings. Replication between machines uses TLS.
     private func engineSettings(of record: InstanceRecord, in cluster: ClusterRecord) throws -> [String: String] {
         var settings = try metadata.engineSettings(cluster: cluster.id).merging(record.settings) { $1 }
         if !hosts.isEmpty, cluster.engine == .postgres { settings["ssl"] = "on" }
         return settings
     }
 
-    /// What an instance shows to clients, which may reach it by any endpoint of its cluster.
+    /// An instance's TLS identity for clients, which may reach it through any endpoint of its cluster.
     private func serverIdentity(of instance: InstanceRecord) throws -> EngineSettings.Identity {
         let shared = try endpointHosts(of: instance.cluster)
         let hosts = Set(shared + [instance.host, RegionDefaults.host, "localhost"]).sorted()
@@ -158,8 +158,8 @@ extension RegionSetup {
             certificate: identity.certificate, key: identity.key, authority: identity.authority)
     }
 
-    /// Its part in its cluster: whom it follows, and what the others have that it must not be below. The others of a secondary cluster
-    /// follow the instance that follows the primary one.
+    /// An instance's replication settings: its source, and the minimum limits that the other members impose. In a
+    /// secondary cluster, one instance follows the primary cluster and the others follow that instance.
     private func replication(of record: InstanceRecord, in cluster: ClusterRecord) throws -> ReplicationSettings {
         let global = try globalPart(of: cluster)
         let members = try metadata.instances().filter { $0.cluster == cluster.id }
@@ -177,7 +177,7 @@ extension RegionSetup {
         }
         let isWriter = record.id == cluster.writer
         let remote = global?.source.map(ReplicationSource.init)
-        // Instances of other regions have the same numbers.
+        // Avoid collisions with the server numbers of instances in other regions.
         let offset = isWriter && global != nil ? (1 << 30) + Int(cluster.volume.value % (1 << 30)) : 0
         var replication = ReplicationSettings(
             source: isWriter ? remote : source,
@@ -189,9 +189,8 @@ extension RegionSetup {
         return replication
     }
 
-    /// Its password follows from the volume's data key: it needs no place of its own, and it is the same as long as the
-    /// volume is. A clone has the same key and other administrators, who can read the password: so the volume is in it
-    /// too.
+    /// The password is derived from the volume's data key, so it needs no storage and is stable for the volume's life.
+    /// The volume id is mixed in because a clone has the same key but other administrators, who can read its password.
     private func replicationAccount(of cluster: ClusterRecord) throws -> ReplicationAccount {
         guard let volume = try metadata.volumes().first(where: { $0.id == cluster.volume }) else {
             throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")

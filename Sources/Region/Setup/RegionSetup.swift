@@ -9,16 +9,16 @@ internal import NetworkModel
 internal import ObjectStore
 internal import VolumeModel
 
-/// Brings a data directory to where its processes can be started: everything that can go wrong for a reason that the user
-/// can mend goes wrong here, before anything runs.
+/// Prepares a data directory so that its processes can start. Every error that the user can fix surfaces here, before
+/// anything runs.
 ///
-/// The caller holds the directory's lock. Repeatable.
+/// The caller holds the directory's lock. Idempotent.
 struct RegionSetup {
     let options: UpOptions
     let directory: DataDirectory
-    /// The engines that clusters can be made of: those that were asked for, and whatever else is installed.
+    /// The engines available to clusters: those requested, and any others that are installed.
     let engines: [EngineKind: Installation]
-    /// Those whose own clusters `borealis up` runs.
+    /// The engines for which `borealis up` runs its own cluster.
     let wanted: Set<EngineKind>
     let metadata: MetadataStore
     let copies: MetadataCopies
@@ -31,10 +31,10 @@ struct RegionSetup {
     let address: MachineAddress?
     /// The zones on other machines.
     let hosts: [HostRecord]
-    /// Clusters that are not started before other regions were asked whether they may.
+    /// Clusters that must not start until other regions have been asked whether they are still primary.
     let awaited = ClusterSet()
     let servesAtMachines: Bool
-    /// Whether clients of other machines come in.
+    /// Whether clients on other machines can connect.
     var isPublic: Bool { network != nil || servesAtMachines }
     /// The copy that lost metadata were restored from.
     private(set) var restoredFrom: String?
@@ -57,7 +57,7 @@ struct RegionSetup {
             restoredFrom = copy
             isNew = false
         }
-        // A fresh directory stays as it is when what was asked for cannot be.
+        // Validate first, so that invalid options leave a fresh directory untouched.
         if isNew {
             _ = try Self.checked(options, Self.firstClusters, directory: directory, environment: environment)
             _ = try Self.machines(options, nil, [], isNew: true)
@@ -67,10 +67,10 @@ struct RegionSetup {
         keyring = try LocalKeyring(path: directory.keyring, create: isNew)
         metadata = try MetadataStore(path: directory.metadata)
         try CopyCheck(directory: directory, metadata: metadata).run(backups: options.backups)
-        // Clones that were being made when the region ended.
+        // Discard clones that were in progress when the region stopped.
         try metadata.giveUp(nil)
         let known = try metadata.clusters()
-        // One that others have made, or that somebody has removed, is not joined by one that nobody has asked for.
+        // Create no default cluster if other clusters exist or the user has removed it.
         let isUnused = try known.isEmpty && metadata.setting(Self.removedSetting) == nil
         let usual = isUnused ? Self.firstClusters : Set(known.filter { !$0.isManaged }.map(\.engine))
         let kinds = Self.wantedEngines(options, usual)
@@ -102,12 +102,12 @@ struct RegionSetup {
         try checkPorts()
     }
 
-    /// Has a new region begin with the keys of an older one, which can be restored here then. Repeatable, also when the region has more
-    /// keys by now.
+    /// Starts a new region with an older region's keys, so that its backups can be restored here. Idempotent, even if
+    /// the region has gained keys since.
     private static func take(keyring: String, into directory: DataDirectory, isNew: Bool) throws {
-        // Says what is wrong with it.
+        // Opening the key ring validates it.
         let old = try LocalKeyring(path: keyring, create: false)
-        // One that is there may be all that is left of a region, and the only one that opens its backups.
+        // Never overwrite a key ring: it may be all that is left of a region, and the only way to open its backups.
         if isNew, !FileManager.default.fileExists(atPath: directory.keyring) {
             return try PrivateFile.write(Data(contentsOf: URL(fileURLWithPath: keyring)), to: directory.keyring)
         }
@@ -117,9 +117,9 @@ struct RegionSetup {
         }
     }
 
-    /// Set once a cluster that `borealis up` made was removed: it is not made again unasked.
+    /// Set when a cluster created by `borealis up` is removed, so that it is not recreated by default.
     static let removedSetting = "clustersRemoved"
-    /// What a region begins with unless somebody asks for something else.
+    /// The default clusters of a new region.
     private static let firstClusters: Set<EngineKind> = [.postgres]
 
     /// The clusters that run: the control plane's, and those of `borealis up` whose engines were asked for.
@@ -127,8 +127,8 @@ struct RegionSetup {
         try metadata.clusters().filter { engines[$0.engine] != nil && ($0.isManaged || wanted.contains($0.engine)) }
     }
 
-    /// Programs, accounts and settings of the engines that are wanted, all of them in order. So are the object store and the network, if
-    /// they were asked for.
+    /// Validates and returns the binaries, accounts and settings of the requested engines. Also validates the object
+    /// store and the network, if specified.
     private static func checked(
         _ options: UpOptions, _ usual: Set<EngineKind>, directory: DataDirectory, environment: [String: String]
     ) throws -> ([EngineKind: Installation], [EngineKind: [(name: String, value: String?)]]) {
@@ -139,7 +139,7 @@ struct RegionSetup {
         return (engines, try settings(options, kinds))
     }
 
-    /// - Parameter usual: those that are run if none is named
+    /// - Parameter usual: the engines to run if none is specified
     private static func wantedEngines(_ options: UpOptions, _ usual: Set<EngineKind>) -> [EngineKind] {
         guard options.demo else { return [] }
         switch options.engine {
@@ -150,7 +150,7 @@ struct RegionSetup {
         }
     }
 
-    /// Whatever is there.
+    /// All engines that are installed.
     static func installed(
         _ options: UpOptions, directory: DataDirectory, environment: [String: String]
     ) -> [EngineKind: Installation] {
@@ -174,7 +174,7 @@ struct RegionSetup {
         return found
     }
 
-    /// What was asked for with --set, by engine, each checked by its engine's adapter; nil for --unset.
+    /// The --set options by engine, each validated by the engine's adapter. A nil value stands for --unset.
     private static func settings(
         _ options: UpOptions, _ kinds: [EngineKind]
     ) throws -> [EngineKind: [(name: String, value: String?)]] {
@@ -195,7 +195,7 @@ struct RegionSetup {
         return settings
     }
 
-    /// The process with the storage nodes of a zone, in the layout that has one for each.
+    /// The name of a zone's storage process in the `zones` layout.
     static func storageRole(ofZone zone: String) -> String { "storage-\(zone)" }
 
     /// The processes of the layout and the nodes they host.
@@ -222,15 +222,15 @@ struct RegionSetup {
         return layout
     }
 
-    /// Gives each storage process a directory, and a port of its own, once; again if somebody has taken it since. Those of a region
-    /// of several machines have the ports that their machines' addresses say.
+    /// Gives each storage process a directory and a port, which changes only if another program has taken it. In a
+    /// multi-machine region, the ports are derived from the machines' addresses.
     private func chooseNodes() throws {
         let known = Dictionary(grouping: try metadata.nodes(), by: \.role)
         var taken: Set<Int> = []
         for (role, nodes) in Self.storageRoles(layout) {
             let zone = nodes[0].zoneName
             let isHere = host(ofZone: zone) == nil
-            // Not where settings are written: a failover does that, and would wait for a disk that hangs.
+            // Done here rather than when settings are written, which would make a failover wait for a hung disk.
             if isHere { try directory.make(directory.storage(role), mode: 0o700) }
             var hosted =
                 known[role] ?? nodes.map { NodeRecord(id: $0, role: role, host: RegionDefaults.host, port: 0) }
@@ -248,7 +248,7 @@ struct RegionSetup {
         }
     }
 
-    /// Makes the engine's cluster unless there is one, and notes what was asked for.
+    /// Creates the engine's cluster if it is missing, and saves the requested options.
     private func prepareCluster(
         _ kind: EngineKind, _ settings: [(name: String, value: String?)], isAlone: Bool
     ) throws {
@@ -291,7 +291,7 @@ struct RegionSetup {
         }
     }
 
-    /// The port that was asked for, if one was.
+    /// The requested port, if any.
     private func port(_ kind: EngineKind, _ isAlone: Bool) -> Int? {
         switch kind {
         case .postgres: options.port
@@ -313,9 +313,9 @@ struct RegionSetup {
         try saveFirstGroup(volume.id)
     }
 
-    /// A volume that nothing was written to yet, with a data key of its own.
+    /// An empty volume with its own data key.
     ///
-    /// - Parameter masterKey: what that is sealed under; nil: the region's own
+    /// - Parameter masterKey: the key that seals the data key; nil for the region's own
     func newVolume(groupBytes: UInt64, under masterKey: String? = nil) throws -> VolumeRecord {
         let id = VolumeID(UInt64.random(in: 1 ... .max))
         let (_, wrapped) = try keyring.createDataKey(context: VolumeKeys.context(id), under: masterKey)
@@ -329,7 +329,7 @@ struct RegionSetup {
         try metadata.save(GroupRecord(volume: volume, group: .namespace, membership: membership))
     }
 
-    /// The nodes that a cluster's volume is made on. Each attempt has the same ones, for some of them may have the list already.
+    /// The nodes on which a cluster's volume is created. Retries use the same list, which some nodes may already have.
     func nodes(of cluster: ClusterRecord) throws -> [NodeID] {
         let first = try cluster.state == .creating ? metadata.groups(of: cluster.volume).first : nil
         return try first?.membership.sets.last ?? metadata.nodes().placement
@@ -354,7 +354,7 @@ struct RegionSetup {
         try saveFirstGroup(volume.id)
     }
 
-    /// The object store's address: what was asked for last, or a directory beside the storage nodes.
+    /// The object store's address: the one last specified, or else a directory beside the storage nodes.
     func backupAddress() throws -> String { try metadata.setting("backups") ?? "\(directory.path)/backups" }
 
     private func checkPorts() throws {

@@ -5,10 +5,10 @@ internal import Foundation
 internal import Glibc
 internal import Keyring
 
-/// The shared library that engines are started under.
+/// The shared library that is preloaded into engines.
 ///
-/// The dynamic loader only warns about a library it cannot open and starts the program without it, and then nothing of
-/// what the engine writes would be in the volume. So the library is copied to where every account can read it, is tried
+/// If the dynamic loader cannot open a library, it only warns and starts the program without it, and none of the
+/// engine's writes would reach the volume. So the library is copied to where every account can read it and tested
 /// there, and the instance checks that a started engine has it mapped.
 package enum ShimLibrary {
     package static let name = "libborealis_shim.so"
@@ -48,9 +48,9 @@ package enum ShimLibrary {
         try checkLoads(target)
     }
 
-    /// The loader takes spaces and colons for the end of a path (ld.so(8)), and maps nothing from a disk that is mounted `noexec`.
+    /// The loader splits paths at spaces and colons (ld.so(8)), and maps nothing from a `noexec` mount.
     private static func checkLoads(_ library: String) throws {
-        // The shim ends a program whose ring is none; without the shim this one succeeds.
+        // The shim terminates a program whose ring is invalid, so success means that the shim was not loaded.
         var launch = Launch(path: "/bin/true", environment: ["LD_PRELOAD": library, "BOREALIS_RING": "none"])
         launch.outputFile = "/dev/null"
         guard try ChildProcess.spawn(launch).wait() == .code(0) else { return }
@@ -59,7 +59,7 @@ package enum ShimLibrary {
             remedy: "its path must have no spaces or colons, and its disk not be mounted noexec")
     }
 
-    /// Does nothing if it is there already. Engines that run keep the old file.
+    /// Does nothing if the target is up to date. Running engines keep the old file.
     private static func copy(_ source: String, to target: String) throws {
         guard let data = FileManager.default.contents(atPath: source) else {
             throw RegionError("cannot read \(source)", remedy: "run `make shim`")

@@ -4,7 +4,7 @@ internal import Engines
 
 /// How the parts of a region are put into processes.
 package enum Layout: String, Codable, Sendable, CaseIterable {
-    /// Six nodes and the writer in one process: one journal device, one flush a batch, no hop between driver and nodes.
+    /// Six nodes and the writer in one process: one journal device, one flush per batch, no hop from driver to nodes.
     case compact
     /// A process for each zone's two nodes, and one for the instance.
     case zones
@@ -20,11 +20,11 @@ package enum EngineChoice: String, Sendable, CaseIterable {
 /// Which calls of the AWS API have a record in its audit trail.
 package enum AuditedCalls: String, Codable, Sendable, CaseIterable {
     case all
-    /// Without those that only read and those of the Data API, unless they were refused.
+    /// Omits read-only and Data API calls, unless they were refused.
     case changes
 }
 
-/// What `borealis up` was asked for. Nil means: as remembered, or else the default.
+/// The options of `borealis up`. Nil means the remembered value, or else the default.
 package struct UpOptions: Sendable {
     package var directory: String
     package var layout: Layout?
@@ -32,7 +32,7 @@ package struct UpOptions: Sendable {
     package var address: MachineAddress?
     /// Zones on other machines. Those that are not named stay where they are.
     package var hosts: [HostRecord] = []
-    /// Whether a host's machine becomes the region's own, whose machine is lost.
+    /// Whether this host takes over the region from a lost supervisor.
     package var takesOver = false
     /// After how many seconds of silence another machine takes the region over; 0: never.
     package var patienceSeconds: Int?
@@ -40,25 +40,25 @@ package struct UpOptions: Sendable {
     /// Whether the AWS API is served, and where; nil is the remembered port or the default.
     package var api = true
     package var apiPort: Int?
-    /// As AWS names regions; nil is as it was, or us-east-1.
+    /// An AWS-style region name. Nil means the remembered name, or else us-east-1.
     package var regionName: String?
-    /// A range of addresses at which other machines reach the region, or `none`; nil is as it was.
+    /// A range of addresses at which other machines reach the region, or `none`. Nil keeps the current setting.
     package var network: String?
-    /// Where the control plane keeps what was asked for: nil is the remembered place, or `sqlite`.
+    /// Where the control plane stores its desired state. Nil means the remembered store, or else `sqlite`.
     package var state: String?
-    /// For an etcd with TLS; nil ones are as they were.
+    /// The TLS files for etcd. Nil fields keep their remembered values.
     package var stateFiles = ControlConfiguration.StoreFiles()
     package var auditedCalls: AuditedCalls?
-    /// Nil: the clusters there are already, or else PostgreSQL.
+    /// Nil means the existing clusters, or else PostgreSQL.
     package var engine: EngineChoice?
-    /// Of the first cluster, and of the MariaDB cluster.
+    /// The ports of the first cluster and of the MariaDB cluster.
     package var port: Int?
     package var mariaPort: Int?
     /// `name=value`, or `mariadb:name=value` where more than one engine runs.
     package var settings: [String] = []
-    /// Names of settings to take back, likewise.
+    /// Names of settings to remove, prefixed in the same way.
     package var unset: [String] = []
-    /// The least number of readers of each cluster that `up` runs; nil is as many as there are.
+    /// The minimum number of readers of each cluster that `up` runs. Nil keeps the current number.
     package var readers: Int?
     package var groupBytes: UInt64?
     package var cacheBytes: UInt64?
@@ -68,9 +68,9 @@ package struct UpOptions: Sendable {
     package var backups: String?
     /// The key ring of an older region, for a new one.
     package var keyring: String?
-    /// For how many days the backups of the clusters that `up` runs are kept.
+    /// Backup retention in days for the clusters that `up` runs.
     package var backupDays: Int?
-    /// For how long nobody has used the clusters that `up` runs when they are paused; 0: never.
+    /// The idle time after which the clusters that `up` runs pause; 0 means never.
     package var pauseSeconds: Int?
     package var binaries: String?
     package var mariaBinaries: String?
@@ -90,13 +90,14 @@ package enum RegionDefaults {
     package static let groupBytesMin: UInt64 = 1 << 20
     /// As in Aurora.
     package static let backupDays = 1
-    /// Longer than a supervisor that has crashed takes to start again, and than most networks to mend themselves. Engines and storage do
-    /// without it meanwhile; a lost writer waits for its successor.
+    /// Longer than the restart of a crashed supervisor and than most network outages. Engines and storage keep running
+    /// meanwhile, but a lost writer is not replaced.
     package static let patienceSeconds = 20
-    /// A cluster that is alone; with two, each has its engine's suffix.
+    /// The name of a sole cluster. With two, each gets its engine's suffix.
     package static let cluster = "demo"
 
-    /// The unit in which a file's content is spread over the groups: small enough that tests with small groups cross many.
+    /// The unit in which a file's content is spread over the groups: small enough that tests with small groups cross
+    /// many.
     package static func chunkBytes(groupBytes: UInt64) -> UInt64 {
         var chunk: UInt64 = 16 << 20
         while chunk > 128 << 10 && chunk * 16 > groupBytes { chunk /= 2 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// How long to wait before something that ended is started again: 100 ms doubling to 10 s, from the start again after
-/// 30 s of health. The first restart after health comes at once.
+/// The restart delay: doubles from 100 ms to 10 s, and resets after a run of 30 s. The first restart after a reset is
+/// immediate.
 package struct Backoff: Sendable {
     package static let first: Duration = .milliseconds(100)
     package static let longest: Duration = .seconds(10)

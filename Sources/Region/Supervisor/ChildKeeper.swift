@@ -7,10 +7,10 @@ internal import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// Keeps one process of the region running: starts it, waits for its end, starts it again after a back-off.
+/// Keeps one process of the region running: starts it, waits for it to exit, and restarts it after a backoff.
 ///
-/// The process is spawned from the thread that waits for it, so that it dies with its keeper's process. It can be *held down*,
-/// which is how a zone is lost: killed, and not started before it is released.
+/// The process is spawned from the thread that waits for it, so that it dies with the keeper's process. To inject the
+/// loss of a zone, it can be *held down*: killed, and not restarted until it is released.
 final class ChildKeeper: RoleKeeper {
     private struct State {
         var process: ChildProcess?
@@ -32,9 +32,9 @@ final class ChildKeeper: RoleKeeper {
     private let ended = Latch()
 
     /// - Parameters:
-    ///   - directory: has its socket, and why it ended
-    ///   - longestPause: before it is started again, however often it ends
-    ///   - onExit: called in the keeper's thread before the process is started again
+    ///   - directory: holds the process's socket and failure file
+    ///   - longestPause: the maximum restart delay
+    ///   - onExit: called on the keeper's thread before the process is restarted
     init(
         role: String, launch: Launch, directory: DataDirectory, longestPause: Duration, logger: Logger,
         onExit: @escaping @Sendable () -> Void

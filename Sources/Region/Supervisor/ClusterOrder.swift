@@ -5,17 +5,17 @@ package import Engines
 package import Foundation
 package import NetworkModel
 
-/// What the control plane wants of a cluster or an instance. Every order can be repeated with the same effect.
+/// An order from the control plane for a cluster or an instance. All orders are idempotent.
 package struct ClusterOrder: Codable, Sendable {
     package enum Action: String, Codable, Sendable {
-        /// `engine`, `port`, `superuser`, `password`, `backupDays`, `allowed`, `masterKey`, or `restore` and what is to
-        /// differ; answered with the host.
+        /// `engine`, `port`, `superuser`, `password`, `backupDays`, `allowed`, `masterKey`, or `restore` plus any
+        /// overrides; answered with the host.
         case ensureCluster
         /// `keepsBackups`
         case removeCluster
-        /// Of a cluster whose instances are gone: refused until there is a backup of all that it has.
+        /// For a cluster without instances. Fails until a backup covers all of its data.
         case retainBackups
-        /// `volume`: its backups go, but for what snapshots and new clusters need.
+        /// `volume`: deletes its backups, except what snapshots and new clusters need.
         case removeBackups
         /// `backupDays`
         case setBackupDays
@@ -27,26 +27,26 @@ package struct ClusterOrder: Codable, Sendable {
         case setPause
         /// `backtrackSeconds`
         case setBacktrack
-        /// `backtrack`: takes the cluster back to an earlier moment; answered with what it has then.
+        /// `backtrack`: rewinds the cluster to an earlier time; answered with its new volume and that time.
         case backtrack
-        /// `global`: what it is in a global cluster from now on.
+        /// `global`: the cluster's new role in a global cluster.
         case setGlobalPart
         /// Answered with `source`: how other regions replicate from it.
         case describeSource
-        /// `snapshot`: of what the cluster has now.
+        /// `snapshot`: snapshots the cluster's current state.
         case ensureSnapshot
-        /// `snapshot`, `masterKey`: of what there is already, as `restore` says.
+        /// `snapshot`, `masterKey`: creates a snapshot from the existing backup that `restore` names.
         case copySnapshot
         /// `snapshot`
         case removeSnapshot
-        /// `password`: the engine has it already.
+        /// `password`: records a password that is already set in the engine.
         case setPassword
-        /// `instance`, `isRunning`, `generation`, `settings`, `zone`, `tier`, `memoryBytes`, `instanceClass`. A cluster's first instance is
-        /// its writer, later ones are readers.
+        /// `instance`, `isRunning`, `generation`, `settings`, `zone`, `tier`, `memoryBytes`, `instanceClass`. A
+        /// cluster's first instance is its writer, later ones are readers.
         case ensureInstance
         /// `instance`
         case removeInstance
-        /// `instance`: endpoints lead nobody new to it any more, until it is removed.
+        /// `instance`: endpoints stop routing new clients to it, pending its removal.
         case retireInstance
         /// `instance`, `settings`: for the running engine and its next start.
         case configureInstance
@@ -56,11 +56,11 @@ package struct ClusterOrder: Codable, Sendable {
         case ensureEndpoint
         /// `endpoint`: only its name counts.
         case removeEndpoint
-        /// `proxy`, `port`; answered with a host that is nobody else's.
+        /// `proxy`, `port`; answered with an unused host address.
         case proxyHost
-        /// `proxy`, `port`; answered with its address of the network, if there is one: the same each time.
+        /// `proxy`, `port`; answered with the proxy's stable network address, if any.
         case networkHost
-        /// `proxy`: that address is another's from now on.
+        /// `proxy`: frees the proxy's network address.
         case releaseNetworkHost
         /// `proxy`; answered with whether it listens.
         case ensureProxy
@@ -75,38 +75,38 @@ package struct ClusterOrder: Codable, Sendable {
     package var port: Int?
     package var superuser: String?
     package var password: String?
-    /// What a volume's data key is sealed under; nil: as where its data come from, or else the region's own.
+    /// The key that seals a volume's data key. Nil means the source's key, or else the region's own.
     package var masterKey: String?
-    /// Where a cluster's data come from, or a snapshot's; nil: it is a new database.
+    /// The data source of a cluster or snapshot. Nil for a new database.
     package var restore: RestoreWish?
-    /// For how many days its backups are kept.
+    /// Backup retention in days.
     package var backupDays: Int?
-    /// The clients that its endpoints let in, as its security groups say; nil: everybody.
+    /// The client addresses that the endpoints admit, according to the cluster's security groups. Nil admits all.
     package var allowed: [AddressRange]?
-    /// Who logs in at its engines with IAM tokens; nil: nobody.
+    /// The settings for IAM token logins. Nil disables them.
     package var logins: TokenLogins?
-    /// For how long nobody has used it when it is paused; 0: never.
+    /// The idle time after which the cluster pauses; 0 means never.
     package var pauseSeconds: Int?
-    /// For how long it is to be able to go back to every moment; 0: as long as the storage nodes know them.
+    /// The backtrack window; 0 means as far back as the storage nodes have history.
     package var backtrackSeconds: Int?
     package var backtrack: BacktrackWish?
-    /// Whether they are kept for so long when it is gone, the last one with all that it has.
+    /// Whether a removed cluster's backups, including a final complete one, are kept for the retention period.
     package var keepsBackups: Bool?
-    /// That of a cluster that was removed.
+    /// The volume of a removed cluster.
     package var volume: String?
-    /// A name.
+    /// The snapshot's name.
     package var snapshot: String?
     package var isRunning: Bool?
     package var generation: Int?
     package var settings: [String: String]?
-    /// The letter of an instance's availability zone; nil: as it is, or chosen when it is made.
+    /// The letter of an instance's availability zone. If nil, it is unchanged, or chosen at creation.
     package var zone: String?
-    /// Its promotion tier, 0 to 15; nil: as it is, or 1.
+    /// The promotion tier, 0 to 15. If nil, it is unchanged, or 1 at creation.
     package var tier: Int?
-    /// Of its class, for ties; nil: as it is, or 0.
+    /// The instance class's memory, which breaks promotion ties. If nil, it is unchanged, or 0 at creation.
     package var memoryBytes: Int?
     package var instanceClass: String?
-    /// Why, in words for the log and the status.
+    /// A human-readable reason, for the log and the status.
     package var reason: String?
     package var endpoint: EndpointOrder?
     package var proxy: ProxyOrder?
@@ -119,11 +119,11 @@ package struct ClusterOrder: Codable, Sendable {
     }
 }
 
-/// Where a cluster is to go back to.
+/// A backtrack request.
 package struct BacktrackWish: Codable, Sendable {
-    /// Tells it from every other wish.
+    /// Uniquely identifies the request.
     package var id: String
-    /// Seconds since 1970; nil: what it was before it went back the last time.
+    /// The target time in seconds since 1970. Nil undoes the last backtrack.
     package var time: Double?
 
     package init(id: String, time: Double?) {
@@ -132,13 +132,13 @@ package struct BacktrackWish: Codable, Sendable {
     }
 }
 
-/// A custom endpoint as the control plane wants it.
+/// The desired state of a custom endpoint.
 package struct EndpointOrder: Codable, Sendable {
     /// Unique in the region.
     package var name: String
     package var cluster: String
     package var kind: EndpointTopology.Kind
-    /// Instances that it has; nil is all but `excluded`.
+    /// The member instances. Nil means all except `excluded`.
     package var members: [String]?
     package var excluded: [String]
 
@@ -153,7 +153,7 @@ package struct EndpointOrder: Codable, Sendable {
     }
 }
 
-/// A DB proxy as the control plane wants it.
+/// The desired state of a DB proxy.
 package struct ProxyOrder: Codable, Sendable {
     package struct Target: Codable, Sendable, Equatable {
         package var host: String
@@ -175,19 +175,20 @@ package struct ProxyOrder: Codable, Sendable {
     package init(name: String) { self.name = name }
 }
 
-/// What a process takes on while it runs.
+/// A volume key, and optionally an instance, to add to a running process.
 package struct Adoption: Codable, Sendable {
     package var key: RoleConfiguration.Key
     package var instance: RoleConfiguration.Instance?
 
-    /// What it is about: a later one of the same subject takes its place.
+    /// A later adoption with the same subject supersedes this one.
     var subject: String { instance.map { "instance \($0.id)" } ?? "volume \(key.volume)" }
 }
 
-/// How a process is to be without an instance.
+/// How a process should stop an instance.
 package struct Release: Codable, Sendable {
-    /// How long its engine may take to shut down, milliseconds; 0 kills it; nil is as long as it usually takes.
+    /// The engine's shutdown timeout in milliseconds. 0 kills it, and nil uses the default.
     package var milliseconds: Int?
-    /// Only if it has this part: the order may come after the one that gives it another. Nil: whatever it is.
+    /// Applies only if the instance has this role, since the order may arrive after a role change. Nil matches any
+    /// role.
     package var part: RoleConfiguration.Part?
 }

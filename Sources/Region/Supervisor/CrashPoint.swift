@@ -3,10 +3,10 @@
 internal import Foundation
 internal import Glibc
 
-/// Lets tests end the supervisor between two steps: what has to work is going on after that.
+/// Lets tests crash the supervisor between two steps, to check that it recovers.
 ///
-/// The file that $BOREALIS_SUPERVISOR_CRASH names holds names of steps, one a line. Whoever passes one of them takes it out of the
-/// file and is killed. Without the variable a step costs one comparison.
+/// The file named by $BOREALIS_SUPERVISOR_CRASH lists steps, one per line. On reaching a listed step, the process
+/// removes it from the file and kills itself. Without the variable, a step costs one comparison.
 enum CrashPoint {
     private static let file = ProcessInfo.processInfo.environment["BOREALIS_SUPERVISOR_CRASH"]
 

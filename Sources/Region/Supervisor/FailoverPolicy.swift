@@ -2,25 +2,25 @@
 
 internal import VolumeModel
 
-/// Whether a cluster's writer is lost, and which reader takes its place. A value without a clock: times come in as facts.
+/// Decides whether a cluster's writer is lost and which reader replaces it. Uses no clock: times are inputs.
 ///
-/// Losing the wrong one costs a second or two of service, never data: the new writer takes the volume's next epoch, after
-/// which nothing of the old one can be acknowledged.
+/// A false positive costs a second or two of service, never data: the new writer takes the volume's next epoch, after
+/// which none of the old writer's writes can be acknowledged.
 package struct FailoverPolicy {
-    /// An engine that has committed nothing, or a process that has said nothing, for so long is taken for frozen or cut off.
+    /// An engine that has not committed, or a process that has not reported, for this long is presumed frozen or cut
+    /// off.
     ///
-    /// The writer commits once a second, so five commits in a row are missing. The longest pause of a healthy engine on a
-    /// machine that is three times overloaded was well below two seconds; with five, a failover takes less than ten.
+    /// The writer commits once a second, so this is five missed commits in a row. The longest pause of a healthy engine
+    /// under threefold overload was well below two seconds. With a limit of five, a failover takes less than ten.
     package static let silenceLimitMilliseconds = 5000
-    /// A writer whose log goes on is busy: its commits queue behind a bulk load's writes, or disks are slow. So it may be
-    /// silent for longer, but not for ever.
+    /// The longer silence limit for a writer whose log still advances. Such a writer is only busy: its commits queue
+    /// behind a bulk load, or disks are slow.
     package static let busyLimitMilliseconds = 60_000
-    /// A writer that has not come up although a reader could is given up after so long. It may be replaying its log: that
-    /// does not count.
+    /// A writer that fails to start for this long is abandoned if a reader could take over. Log replay does not count.
     package static let absenceLimitMilliseconds = 20_000
-    /// That is decided right after one of its failures: an attempt that has gone on for longer may be a long replay.
+    /// A writer is abandoned only this soon after a failed start: an attempt that has run longer may be a long replay.
     package static let verdictLimitMilliseconds = 5000
-    /// Fewer answers than a write quorum: the driver is cut off, if others are not.
+    /// A driver that reaches fewer nodes than this while others reach enough is cut off.
     private static let quorum = Membership.writeQuorum
 
     /// What is known of one instance at a moment.
@@ -41,21 +41,21 @@ package struct FailoverPolicy {
     }
 
     package enum Sight: Sendable {
-        /// It is not to run, or its fault is in force and nobody looks at it.
+        /// The instance is not meant to run, or is ignored because of an injected fault.
         case away
-        /// Its machine was lost before anybody looked, and nobody knows what it did.
+        /// Its machine was lost before this supervisor started, so its last state is unknown.
         case lost
-        /// It has no process that speaks; since when, milliseconds, and whether clients were let in before.
+        /// No process reports the instance. Carries the duration and whether it had accepted clients before.
         case gone(forMilliseconds: Int, wasAvailable: Bool)
-        /// What its process said, and how long ago, milliseconds.
+        /// Its process's last report and the report's age.
         case seen(InstanceStatus, agoMilliseconds: Int)
     }
 
     package let members: [Member]
     package let writer: String
-    /// Instances that were lately given up as a writer that does not come up.
+    /// Instances recently abandoned as writers because they failed to start.
     package let givenUp: Set<String>
-    /// For how long processes have been heard since all were silent, as on a machine that sleeps. They wake one after the other.
+    /// Time since reports resumed after all processes were silent, as after a suspend. Processes wake one by one.
     package let awakeMilliseconds: Int
 
     package init(members: [Member], writer: String, givenUp: Set<String> = [], awakeMilliseconds: Int = .max) {
@@ -65,7 +65,7 @@ package struct FailoverPolicy {
         self.givenUp = givenUp
     }
 
-    /// Why the writer has to be replaced; nil: it has not, or nobody could take its place.
+    /// Why the writer must be replaced. Nil if it need not be, or if there is no candidate.
     package var loss: String? {
         guard let member = members.first(where: { $0.id == writer }), candidate != nil else { return nil }
         switch member.sight {
@@ -87,24 +87,25 @@ package struct FailoverPolicy {
         }
     }
 
-    /// An engine that commits nothing is at fault itself, unless its storage is.
+    /// An engine that does not commit is at fault, unless storage is the cause.
     private func stall(_ status: InstanceStatus, _ silent: Int, processSilent: Int) -> String? {
-        // An instance that lives speaks twice a second, and asks its nodes well before the limit is reached.
+        // A live instance reports twice a second, and probes its nodes well before the limit is reached.
         guard let answering = status.watch.answeringNodes else {
             return processSilent > Self.silenceLimitMilliseconds / 2 ? "its process and its engine are silent" : nil
         }
-        // While its log goes on it is neither frozen nor cut off, however long nodes with slow disks take to answer it.
+        // While its log advances, the writer is neither frozen nor cut off, however slowly its nodes answer.
         let isStill = status.watch.stillMilliseconds.map { $0 + processSilent > Self.silenceLimitMilliseconds } ?? true
         guard isStill || silent > Self.busyLimitMilliseconds else { return nil }
         if status.watch.commitsWait || answering < Self.quorum {
-            // With fewer nodes than a quorum for everybody, or slow ones, another writer would wait as well.
+            // If no instance reaches a quorum, or the nodes are slow, another writer would stall too.
             guard answering < Self.quorum, ranked.contains(where: { reaches($0) == true }) else { return nil }
             return "it reaches \(answering) of 6 storage nodes, others reach more"
         }
         return "its engine has committed nothing for \(silent) ms"
     }
 
-    /// Whether the writer has failed to come up for so long that it may never do. Its present attempt does not count.
+    /// Whether the writer has failed to start for so long that it may never succeed. The current attempt does not
+    /// count.
     package var isFailing: Bool {
         guard let member = members.first(where: { $0.id == writer }) else { return false }
         switch member.sight {
@@ -116,18 +117,19 @@ package struct FailoverPolicy {
         }
     }
 
-    /// Whether it has long been attaching its volume, for the first time or after its engine has ended, and too few storage nodes
-    /// answer it.
+    /// Whether the instance has long been stuck attaching its volume, initially or after an engine exit, because too
+    /// few storage nodes answer.
     private static func waitsForNodes(_ status: InstanceStatus) -> Bool {
         status.phase != .available && status.watch.answeringNodes ?? quorum < quorum
             && status.watch.answeringMilliseconds ?? 0 >= absenceLimitMilliseconds
     }
 
-    /// The reader to promote: promotion tier, then larger class, then another zone than the writer's, then lowest name.
+    /// The reader to promote: by promotion tier, then larger class, then a zone other than the writer's, then name.
     ///
-    /// Where the writer does not come up, the trouble may be everybody's. So its successor has to reach a quorum of the storage
-    /// nodes, for so long that the writer would have said if it did, too, and must not have been given up itself. It need not serve
-    /// yet: a MariaDB reader waits for its writer before it does. Nor need that of a writer whose machine is lost.
+    /// If the writer fails to start, the cause may affect every instance. Its successor must therefore have reached a
+    /// quorum of storage nodes for long enough that the writer would have reported one too, and must not have been
+    /// abandoned itself. In that case, or if the writer's machine is lost, the successor need not be serving yet: a
+    /// MariaDB reader waits for its writer before it serves.
     package var candidate: Member? {
         if !isFailing, let ready = ranked.first(where: { reaches($0) != false }) ?? ranked.first { return ready }
         guard isFailing || isLost else { return nil }
@@ -139,13 +141,13 @@ package struct FailoverPolicy {
     private var isLost: Bool {
         switch members.first(where: { $0.id == writer })?.sight {
         case .lost: true
-        // A process is started again long before that, where it has a machine.
+        // If its machine were up, the process would have been restarted long before this.
         case .gone(let milliseconds, _): milliseconds > Self.absenceLimitMilliseconds
         case .away, .seen, nil: false
         }
     }
 
-    /// The readers that serve, in that order.
+    /// The serving readers, in promotion order.
     package var ranked: [Member] { ranked(by: Self.isReady) }
 
     private func ranked(by isFit: (Member) -> Bool) -> [Member] {
@@ -164,13 +166,14 @@ package struct FailoverPolicy {
             && ago + (status.watch.silentMilliseconds ?? 0) < silenceLimitMilliseconds
     }
 
-    /// Whether its process speaks, and nothing but the lack of a writer keeps it from serving.
+    /// Whether a reader's process is reporting, and only the lack of a writer keeps it from serving.
     private static func isWaiting(_ member: Member) -> Bool {
         guard case .seen(let status, let ago) = member.sight else { return false }
         return status.part == .reader && status.watch.failingMilliseconds == nil && ago < silenceLimitMilliseconds
     }
 
-    /// Whether it reaches a quorum of the storage nodes, and has for so long; nil: one that has just come up has not asked yet.
+    /// Whether the member has reached a quorum of storage nodes for at least the given time. Nil if it has just started
+    /// and not probed them yet.
     private func reaches(_ member: Member, forMilliseconds least: Int = 0) -> Bool? {
         guard case .seen(let status, _) = member.sight else { return nil }
         return status.watch.answeringNodes.map { $0 >= Self.quorum && status.watch.answeringMilliseconds ?? 0 >= least }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Whether a cluster that nobody uses is paused, and a paused one resumed. A value without a clock: times are facts.
+/// Decides when an idle cluster pauses and a paused one resumes. Uses no clock: times are inputs.
 ///
-/// As in Aurora, a writer is there whenever one of its readers is. Here readers follow it: a cluster is paused as a whole,
-/// once nobody has been connected to any of its instances for so long, and resumed as a whole.
+/// As in Aurora, the writer runs whenever one of its readers does. Here the reverse holds too: a cluster pauses as a
+/// whole, once none of its instances has had a client for the idle time, and resumes as a whole.
 package struct PausePolicy: Sendable {
     package enum Verdict: Sendable, Equatable { case stay, pause, resume }
 
-    /// An address at which clients come to the cluster.
+    /// An address at which clients connect to the cluster.
     package struct Endpoint: Sendable {
         /// Clients that wait for an instance.
         package var waiting: Int
-        /// Since the last client left; nil while there are some.
+        /// Time since the last client disconnected. Nil while clients are connected.
         package var quietMilliseconds: Int?
 
         package init(waiting: Int, quietMilliseconds: Int?) {
@@ -20,14 +20,14 @@ package struct PausePolicy: Sendable {
         }
     }
 
-    /// For how long nobody may have been there; 0: it is never paused.
+    /// The idle time after which the cluster pauses; 0 means never.
     package var seconds: Int
     package var isPaused: Bool
-    /// Whether the region needs its driver, whoever is connected.
+    /// Whether the region needs the cluster's driver, even without clients.
     package var isNeeded = false
-    /// Since all its instances serve, and nobody was found to use them but through endpoints; nil: not all do.
+    /// How long all instances have served with no client found bypassing the endpoints. Nil unless all are serving.
     package var settledMilliseconds: Int?
-    /// None: it is not known who is connected.
+    /// Empty if the connection state is unknown.
     package var endpoints: [Endpoint]
 
     package init(seconds: Int, isPaused: Bool, settledMilliseconds: Int?, endpoints: [Endpoint]) {

@@ -10,17 +10,17 @@ internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Taking a cluster back to an earlier moment, in place.
+/// Backtrack: rewinding a cluster to an earlier time, in place.
 ///
-/// What it was then becomes a volume of its own while the cluster goes on: a clone as of an older LSN, or, where the
-/// storage nodes have merged that away, one that its writer fills from a backup. Then the cluster is paused, and one
-/// transaction gives it the new volume and ends the pause. Whatever ends before leaves a cluster that is resumed as it
-/// was; afterwards it is one that has just been cloned or restored, and starts as such.
+/// While the cluster keeps running, its earlier state becomes a new volume: a clone at an older LSN or, if the storage
+/// nodes have merged that history away, a volume that the writer fills from a backup. The cluster is then paused, and
+/// one transaction switches it to the new volume and unpauses it. After a crash before that transaction, the cluster
+/// resumes unchanged. After a later crash, it starts like a freshly cloned or restored cluster.
 extension Supervisor {
-    /// For clean shutdowns: then the old volume has all that was acknowledged, also for who goes back there.
+    /// Allows for clean shutdowns, so that the old volume has every acknowledged write for a later backtrack into it.
     private static let stopLimit: Duration = .seconds(100)
 
-    /// What a cluster is to have: unfinished, so that it is removed if the cluster does not get it.
+    /// The cluster's next volume. It is marked unfinished, so that it is removed unless the cluster switches to it.
     private struct Content {
         var volume: VolumeRecord
         var origin: RestoreOrder?
@@ -29,9 +29,9 @@ extension Supervisor {
         var nodes: [NodeID]
     }
 
-    /// Returns once the cluster has its new volume; the status tells when it accepts connections.
+    /// Returns once the cluster has its new volume. The status shows when it accepts connections.
     ///
-    /// - Parameter emit: told what is being done
+    /// - Parameter emit: receives progress messages
     func goBack(_ order: ClusterOrder, emit: (AdminReply) -> Bool) throws -> BacktrackReport {
         let id = try clusterID(order.cluster)
         guard let wish = order.backtrack else {
@@ -71,7 +71,7 @@ extension Supervisor {
         return found
     }
 
-    /// One at a time. Whoever asks for the same again waits for it.
+    /// Allows one backtrack per cluster at a time. A retry of the running request waits for it.
     private func awaitTurn(of wish: BacktrackWish, in cluster: String) throws {
         while true {
             let other = memory.withLock { memory -> String? in
@@ -88,7 +88,7 @@ extension Supervisor {
         }
     }
 
-    /// The moment that is meant, and the volume that the cluster had then.
+    /// The target time, and the volume that the cluster used then.
     private func destination(of wish: BacktrackWish, for cluster: ClusterRecord) throws -> (UInt64, VolumeSpan) {
         let history = try setup.metadata.history(of: cluster)
         guard let time = wish.time else {
@@ -133,7 +133,7 @@ extension Supervisor {
             } catch is MergedAway {}
         }
         _ = emit(.progress("that moment is in the backups only: all of \(cluster.id) is copied from there"))
-        // A backup may be in a directory of this machine, or in a bucket whose keys only this one has.
+        // The backup may be in a local directory, or in a bucket whose credentials only this machine has.
         let zone = try setup.metadata.instances().first { $0.id == cluster.writer }?.zone
         guard zone.flatMap(setup.host(ofZone:)) == nil else {
             throw RegionError(
@@ -142,7 +142,7 @@ extension Supervisor {
         }
         let wish = RestoreWish(source: "\(span.volume)", time: Double(moment) / 1_000_000)
         let origin = try waitingForObjectStore { try backups.origin(of: wish, durableEnd) }
-        // Its writer makes the volume, when the cluster has given up the one that it has.
+        // Check the nodes now: the writer creates the volume only after the cluster has given up its current one.
         let (reader, nodes) = (try setup.reader(of: cluster.volume), try setup.metadata.nodes().placement)
         defer { reader.close() }
         try waitForNodes(nodes, reader) { _ in }
@@ -155,7 +155,7 @@ extension Supervisor {
         return Content(volume: volume, origin: origin.order, nodes: nodes)
     }
 
-    /// Whether the storage nodes still have a volume, on the six that a clone of it would get.
+    /// Whether the volume still exists, on the same six nodes that a clone of it would get.
     private func hasAllNodes(_ span: VolumeSpan) throws -> Bool {
         guard span.until != nil else { return true }
         let nodes = try setup.metadata.nodes().placement
@@ -163,7 +163,7 @@ extension Supervisor {
             && setup.metadata.groups(of: span.volume).allSatisfy { $0.membership.sets == [nodes] }
     }
 
-    /// - Parameter end: what is known to be durable
+    /// - Parameter end: an LSN known to be durable
     private static func place(
         of moment: UInt64, in span: VolumeSpan, _ reader: VolumeReader, _ nodes: [NodeID], end: LSN
     ) throws -> VolumeTail {
@@ -182,17 +182,17 @@ extension Supervisor {
         let id = exchange.cluster.id
         try setup.saveFirstGroup(exchange.volume.id)
         if let writer = exchange.cluster.writer { settle(writer) }
-        // Nobody resumes it as long as it is being paused.
+        // The cluster cannot be resumed while it is in `pausing`.
         while !memory.withLock({ $0.pausing.insert(id).inserted }) { usleep(5_000) }
         do {
             defer { memory.withLock { _ = $0.pausing.remove(id) } }
-            // An order that resumes it would wait for us, and we for the order.
+            // If the cluster is already paused, an order that resumes it would deadlock with this thread.
             guard try !cluster(id).isPaused else { throw Self.changed(id) }
             try stopEngines(of: exchange.cluster, nodes)
             CrashPoint.pass("backtrack-stopped")
             guard try setup.metadata.exchange(exchange) else { throw Self.changed(id) }
         } catch {
-            // If that fails as well, whoever connects resumes it.
+            // If this fails too, the next client connection resumes the cluster.
             _ = try? resume(id)
             throw error
         }
@@ -209,7 +209,7 @@ extension Supervisor {
 
     private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
         let records = try ordering.withLock { _ in
-            // While it has no writer, no replacement of a node ends.
+            // No node replacement completes while the cluster has no writer.
             let isDecided = try failing.withLock { _ in
                 let now = try self.cluster(cluster.id)
                 return try now.writer == cluster.writer && now.failover?.isComplete != false

@@ -9,16 +9,17 @@ internal import VolumeModel
 
 extension Supervisor {
     private static let pauseSeconds: UInt32 = 5
-    /// Looking for what nobody needs any more takes questions to the object store.
+    /// Cleanup is infrequent because finding obsolete backups requires object store requests.
     private static let tidyInterval: Duration = .seconds(3600)
-    /// After one that failed, and while there is no room.
+    /// The cleanup interval after a failure, and while disk space is low.
     private static let tidyPause: Duration = .seconds(60)
-    /// Between looks at the room that there is.
+    /// The interval between free space checks.
     private static let roomMilliseconds: Int32 = 5_000
-    /// So many requests wait for the object store at a time. Each keeps a connection to the admin socket, which others need as well.
+    /// The maximum number of requests waiting for the object store. Each occupies one of the admin socket's limited
+    /// connections.
     private static let storeRequestsMax = 16
 
-    /// Has backups made when they are due, until the region stops.
+    /// Starts backups when they are due, until the region stops.
     func watchBackups() {
         while !isEnding {
             do { try backups.beginDue(durableEnds()) } catch {
@@ -28,7 +29,7 @@ extension Supervisor {
         }
     }
 
-    /// Has those removed that nobody needs any more: now and then, at once when there may be many, and when room runs out.
+    /// Deletes obsolete backups periodically, and immediately when there may be many or disk space runs low.
     func watchOldBackups() {
         var next = ContinuousClock.now
         var wasInTheWay = false
@@ -41,7 +42,7 @@ extension Supervisor {
             }
             if ContinuousClock.now >= next {
                 let isTidy = backups.tidy(onlyNewest: isInTheWay)
-                // An object store that does not answer may have what they are needed for.
+                // An unreachable object store may hold backups that still need these keys.
                 if isTidy { removeExpiredKeys() }
                 next = .now + (isTidy && !isInTheWay ? Self.tidyInterval : Self.tidyPause)
             }
@@ -51,7 +52,7 @@ extension Supervisor {
         }
     }
 
-    /// Up to where the volumes of running writers are known to be durable.
+    /// The VDL of each volume that has a running writer.
     private func durableEnds() throws -> [VolumeID: LSN] {
         let writers = instances().filter { $0.part == .writer }
         var ends: [VolumeID: LSN] = [:]
@@ -63,11 +64,11 @@ extension Supervisor {
 
     func durableEnd(of cluster: ClusterRecord) -> LSN { (try? durableEnds())?[cluster.volume] ?? .zero }
 
-    /// Does what an order wants of the object store, or of all storage nodes. That may take long, and others have their
-    /// orders, so it comes before the rest.
+    /// Runs the part of an order that needs the object store or all storage nodes. That can be slow, so it runs before
+    /// `perform`, without blocking other orders.
     ///
-    /// - Parameter emit: told what is waited for
-    /// - Returns: what a cluster that does not exist yet is to be made of; nil: a new database
+    /// - Parameter emit: receives progress messages
+    /// - Returns: the initial content of a new cluster; nil for a new database
     func prepare(_ order: ClusterOrder, emit: (AdminReply) -> Bool) throws -> ClusterContent? {
         let cluster = try setup.metadata.clusters().first { $0.id == order.cluster }
         switch order.action {
@@ -95,7 +96,7 @@ extension Supervisor {
         return nil
     }
 
-    /// Has the backups of a removed cluster go as those do whose time is over: also if the region ends on the way.
+    /// Deletes a removed cluster's backups by expiring them, so that the deletion survives a restart of the region.
     func removeBackups(of volume: String) throws {
         try setup.metadata.endRetention(of: volume)
         CrashPoint.pass("retention-ended")
@@ -103,7 +104,7 @@ extension Supervisor {
         backups.leftovers.signal()
     }
 
-    /// Does something that takes as long as the object store likes.
+    /// Runs an operation that may block on the object store indefinitely.
     func waitingForObjectStore<T>(_ body: () throws -> T) throws -> T {
         let count = storeRequests.add(1, ordering: .relaxed).newValue
         defer { storeRequests.subtract(1, ordering: .relaxed) }

@@ -14,16 +14,16 @@ struct VolumeClone {
     let volume: VolumeRecord
     /// The six nodes that it is on.
     let nodes: [NodeID]
-    /// Of the cluster that it is a clone of.
+    /// Describes the source cluster.
     let note: ClusterNote
 }
 
-/// What a cluster that does not exist yet is to be made of.
+/// The initial content of a new cluster.
 enum ClusterContent {
     case copy(Backups.Origin)
     case shared(VolumeClone)
 
-    /// Of the cluster whose data these are.
+    /// Describes the source cluster.
     var note: ClusterNote {
         switch self {
         case .copy(let origin): origin.note
@@ -31,25 +31,24 @@ enum ClusterContent {
         }
     }
 
-    /// What its volume is filled with.
+    /// The backup to fill the volume from.
     var backup: RestoreOrder? { if case .copy(let origin) = self { origin.order } else { nil } }
     var clone: VolumeClone? { if case .shared(let clone) = self { clone } else { nil } }
 }
 
-/// Making clusters of what others have now, without a copy.
+/// Cloning a cluster's current state without copying data.
 ///
-/// The storage nodes have something of a clone before there is a cluster for it. So the metadata know its volume first,
-/// as one that is unfinished: if it gets no cluster, whatever the reason, it is removed as volumes of removed clusters
-/// are.
+/// Storage nodes hold a clone's data before its cluster exists, so the volume is first recorded as unfinished. If it
+/// never gets a cluster, for any reason, it is deleted like the volume of a removed cluster.
 extension Supervisor {
-    /// How long a clone waits for storage nodes that are away.
+    /// How long a clone waits for unavailable storage nodes.
     private static let patience: Duration = .seconds(60)
 
-    /// Makes the volume. All that was acknowledged when this was called is in it.
+    /// Creates the clone's volume, which contains every write acknowledged before the call.
     ///
     /// - Parameters:
-    ///   - masterKey: what its data key is sealed under; nil: as the source's
-    ///   - emit: told whom it waits for
+    ///   - masterKey: the key that seals its data key; nil for the source's
+    ///   - emit: receives progress messages
     func clone(_ name: String, under masterKey: String?, emit: (AdminReply) -> Bool) throws -> VolumeClone {
         guard let source = try setup.metadata.clusters().first(where: { $0.id == name }),
             let volume = try setup.metadata.volumes().first(where: { $0.id == source.volume })
@@ -59,7 +58,7 @@ extension Supervisor {
         }
         try checkKeys([volume.dataKey.masterKey, masterKey])
         try awaken(name)
-        // The clone's engine recovers from the newest checkpoint on.
+        // The clone's engine recovers from the latest checkpoint.
         if let writer = source.writer { settle(writer) }
         let writer = instances().first { $0.cluster == name && $0.part == .writer && $0.phase == .available }
         guard source.state == .available, let end = writer?.driver?.vdl else {
@@ -72,13 +71,13 @@ extension Supervisor {
         return VolumeClone(volume: clone, nodes: nodes, note: note)
     }
 
-    /// Makes a volume that begins with what another one was.
+    /// Creates a volume that starts from a prefix of another volume's log.
     ///
     /// - Parameters:
-    ///   - name: the cluster that has or had it
+    ///   - name: the cluster that owns or owned the source
     ///   - masterKey: as for `clone`
-    ///   - place: says up to where, once all nodes are there
-    /// - Returns: the volume, which is unfinished, and the nodes that it is on
+    ///   - place: chooses the end of the prefix, once all nodes are available
+    /// - Returns: the unfinished volume and its nodes
     func share(
         _ source: VolumeRecord, of name: String, under masterKey: String?, emit: (AdminReply) -> Bool,
         upTo place: (VolumeReader, [NodeID]) throws -> VolumeTail
@@ -107,14 +106,14 @@ extension Supervisor {
         }
     }
 
-    /// Gives the storage processes the key of a volume that no instance has yet, also those that start again.
+    /// Gives the storage processes, including any that restart, the key of a volume that has no instance yet.
     func tellKey(of volume: VolumeRecord) throws {
         try setup.saveRoles()
         let key = RoleConfiguration.Key(volume: "\(volume.id)", wrapped: volume.dataKey)
         tellStorageProcesses(Adoption(key: key, instance: nil))
     }
 
-    /// Has a clone removed unless a cluster has it.
+    /// Marks a clone for removal unless a cluster owns it.
     func giveUp(_ clone: VolumeRecord) {
         do { try setup.metadata.giveUp(clone.id) } catch {
             logger.warning("a clone that nobody needs stays until the next start", metadata: ["error": "\(error)"])
@@ -134,7 +133,7 @@ extension Supervisor {
         }
     }
 
-    /// Nothing is made while a key cannot be used that it is about.
+    /// Throws if any of the master keys is unusable.
     func checkKeys(_ keys: [String?]) throws {
         for key in keys.compactMap({ $0 }) {
             if let obstacle = setup.keyring.obstacle(to: key) { throw obstacle }
@@ -143,10 +142,10 @@ extension Supervisor {
 }
 
 extension RegionSetup {
-    /// For the supervisor's own questions to storage nodes.
+    /// A reader for the supervisor's own requests to storage nodes.
     func reader(of volume: VolumeID) throws -> VolumeReader { try base("backup").reader(of: volume) }
 
-    /// The volume that is to be another one's clone: with the same data key, which is bound to its own name.
+    /// The volume record for a clone. It has the source's data key, rewrapped for the new volume id.
     func newClone(of source: VolumeRecord, under masterKey: String?) throws -> VolumeRecord {
         let id = VolumeID(UInt64.random(in: 1 ... .max))
         let key = try keyring.unwrap(source.dataKey, context: VolumeKeys.context(source.id))

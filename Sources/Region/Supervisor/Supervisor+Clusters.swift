@@ -11,11 +11,11 @@ internal import Synchronization
 internal import VolumeModel
 
 extension Supervisor {
-    /// Carries out an order of the control plane: first in the metadata, which the next start goes by, then in the processes.
+    /// Applies a control plane order: first to the metadata, which governs the next start, then to the processes.
     ///
-    /// Nothing here waits for an engine; the status tells what has become of it. Returns the address that the order is answered with.
+    /// Does not wait for engines; the status shows their progress. Returns the address for the reply.
     ///
-    /// - Parameter content: as `prepare` has answered
+    /// - Parameter content: the result of `prepare`
     func perform(_ order: ClusterOrder, _ content: ClusterContent?) throws -> String? {
         switch order.action {
         case .ensureCluster: return try ensureCluster(order, content)
@@ -88,7 +88,7 @@ extension Supervisor {
     private func ensureCluster(_ order: ClusterOrder, _ content: ClusterContent?) throws -> String {
         let id = try named(order.cluster)
         let cluster = try setup.metadata.clusters().first { $0.id == id } ?? makeCluster(id, order, content)
-        // Also for one that is known: whoever made it may have ended right after.
+        // Also for an existing cluster: the supervisor may have crashed right after inserting it.
         try setup.completeManagedCluster(cluster)
         CrashPoint.pass("cluster-recorded")
         try setup.saveRoles()
@@ -110,7 +110,7 @@ extension Supervisor {
         }
         let masterKey = note?.dataKey.masterKey
         try checkKeys([order.masterKey, masterKey])
-        // Whoever replaces a node has all clusters leave it that there are then.
+        // A node replacement covers only the clusters that exist at the time.
         if let clone = content?.clone, try clone.nodes != setup.metadata.nodes().placement {
             throw RegionError("a storage node is being replaced", remedy: "clone the cluster again after that")
         }
@@ -125,7 +125,7 @@ extension Supervisor {
         return cluster
     }
 
-    /// One that is to be forgotten; nil: it was.
+    /// The cluster to delete, or nil if it is already deleted.
     private func clusterWithoutInstances(_ id: String) throws -> ClusterRecord? {
         guard try !setup.metadata.instances().contains(where: { $0.cluster == id }) else {
             throw RegionError("the cluster \(id) still has instances", remedy: "remove them first")
@@ -141,7 +141,7 @@ extension Supervisor {
         CrashPoint.pass("cluster-forgotten")
         try setup.saveRoles()
         backups.leftovers.signal()
-        // One of them has its addresses now, for tokens and certificates.
+        // A cluster with the same port inherits the machine addresses, which affects its tokens and certificates.
         for heir in try setup.metadata.clusters() where setup.servesAtMachines && heir.port == cluster.port {
             try tellInstances(of: heir.id)
         }
@@ -155,7 +155,7 @@ extension Supervisor {
         try tellInstances(of: id)
     }
 
-    /// Has the instances of a cluster go by its settings as they are now.
+    /// Sends a cluster's current settings to its instances.
     func tellInstances(of cluster: String) throws {
         for instance in try setup.metadata.instances() where instance.cluster == cluster && instance.isRunning {
             try adopt(instance, keyKnown: true)
@@ -192,7 +192,7 @@ extension Supervisor {
             try setup.saveRoles()
             CrashPoint.pass("instance-prepared")
         }
-        // Whoever wants an instance to run wants its engine. All of the cluster start then, as their records say.
+        // A request to run an instance resumes a paused cluster, which starts all its instances from their records.
         if record.isRunning, try resume(cluster) { return }
         if !isKnown { try settleWriter(for: record) }
         if isKnown, record.settings != before.settings { try tellReaders(of: record) }
@@ -201,7 +201,7 @@ extension Supervisor {
         if !isKnown { try tellOthers(of: record) }
     }
 
-    /// A new reader recovers from the writer's newest checkpoint on: after a bulk load that may be gigabytes of log.
+    /// A new reader recovers from the writer's latest checkpoint, which after a bulk load may mean gigabytes of log.
     private func settleWriter(for record: InstanceRecord) throws {
         guard let writer = try setup.metadata.clusters().first(where: { $0.id == record.cluster })?.writer,
             writer != record.id, heard(of: writer)?.status.phase == .available
@@ -209,7 +209,7 @@ extension Supervisor {
         settle(writer)
     }
 
-    /// The others of a cluster learn whether it has readers, and what these must not be below.
+    /// Tells the cluster's other instances whether it has readers, and the minimum limits that readers need.
     private func tellOthers(of record: InstanceRecord) throws {
         for other in try setup.metadata.instances()
         where other.cluster == record.cluster && other.id != record.id && other.isRunning {
@@ -217,7 +217,7 @@ extension Supervisor {
         }
     }
 
-    /// Readers with lower limits than their writer would end when they hear of its new ones.
+    /// A reader with lower limits than its writer would exit when it learns of the new ones.
     private func tellReaders(of record: InstanceRecord) throws {
         let isWriter = try setup.metadata.clusters().contains { $0.writer == record.id }
         if isWriter { try tellOthers(of: record) }
@@ -225,7 +225,7 @@ extension Supervisor {
 
     private func removeInstance(_ id: String) throws {
         guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
-        // A writer that leaves gives its part to a reader first.
+        // Fail over before removing the writer.
         if let cluster = try setup.metadata.clusters().first(where: { $0.writer == id }), record.isRunning,
             try setup.metadata.instances().contains(where: { $0.cluster == cluster.id && $0.id != id && $0.isRunning })
         {
@@ -244,7 +244,8 @@ extension Supervisor {
             setup.layout == .compact || !keepers.contains(where: { $0.role == "instance-\(id)" })
         else { return }
         let role = try? setup.instance(stopped)
-        // Its directory may be all that says that the volume is filled: the next instance would get a fresh one.
+        // The directory may hold the only record that the volume is filled. Without that record, the next instance
+        // would get a fresh volume.
         let machine = machine(ofZone: record.zone)
         if let role, role.mayCreate, try machine.hasFilledVolume(role) {
             try setup.metadata.setState(.available, cluster: record.cluster)
@@ -272,9 +273,9 @@ extension Supervisor {
 
     // MARK: - Processes
 
-    /// Has an instance run by the process that the layout puts it in; the storage processes get its volume's key.
+    /// Runs an instance in the process that the layout assigns, and gives the storage processes its volume's key.
     ///
-    /// - Parameter keyKnown: the storage processes have the key already
+    /// - Parameter keyKnown: the storage processes already have the key
     func adopt(_ record: InstanceRecord, keyKnown: Bool = false) throws {
         guard try setup.mayRun(record), !faults.withLock({ $0.instancesDown.contains(record.id) }),
             !memory.withLock({ $0.resuming.contains(record.id) })
@@ -293,12 +294,12 @@ extension Supervisor {
         tell(Adoption(key: key, instance: settings), to: keeper)
     }
 
-    /// Gives them a volume's key, and the instance if they are to run one.
+    /// Sends the storage processes a volume's key, and the instance if they are to run one.
     func tellStorageProcesses(_ adoption: Adoption) {
         for keeper in keepers where keeper.hostsNodes { tell(adoption, to: keeper) }
     }
 
-    /// One that does not run reads its settings when it starts.
+    /// Skips a process that is not running, which will read its settings when it starts.
     private func tell(_ adoption: Adoption, to keeper: any RoleKeeper) {
         guard let pid = keeper.pid else { return }
         var request = AdminRequest(.adopt)
@@ -310,8 +311,8 @@ extension Supervisor {
         }
     }
 
-    /// A process that has just been started may have read its settings before they changed, and does not take orders yet. One thread
-    /// waits for it, however many it misses: its machine may be away for days.
+    /// A process that has just started may have read stale settings and not accept orders yet. A single thread waits
+    /// for it, however many orders it misses, because its machine may be down for days.
     private func tell(_ adoption: Adoption, onceListening keeper: any RoleKeeper, as pid: Int32) {
         let process = "\(keeper.role) \(pid)"
         let isAwaited = memory.withLock { memory in
@@ -330,7 +331,7 @@ extension Supervisor {
         do {
             try ordering.withLock { _ in
                 guard let id = adoption.instance?.id else { return tell(adoption, to: keeper) }
-                // Its settings may be others by now.
+                // The instance's settings may have changed meanwhile.
                 let record = try setup.metadata.instances().first { $0.id == id && $0.isRunning }
                 if let record { try adopt(record) }
             }

@@ -6,19 +6,19 @@ internal import NetworkModel
 internal import Synchronization
 
 extension Supervisor {
-    /// What the endpoints' process of this machine has to know.
+    /// The topology for this machine's endpoint process.
     func ownTopology() throws -> EndpointTopology {
         let others = Set(setup.hosts.compactMap(\.address?.host))
         return try topology().limited { !others.contains($0.host) }
     }
 
-    /// What the endpoints' processes of all machines have to know, of clusters that have something to connect to.
+    /// The topology for all machines' endpoint processes. Omits clusters that have no instance to connect to.
     func topology() throws -> EndpointTopology {
         let machines = try setup.machineEndpoints()
         let endpoints = Dictionary(grouping: try setup.metadata.endpoints(), by: \.cluster)
         let networkHosts = try setup.metadata.networkHosts()
         let members = Dictionary(grouping: try setup.metadata.instances().filter(\.isRunning), by: \.cluster)
-        // The region's processes are let in wherever anybody is.
+        // The region's own processes are always admitted.
         let own = [AddressRange(LocalSocket.regionHost)].compactMap { $0 }
         let held = memory.withLock { $0.held }
         return EndpointTopology(
@@ -52,8 +52,8 @@ extension Supervisor {
             })
     }
 
-    /// The instances' own addresses. While a cluster is paused and none of its engines is left, clients that come there wait
-    /// as well. A reader that has yet to end would be taken for one of them: it looks for its writer.
+    /// The instances' own addresses. Once all engines of a paused cluster have exited, clients wait there too. Any
+    /// earlier, a remaining reader that reconnects to its writer would be mistaken for a client.
     private func ownEndpoints(of members: [InstanceRecord], in cluster: ClusterRecord) -> [EndpointTopology.Endpoint] {
         let isOver = cluster.isPaused && members.allSatisfy { heard(of: $0.id) == nil }
         return members.map { member in
@@ -66,20 +66,20 @@ extension Supervisor {
         }
     }
 
-    /// Whether an instance accepts connections, and has the part that it is to have: after the decision for a failover the
-    /// new writer is still a reader for a moment. One that has fallen silent serves nobody new.
+    /// Whether an instance accepts connections in its intended role. Just after a failover decision, the new writer is
+    /// still a reader. An instance that has stopped reporting gets no new clients.
     func serves(_ id: String, as part: RoleConfiguration.Part) -> Bool {
         guard let (status, ago) = heard(of: id) else { return false }
         return status.phase == .available && status.part == part
             && ago < .milliseconds(FailoverPolicy.silenceLimitMilliseconds)
     }
 
-    /// Where clients are told to connect: its address of the network, if it has one.
+    /// The address to advertise to clients: the endpoint's network address, if it has one.
     func shownHost(_ endpoint: String, orElse host: String) throws -> String {
         try setup.metadata.networkHosts()[endpoint] ?? host
     }
 
-    /// Makes an endpoint, or changes one, and gives the address that clients are told.
+    /// Creates or updates an endpoint, and returns its advertised address.
     func ensureEndpoint(_ order: EndpointOrder) throws -> String {
         let id = EndpointRecord.id(custom: order.name)
         guard let cluster = try setup.metadata.clusters().first(where: { $0.id == order.cluster }) else {
@@ -109,14 +109,14 @@ extension Supervisor {
         }
     }
 
-    /// IAM tokens name the address that they are for, and instances have to know it.
+    /// An IAM token names the address that it is valid for, so instances must know their addresses.
     private func tellAddresses(of cluster: ClusterRecord) throws {
         guard cluster.logins != nil else { return }
         try setup.saveRoles()
         try tellInstances(of: cluster.id)
     }
 
-    /// What the endpoints' processes of all machines said last.
+    /// The latest reports of all machines' endpoint processes.
     var endpointReports: [EndpointReport.Endpoint] {
         endpointReport.withLock { $0 }.endpoints + hosts.values.flatMap { $0.report?.endpoints?.endpoints ?? [] }
     }

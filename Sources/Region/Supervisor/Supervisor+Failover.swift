@@ -6,20 +6,20 @@ internal import Glibc
 internal import Logging
 internal import Synchronization
 
-/// Giving a cluster another writer.
+/// Failover: giving a cluster a new writer.
 ///
-/// The decision is one transaction in the metadata: from then on the target is the writer, whoever dies. What follows can be
-/// repeated: the settings of the processes are written, the old writer is told to stop, the new one to start. It takes the
-/// volume's next epoch, which is what makes it the only one, whether or not the old one has heard. When it accepts
-/// connections, that is noted, and all others follow it as readers.
+/// The decision is one metadata transaction. From then on the target is the writer, whichever process crashes. The
+/// remaining steps are idempotent: write the processes' settings, tell the old writer to stop and the new one to start.
+/// The new writer takes the volume's next epoch, which fences the old one whether or not it got the order. Once the new
+/// writer accepts connections, the failover is recorded as complete and all other instances follow it as readers.
 extension Supervisor {
-    /// How long the old writer may take for its clean shutdown, when it is asked for. One that needs longer is killed, and its
-    /// successor recovers.
+    /// The old writer's shutdown timeout in a planned failover. After that it is killed and its successor runs
+    /// recovery.
     private static let handoverMilliseconds = 1500
-    /// A process that does not answer an order in time is one that the new epoch will end.
+    /// The timeout for an order. A process that misses it will be fenced by the new epoch.
     private static let orderSeconds = 2
 
-    /// Has a reader become the writer. Returns its name when that is decided; the status tells when it is.
+    /// Promotes a reader. Returns its name once the decision is made; the status shows when the failover completes.
     func failOver(_ order: ClusterOrder) throws -> String {
         let id = try clusterID(order.cluster)
         try awaken(id)
@@ -40,7 +40,7 @@ extension Supervisor {
         let policy = FailoverPolicy(
             members: records.map(member).filter { $0.id == writer || order.instance == nil || $0.id == order.instance },
             writer: writer)
-        // Whoever asks need not wait until a reader is known to reach the storage nodes.
+        // A requested failover does not wait until a reader is known to reach the storage nodes.
         guard let target = policy.candidate ?? policy.ranked.first else {
             throw RegionError(
                 order.instance.map { "\($0) does not accept connections" } ?? "\(id) has no reader that is available",
@@ -52,7 +52,7 @@ extension Supervisor {
 
     func failOver(_ cluster: ClusterRecord, to target: String, reason: String, isPlanned: Bool) throws {
         guard let from = cluster.writer else { return }
-        // No other cluster's failover waits for what this one's processes are asked.
+        // Outside the lock, so that other clusters' failovers do not wait for this request.
         if isPlanned { settle(from) }
         let began = ContinuousClock.now
         let isDecided = try failing.withLock { _ in
@@ -69,7 +69,7 @@ extension Supervisor {
                 "failover",
                 metadata: ["cluster": "\(cluster.id)", "from": "\(from)", "to": "\(target)", "reason": "\(reason)"])
             CrashPoint.pass("decided")
-            // What was decided is carried out in any case; the settings are for processes that start again.
+            // Carry out the decision even if this fails: only restarting processes need the settings files.
             do { try setup.writeRoles() } catch {
                 logger.error("cannot write the settings after a failover", metadata: ["error": "\(error)"])
             }
@@ -86,7 +86,7 @@ extension Supervisor {
         }
     }
 
-    /// What it is to be follows from the metadata, whatever has been decided meanwhile.
+    /// The instance's role is read from the metadata, so it reflects any later decision.
     func tellNew(_ id: String) {
         do {
             guard let new = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
@@ -94,8 +94,8 @@ extension Supervisor {
         } catch { logger.error("cannot tell the new writer", metadata: ["instance": "\(id)", "error": "\(error)"]) }
     }
 
-    /// Has a writer's engine write out what its shutdown, or somebody's recovery from its log, would have to, while it still
-    /// serves. Bounded; best effort.
+    /// Makes a writer's engine flush while it still serves, to shorten its shutdown or a recovery from its log. Best
+    /// effort, with a timeout.
     func settle(_ id: String) {
         var request = AdminRequest(.settle)
         request.instance = id
@@ -104,8 +104,8 @@ extension Supervisor {
         } catch { logger.info("the writer does not settle", metadata: ["error": "\(error)"]) }
     }
 
-    /// Planned: waits until the old engine is down, so that the new one has nothing to recover. Otherwise it is told, and
-    /// nobody waits: its volume is taken from it in any case.
+    /// A planned failover waits until the old engine is down, so that the new one has nothing to recover. An unplanned
+    /// one sends the order without waiting, since the old writer is fenced anyway.
     private func stopOld(_ id: String, isPlanned: Bool) {
         guard heard(of: id) != nil else { return }
         var request = AdminRequest(.release)
@@ -120,7 +120,7 @@ extension Supervisor {
 
     // MARK: - Completion
 
-    /// Ends a failover whose new writer accepts connections: everybody else follows it.
+    /// Completes a failover once the new writer accepts connections, and makes the other instances follow it.
     func complete(_ failover: FailoverRecord, of cluster: ClusterRecord, _ records: [InstanceRecord]) throws {
         guard let (status, _) = heard(of: failover.to), status.part == .writer, status.phase == .available else {
             return
@@ -128,7 +128,7 @@ extension Supervisor {
         var record = failover
         record.isComplete = true
         record.milliseconds = memory.withLock { memory in
-            // One of them serves: they have not all the same trouble, and may stand in for each other again.
+            // One instance serves, so the failure was not common to all, and abandoned writers are candidates again.
             for member in records { memory.givenUp[member.id] = nil }
             return memory.decided.removeValue(forKey: cluster.id).map { Int($0.duration(to: .now) / .milliseconds(1)) }
         }
@@ -144,8 +144,7 @@ extension Supervisor {
         Thread.detachNewThread { [setup] in try? setup.saveCopies() }
     }
 
-    /// Has an instance serve as a reader of the writer there is now. One whose process is frozen is killed, unless that is
-    /// a fault that somebody wants to look at.
+    /// Makes an instance a reader of the current writer. A frozen process is killed, unless an injected fault froze it.
     func follow(_ record: InstanceRecord) {
         let keeper = keepers.first { $0.role == process(of: record.id) }
         if setup.layout == .zones, let keeper, keeper.heldBy == nil, !frozen.withLock({ $0.contains(record.id) }),
@@ -158,12 +157,12 @@ extension Supervisor {
         }
     }
 
-    /// Called before an instance's process is started again. A writer's waits for what becomes of its part: it must not
-    /// take the volume from its successor by settings that it had before.
+    /// Called before an instance's process is restarted. A writer's restart waits for the outcome of the failover, so
+    /// that it cannot use stale settings to take the volume from its successor.
     func awaitVerdict(role: String) {
         guard role.hasPrefix("instance-"), !isEnding else { return }
         let id = String(role.dropFirst("instance-".count))
-        // What is left of its engine can commit nothing any more, but would keep its clients waiting.
+        // Leftover engine processes can no longer commit, but would keep their clients waiting.
         _ = try? signalEngine(of: id, SIGKILL)
         let decision = ContinuousClock.now + .seconds(2)
         let completion = ContinuousClock.now + .seconds(15)
@@ -174,7 +173,7 @@ extension Supervisor {
                 let count = try? setup.metadata.instances().count(where: { $0.cluster == cluster.id }), count > 1
             else { return }
             if cluster.writer == id {
-                // Nobody is ready to take its place, or the supervisor has just started.
+                // No reader is ready to take over, or the supervisor has just started.
                 if ContinuousClock.now >= decision || !hasReadyReader(cluster) { return }
             } else if cluster.failover?.isComplete ?? true {
                 return

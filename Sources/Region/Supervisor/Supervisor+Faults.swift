@@ -7,10 +7,10 @@ internal import Logging
 internal import Synchronization
 internal import VolumeModel
 
-/// Real faults on real processes.
+/// Fault injection on real processes.
 ///
-/// In the layout zones a zone is a process, and losing it is SIGKILL and no restart until `heal`. In the layout compact the
-/// zones share a process, so that a zone is lost by stopping its nodes inside it; the answer says so.
+/// In the `zones` layout a zone is a process, and losing it means SIGKILL with no restart until `heal`. In `compact`
+/// the zones share a process, so a zone's nodes are stopped inside it, as the reply points out.
 extension Supervisor {
     /// Returns a remark for the user.
     func inject(_ fault: FaultOrder) throws -> String {
@@ -31,7 +31,7 @@ extension Supervisor {
         switch fault.kind {
         case .heal, .crashWriter, .corrupt, .startNode, .killInstance: break
         case .slowDisk:
-            // The zones of the layout compact have one disk.
+            // In the `compact` layout, all zones share one disk.
             let former = setup.layout == .zones ? "slow-disk \(fault.zone ?? "") " : "slow-disk "
             faults.withLock { state in
                 state.texts.removeAll { $0.hasPrefix(former) }
@@ -68,8 +68,8 @@ extension Supervisor {
         }
     }
 
-    /// The instances that a zone takes with it, and those that are spared: a cluster's only one has nobody to take its
-    /// place, and what is to be seen then is that storage goes on.
+    /// The instances that go down with a zone, and those that are spared. A cluster's only instance is spared because
+    /// nothing could replace it, and the fault then demonstrates that storage stays available.
     private func members(ofZone zone: String) throws -> (lost: [String], spared: [String]) {
         let all = try setup.metadata.instances()
         let own = all.filter { $0.zone == zone && $0.isRunning }
@@ -94,10 +94,10 @@ extension Supervisor {
         return "node \(node) is started"
     }
 
-    /// Undoes everything that can be undone; what is corrupt is repaired by the nodes themselves.
+    /// Undoes all reversible faults. The nodes repair corruption themselves.
     ///
-    /// A process that was held down starts without faults. The others are all told, even if one of them does not listen,
-    /// and only when every one has heard it are the faults forgotten.
+    /// A process that was held down restarts without faults. All others are notified, even if one is unreachable, and
+    /// the faults are cleared only once all have acknowledged.
     private func heal() throws -> String {
         let healed = faults.withLock { $0 }
         try thaw()
@@ -163,7 +163,7 @@ extension Supervisor {
 
     // MARK: - Frozen instances
 
-    /// SIGSTOP for every process of the writer's engine, and in the layout zones for the instance's own before.
+    /// Sends SIGSTOP to every process of the writer's engine, preceded in `zones` by the instance's own process.
     private func freezeWriter(_ fault: FaultOrder) throws -> String {
         let id = try runningWriter(of: clusterID(fault.cluster))
         frozen.withLock { _ = $0.insert(id) }
@@ -175,19 +175,19 @@ extension Supervisor {
     }
 
     /// Signals every process of an instance's engine.
-    /// - Returns: how many there were
+    /// - Returns: the number of processes signalled
     func signalEngine(of id: String, _ number: Int32) throws -> Int {
         guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { return 0 }
         return try machine(ofZone: record.zone).signal(number, engineOf: try setup.instance(record))
     }
 
-    /// Wakes what was frozen.
+    /// Resumes frozen instances.
     func thaw() throws {
         for id in frozen.withLock({ $0 }) {
             _ = try signalEngine(of: id, SIGCONT)
             keepers.first { $0.role == "instance-\(id)" }?.signal(SIGCONT)
             frozen.withLock { _ = $0.remove(id) }
-            // What it missed: whom it has to follow.
+            // The instance may have missed a change of writer.
             guard !isEnding, let record = try setup.metadata.instances().first(where: { $0.id == id }) else { continue }
             Thread.detachNewThread { [self] in follow(record) }
         }

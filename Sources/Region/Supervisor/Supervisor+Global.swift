@@ -9,12 +9,12 @@ internal import NetworkModel
 internal import Synchronization
 internal import VolumeModel
 
-/// Clusters that are members of global clusters. The control planes of the regions agree on who is the primary one; here it is done.
+/// Members of global clusters. The regions' control planes agree on the primary, and this extension applies the result.
 ///
-/// A secondary cluster has a volume of its own, and the instance that would be its writer replicates from the primary cluster's writer
-/// endpoint, over TLS.
+/// A secondary cluster has its own volume, and the instance that would be its writer replicates from the primary
+/// cluster's writer endpoint over TLS.
 extension Supervisor {
-    /// For so long a primary cluster waits after the region's start for the control plane, which asks other regions whether it still is one.
+    /// How long a primary cluster waits at startup for the control plane to confirm its role with other regions.
     private static let peerPatience: Duration = .seconds(30)
 
     /// Where other regions replicate from a cluster, and how.
@@ -22,7 +22,7 @@ extension Supervisor {
         guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }),
             let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer })
         else { throw RegionError("the cluster \(id) has no writer", remedy: "make an instance of it") }
-        // One that still follows has another region's accounts.
+        // A cluster that is still replicating has another region's accounts.
         if let part = try setup.globalPart(of: cluster), part.source != nil {
             throw RegionError("the cluster \(id) is yet to be promoted", remedy: "ask again")
         }
@@ -41,8 +41,8 @@ extension Supervisor {
             minimums: replication.minimums)
     }
 
-    /// Gives a cluster its part. That it takes no writes any more is noted before its old volume goes, and which failover that was for
-    /// after it: whoever repeats the order after a crash does what is left.
+    /// Sets a cluster's global role. A demotion is recorded before the old volume is dropped, and the failover that
+    /// caused it afterwards, so that a retry after a crash completes the remaining steps.
     func setGlobalPart(_ order: ClusterOrder) throws {
         let id = try named(order.cluster)
         guard var part = order.global, let cluster = try setup.metadata.clusters().first(where: { $0.id == id }) else {
@@ -77,7 +77,7 @@ extension Supervisor {
         try tellMembers(of: id)
     }
 
-    /// Has a secondary cluster filled anew whose instance has found that it cannot follow any more.
+    /// Refills a secondary cluster whose instance reports that it can no longer follow the primary.
     func repeatCopy(of cluster: ClusterRecord, after volume: String) throws {
         try ordering.withLock { _ in
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
@@ -94,7 +94,7 @@ extension Supervisor {
         }
     }
 
-    /// Starts primary clusters of which nobody has said that they are not, when it is time to.
+    /// After the timeout, starts the primary clusters whose role is still unconfirmed.
     func watchAwaited() {
         let end = ContinuousClock.now + Self.peerPatience
         while !isEnding, !setup.awaited.isEmpty, ContinuousClock.now < end { usleep(100_000) }
@@ -114,7 +114,7 @@ final class ClusterSet: Sendable {
     var isEmpty: Bool { ids.withLock { $0.isEmpty } }
     func contains(_ id: String) -> Bool { ids.withLock { $0.contains(id) } }
     func insert(_ id: String) { ids.withLock { _ = $0.insert(id) } }
-    /// - Returns: whether it was there
+    /// - Returns: whether the set contained the id
     func remove(_ id: String) -> Bool { ids.withLock { $0.remove(id) != nil } }
 
     func removeAll() -> Set<String> {
@@ -126,7 +126,7 @@ final class ClusterSet: Sendable {
 }
 
 extension RegionSetup {
-    /// What a cluster is in a global cluster; nil: it never was in one.
+    /// A cluster's role in a global cluster. Nil if it was never a member.
     func globalPart(of cluster: ClusterRecord) throws -> GlobalPart? {
         guard let sealed = cluster.global else { return nil }
         let text = Secret.text(try keyring.unwrap(sealed, context: Secret.context(global: cluster.id)))
@@ -139,8 +139,8 @@ extension RegionSetup {
         try metadata.setGlobalPart(sealed, cluster: cluster)
     }
 
-    /// A primary cluster may have been replaced by another region's while this one was away. So it does not take writes before other
-    /// regions were asked.
+    /// Another region may have taken over as primary while this one was down, so a primary cluster accepts no writes
+    /// until the other regions have been asked.
     func awaitPeers() throws {
         guard options.api else { return }
         for cluster in try metadata.clusters() {
@@ -150,7 +150,8 @@ extension RegionSetup {
         }
     }
 
-    /// The ranges that other regions replicate from. One that is on this very machine comes from an address of its network.
+    /// The source address ranges of replicating regions. A region on this same machine connects from an address in this
+    /// region's network.
     func remotes(_ part: GlobalPart) -> [String] {
         part.followers.map { address in
             if let network, network.contains(address) { return "\(network.address(at: 0))/\(network.bits)" }

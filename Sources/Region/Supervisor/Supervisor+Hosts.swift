@@ -9,15 +9,15 @@ internal import StorageNode
 extension Supervisor {
     private static let lookMilliseconds: Int32 = 5_000
     private static let endSeconds = 10
-    /// The longest time without a word to a host. One that is without for long enough looks for another supervisor.
+    /// The maximum interval between heartbeats. A host that gets none for long enough looks for a new supervisor.
     private static let wordInterval: Duration = .seconds(1)
     private static let newsMilliseconds: Int32 = 250
     private static let farewellSeconds = 3.0
     private static let controlSeconds: UInt32 = 2
 
-    // MARK: - The supervisor's word
+    // MARK: - Heartbeats
 
-    /// Speaks to a host for as long as the region runs, and says that it ends on purpose.
+    /// Sends heartbeats to a host while the region runs. The last one announces the deliberate shutdown.
     func lead(_ host: RemoteMachine) {
         farewells.enter()
         Thread.detachNewThread { [self] in
@@ -37,7 +37,7 @@ extension Supervisor {
         _ = farewells.wait(timeout: .now() + Self.farewellSeconds)
     }
 
-    /// Waits until there is something new to say, or nothing has been said for long enough.
+    /// Waits until the heartbeat's content changes or the next heartbeat is due.
     private func nextWord(to host: RemoteMachine, after said: inout SupervisorWord) -> SupervisorWord {
         let due = ContinuousClock.now + Self.wordInterval
         while true {
@@ -61,7 +61,7 @@ extension Supervisor {
         return word
     }
 
-    /// The hosts whose processes are missed least come first. One host alone has not most zones.
+    /// The order of succession, with hosts that run no writer first. A single host cannot form a majority.
     private func successors() throws -> [String] {
         guard Succession.isEnough(hosts.count - 1) else { return [] }
         let writers = Set(try setup.clusters().compactMap(\.writer))
@@ -69,7 +69,7 @@ extension Supervisor {
         return hosts.keys.sorted { (busy.contains($0) ? 1 : 0, $0) < (busy.contains($1) ? 1 : 0, $1) }
     }
 
-    /// Has copies made of what only the control plane's process writes, some seconds after it has.
+    /// Copies the files that only the control plane writes, within a few seconds of each change.
     func watchControlState() {
         let files = [directory.controlStore] + directory.controlFiles
         var known: [Date?] = []
@@ -82,8 +82,8 @@ extension Supervisor {
 
     // MARK: - Other supervisors
 
-    /// Answers where a host of this zone would, for as long as the process lives: so two supervisors that hear each other, and nobody
-    /// else, know who has the region.
+    /// Listens on this zone's host port for the life of the process, so that two supervisors that can reach only each
+    /// other still learn which one is current.
     func answerRivals() throws {
         guard !hosts.isEmpty, let address = setup.address, let zone = RegionSetup.ownZone(setup.hosts) else { return }
         let security = try Invitation(zone: zone, address: address, setup.authority).install(in: directory)
@@ -105,8 +105,8 @@ extension Supervisor {
 
     // MARK: - What a host has missed
 
-    /// Sees to what a host has missed while it was away, until the region stops: copies of the metadata, and instances that were stopped
-    /// or removed.
+    /// Until the region stops, catches a host up on what it missed while unreachable: metadata copies, and instances
+    /// that were stopped or removed.
     func tidy(_ host: RemoteMachine) {
         var contact: Int?
         while !isEnding {
@@ -127,7 +127,7 @@ extension Supervisor {
 
     private func end(_ report: HostReport, on host: RemoteMachine) throws {
         let records = try setup.metadata.instances()
-        // Its name may be another one's by now, in another zone.
+        // An instance's name may since have been reused in another zone.
         let elsewhere = Set(records.filter { $0.zone != host.line.host.zone }.map { "instance-\($0.id)" })
         func isKept(_ role: String) -> Bool { keepers.contains { $0.role == role } && !elsewhere.contains(role) }
         let instances = report.processes.map(\.role).filter { $0.hasPrefix("instance-") }

@@ -6,11 +6,11 @@ internal import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// Looking after the master keys. The supervisor alone changes the key ring: others ask it to, or read the file.
+/// Master key maintenance. Only the supervisor changes the key ring; other processes send requests or read the file.
 extension Supervisor {
     private static let pauseSeconds: UInt32 = 60
 
-    /// Makes new versions of the keys that are rotated by themselves, until the region stops.
+    /// Rotates the keys that have automatic rotation, until the region stops.
     func watchKeys() {
         while !isEnding {
             do {
@@ -19,7 +19,7 @@ extension Supervisor {
                         "a master key was rotated: save the key ring again",
                         metadata: ["key": "\(key)", "file": "\(directory.keyring)"])
                 }
-                // Also for one whose rotation was interrupted here.
+                // Also finishes a rotation that was interrupted at this point.
                 try rewrapKeys()
             } catch { logger.error("cannot rotate the master keys", metadata: ["error": "\(error)"]) }
             sleep(Self.pauseSeconds)
@@ -27,7 +27,7 @@ extension Supervisor {
     }
 
     func rewrapKeys() throws {
-        // A master password that is changed meanwhile would be replaced by the old one.
+        // Without the lock, a concurrently changed master password would be overwritten with the old one.
         if try ordering.withLock({ _ in try setup.rewrapKeys() }) { try setup.saveRoles() }
     }
 
@@ -35,12 +35,12 @@ extension Supervisor {
         let answer = try setup.keyring.answer(order)
         switch order {
         case .rotate:
-            // There is a new version in any case: whoever were told of a failure would ask for one more. `watchKeys` tries again.
+            // The new version exists, and reporting a failure would make the caller rotate again. `watchKeys` retries.
             do { try rewrapKeys() } catch {
                 logger.error("cannot seal anew what older master keys have sealed", metadata: ["error": "\(error)"])
             }
         case .change:
-            // Which instances processes start with depends on it. One that may start is missed, and started.
+            // Key state determines which instances may start. An unlocked instance is found missing and then started.
             try setup.writeRoles()
             clusterNews.signal()
         case .describe, .use, .create, .setAlias, .removeAlias, .seal, .open: break
@@ -48,7 +48,7 @@ extension Supervisor {
         return answer
     }
 
-    /// Removes the keys whose waiting period is over, unless somebody would lose data by that: then they wait on.
+    /// Deletes keys whose waiting period is over. Deletion is deferred while it would lose data.
     func removeExpiredKeys() {
         let expired = setup.keyring.expired
         guard !expired.isEmpty else { return }

@@ -7,19 +7,19 @@ internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Replacing a storage node for good, and keeping the metadata's map of protection groups up to date.
+/// Permanently replacing a storage node, and keeping the metadata's map of protection groups up to date.
 ///
-/// A new node joins under a name of its own, in the zone and the process of the one it replaces; each protection group goes
-/// through a membership of two overlapping sets; when no group has the old node any more it is removed, and its name is never
-/// given again. What is wished for stands in the metadata, and one thread brings the region there: so it goes on after a
-/// restart of anything, and can be called off as long as the old node is there. A new node can be replaced before it is complete:
-/// the third one then takes the place of both, and the first one leaves in any case.
+/// A new node joins under a new name, in the zone and process of the node that it replaces. Each protection group
+/// passes through a membership of two overlapping sets. Once no group includes the old node, it is removed, and its
+/// name is never reused. The metadata holds the desired state and one thread reconciles the region with it, so a
+/// replacement survives any restart and can be cancelled while the old node exists. A new node can itself be replaced
+/// before it is complete: the third node then replaces both, and the first leaves in any case.
 extension Supervisor {
     private static let busyMilliseconds: Int32 = 200
     private static let quietMilliseconds: Int32 = 2000
 
-    /// Begins, or ends, what the order says, and reports until it is done.
-    /// - Returns: a remark, and the node that is there now
+    /// Starts or cancels a replacement, and reports progress until it is done.
+    /// - Returns: a note for the user, and the node that remains
     func replace(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (note: String, node: String) {
         let (old, new) = try order.undo ? replacing.withLock { _ in try callOff(order) } : begin(order, emit: emit)
         try setup.saveRoles()
@@ -78,7 +78,7 @@ extension Supervisor {
             throw RegionError("zone \(old.id.zoneName) has no name left for a node", remedy: "make a new region")
         }
         if let directory {
-            // An empty one may be that of a node whose disk is lost, which takes its files with it when it leaves.
+            // An empty directory may belong to a node that lost its disk. Its files are deleted when that node leaves.
             if let owner = known.first(where: { $0.state != .retired && $0.host == old.host && $0.has(directory) }) {
                 throw RegionError(
                     "\(directory) is the directory of \(owner.id)", remedy: "give another one, or one in it")
@@ -94,9 +94,9 @@ extension Supervisor {
         return (old.id, new.id)
     }
 
-    /// Where only three copies of a protection group are left, has the node be the fourth: no replacement gets on without.
+    /// Makes the node the fourth copy of any group that has only three left. A replacement needs a write quorum.
     private func regainWriteQuorum(by node: NodeID, emit: (AdminReply) -> Bool) throws {
-        // Nodes lack the segments of a volume that is being made as well.
+        // Skip volumes that are being created, whose segments are missing from nodes too.
         let volumes = try replicatedVolumes().filter { $0.cluster?.state != .creating }.map(\.id)
         guard let any = volumes.first else { return }
         let reader = try setup.reader(of: any)
@@ -104,7 +104,7 @@ extension Supervisor {
         while true {
             let groups = reader.lastCopies().filter { volumes.contains($0.volume) }
             guard let own = groups.first(where: { $0.empty.contains(node) }) else {
-                // Another group may be one that is just being made.
+                // Any group other than group 0 may just be in the middle of its creation.
                 guard let last = groups.first(where: { $0.group == .namespace }) else { return }
                 throw RegionError(
                     "only three copies of \(last.volume) are left, and \(node) cannot be the fourth",
@@ -121,7 +121,7 @@ extension Supervisor {
         }
     }
 
-    /// Turns a replacement that is under way round: the old node joins again in the place of the new one.
+    /// Reverses the current replacement: the old node rejoins to replace the new one.
     private func callOff(_ order: NodeOrder) throws -> (old: NodeID, new: NodeID) {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else {
@@ -139,7 +139,7 @@ extension Supervisor {
 
     // MARK: - The thread
 
-    /// Notes memberships, and takes the next step of a replacement, until the region stops.
+    /// Records memberships and advances any replacement, until the region stops.
     func watchNodes() {
         var noted: [VolumeID: Set<GroupMembers>] = [:]
         while !isEnding {
@@ -157,8 +157,8 @@ extension Supervisor {
         }
     }
 
-    /// Enters the members of every protection group into the metadata as they become known.
-    /// - Parameter noted: what has been entered already
+    /// Records each protection group's members in the metadata as they become known.
+    /// - Parameter noted: the memberships already recorded
     private func noteGroups(_ instances: [InstanceStatus], _ noted: inout [VolumeID: Set<GroupMembers>]) throws {
         var isNews = false
         defer { if isNews { try? setup.saveCopies() } }
@@ -172,7 +172,7 @@ extension Supervisor {
         }
     }
 
-    /// Tells every process of a replacement that is under way; ends it when no protection group has the old node any more.
+    /// Notifies every process of the current replacement, and completes it once no group includes the old node.
     private func advanceReplacement(_ noted: inout [VolumeID: Set<GroupMembers>]) throws -> Bool {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else { return false }
@@ -180,7 +180,7 @@ extension Supervisor {
         order.by = "\(new.id)"
         order.others = nodes.replaced.filter { $0 != old }.map { "\($0)" }
         order.directory = new.directory
-        // The host of the node first: others may send to it as soon as they know of it.
+        // The node's own process comes first: others may send to the node as soon as they know of it.
         let hosts = volumeKeepers.filter { $0.role == new.role } + volumeKeepers.filter { $0.role != new.role }
         var isKnown = true
         for keeper in hosts where keeper.pid != nil {
@@ -191,19 +191,19 @@ extension Supervisor {
                 isKnown = false
             }
         }
-        // Nobody is told of the new node any more once the old one leaves.
+        // Every process must know the new node first, because notifications stop once the old one leaves.
         guard isKnown else { return true }
         do { try runStandIns(replacing: nodes.replaced, by: new.id) } catch {
             replacementTrouble.withLock { $0 = "a volume without a writer: \(error)" }
             return true
         }
         replacementTrouble.withLock { $0 = nil }
-        // Asked only now: a writer that has not known that a replacement was called off would say that nothing is left to be done.
+        // Query only now: a writer that had not yet learned of a cancellation would report that nothing is left to do.
         let instances = instances()
         let isOver = try replacing.withLock { _ in
             // Under this lock a cluster's first instance gets its volume's nodes and its record.
             try ordering.withLock { _ in
-                // It may have been called off while the processes were told.
+                // The replacement may have been cancelled while the processes were being notified.
                 try pending(new.id, instances).isEmpty
                     && setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: false)
             }
@@ -216,12 +216,13 @@ extension Supervisor {
         return true
     }
 
-    /// What still keeps the old node: volumes whose groups are not known, and groups that are changing or lack the new one.
+    /// What blocks the old node's removal: volumes with unknown groups, and groups in transition or without the new
+    /// node.
     private func pending(_ new: NodeID, _ instances: [InstanceStatus]) throws -> [String] {
         let known = try setup.metadata.instances()
         return try replicatedVolumes().flatMap { volume -> [String] in
             let name = volume.cluster?.id ?? "\(volume.id)"
-            // Its volume is empty, and its first instance gets one on the nodes that there are then.
+            // The volume is empty, and the cluster's first instance will get one on the nodes current at that time.
             if volume.cluster?.state == .creating, !known.contains(where: { $0.cluster == name }) { return [] }
             let groups = members(of: volume, instances)
             guard !groups.isEmpty else { return ["the writer of \(name)"] }
@@ -230,12 +231,12 @@ extension Supervisor {
         }
     }
 
-    /// Has processes remove nodes that no protection group has any more.
+    /// Tells the processes to remove nodes that no longer belong to any protection group.
     private func removeLeaving() throws {
         for var node in try setup.metadata.nodes() where node.state == .leaving {
             var isRemoved = true
             for keeper in volumeKeepers {
-                // A process that is down does not know of the node when it starts again; its host has to remove the files.
+                // A process that is down restarts without the node, but the node's own process must remove its files.
                 guard keeper.pid != nil else {
                     if keeper.role == node.role { isRemoved = false }
                     continue
@@ -256,7 +257,7 @@ extension Supervisor {
         }
     }
 
-    /// Where a replacement is, in a few words.
+    /// A short description of a replacement's progress.
     private func progress(of new: NodeRecord, replacing old: NodeID) -> String {
         let waiting = (try? pending(new.id, instances())) ?? []
         let trouble = replacementTrouble.withLock { $0 }.map { "; \($0)" } ?? ""

@@ -7,30 +7,30 @@ internal import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// Pausing clusters that nobody uses, and resuming them for whoever comes.
+/// Pausing idle clusters, and resuming them when a client connects.
 ///
-/// A paused cluster has no engine and no driver; its volume is where it was. That it is paused stands in the metadata, by
-/// which `RegionSetup.mayRun` goes, so it stays so whatever starts again. Meanwhile the endpoints keep clients waiting, also
-/// at the instances' own addresses, and say so.
+/// A paused cluster keeps its volume but has no engine or driver. The paused state is in the metadata, which
+/// `RegionSetup.mayRun` consults, so it survives any restart. Meanwhile the endpoints hold and report arriving clients,
+/// including at the instances' own addresses.
 ///
-/// Nobody is to lose a connection that he has just made. So the endpoints first let nobody in any more; only when they say
-/// that nobody is there, and the engines that nobody uses them in another way, is it decided.
+/// A client must not lose a connection that it has just made, so the endpoints first stop admitting clients. The pause
+/// is committed only once they report no connections and the engines report no direct clients.
 extension Supervisor {
-    /// The endpoints' process asks four times a second what the region looks like.
+    /// The endpoint process polls the topology four times a second.
     private static let endpointPatience: Duration = .seconds(2)
 
-    /// Takes what the endpoints' process says.
+    /// Stores a report from the endpoint process.
     func take(_ report: EndpointReport) {
         let waited = endpointReport.withLock { known in
             defer { known = report }
             return known.waiting
         }
-        // It may be for a cluster that is paused.
+        // The new clients may be waiting for a paused cluster.
         if report.waiting > waited { clusterNews.signal() }
     }
 
-    /// Pauses or resumes a cluster if it is time to.
-    /// - Returns: whether it is paused, so that there is nothing else to look after
+    /// Pauses or resumes a cluster when due.
+    /// - Returns: whether the cluster is paused and so needs no further checks
     func lookAfterPause(of cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> Bool {
         guard cluster.isPaused || cluster.pauseSeconds > 0,
             !memory.withLock({ $0.pausing.contains(cluster.id) })
@@ -69,7 +69,7 @@ extension Supervisor {
         return policy
     }
 
-    /// Its own endpoints, and those that lead to its writer on each machine.
+    /// The cluster's own endpoints, and its writer endpoints on each machine.
     private func endpointIDs(of cluster: ClusterRecord) throws -> Set<String> {
         let own = try setup.metadata.endpoints().filter { $0.cluster == cluster.id }.map(\.id)
         return try Set(own + (setup.machineEndpoints()[cluster.id]?.map(\.id) ?? []))
@@ -92,14 +92,14 @@ extension Supervisor {
         }
         let isCalledOff = !isPaused
         memory.withLock { memory in
-            // From now on it has to be quiet for the whole time again.
+            // Restart the idle timer.
             if isCalledOff { memory.settled[cluster.id] = nil }
             memory.held.remove(cluster.id)
             memory.pausing.remove(cluster.id)
         }
     }
 
-    /// Whether anybody uses an engine without an endpoint, as proxies do.
+    /// Whether any client is connected directly to an engine, as proxies are.
     private func isUsed(_ records: [InstanceRecord]) throws -> Bool {
         try records.filter(\.isRunning).contains { record in
             var request = AdminRequest(.users)
@@ -108,8 +108,8 @@ extension Supervisor {
         }
     }
 
-    /// Has the endpoints let nobody in any more.
-    /// - Returns: whether nobody is there since they do
+    /// Makes the endpoints stop admitting clients.
+    /// - Returns: whether the cluster is still idle once they have stopped
     private func holdClients(of cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> Bool {
         memory.withLock { _ = $0.held.insert(cluster.id) }
         let known = try endpointIDs(of: cluster)
@@ -135,12 +135,12 @@ extension Supervisor {
 
     // MARK: - Resuming
 
-    /// Has the instances of a paused cluster start again, and returns at once.
-    /// - Returns: false if it was not paused
+    /// Restarts the instances of a paused cluster without waiting for them.
+    /// - Returns: false if the cluster was not paused
     @discardableResult
     func resume(_ id: String) throws -> Bool {
         guard try setup.metadata.clusters().contains(where: { $0.id == id && $0.isPaused }) else { return false }
-        // Its instances may still be told to stop, one after the other.
+        // The pause may still be sending stop orders to the instances.
         while memory.withLock({ $0.pausing.contains(id) }), !isEnding { usleep(5_000) }
         guard try setup.metadata.setPaused(false, cluster: id) else { return false }
         logger.notice("a paused cluster is resumed", metadata: ["cluster": "\(id)"])
@@ -148,12 +148,12 @@ extension Supervisor {
         return true
     }
 
-    /// Has the instances of a cluster start that is not paused any more, and returns at once.
+    /// Starts the instances of an unpaused cluster without waiting for them.
     func startInstances(of id: String) throws {
         let records = try setup.metadata.instances().filter { $0.cluster == id && $0.isRunning }
         memory.withLock { memory in
             for record in records {
-                // That it is not there is no loss.
+                // The instance's absence must not count as a failure.
                 memory.goneSince[record.id] = nil
                 memory.wasAvailable.remove(record.id)
                 memory.resuming.insert(record.id)
@@ -163,7 +163,7 @@ extension Supervisor {
         try setup.saveRoles()
     }
 
-    /// The same for somebody who has an order for its engines. Waits until they serve, for as long as clients would.
+    /// Resumes a cluster for a caller that needs its engines. Waits until they serve, with the same timeout as clients.
     func awaken(_ id: String) throws {
         guard try resume(id) else { return }
         let end = ContinuousClock.now + .seconds(EndpointService.holdSeconds)
@@ -177,10 +177,10 @@ extension Supervisor {
     }
 
     private func startAgain(_ record: InstanceRecord) {
-        // A process that is on its way out takes no order any more.
+        // An exiting process accepts no orders.
         let role = "instance-\(record.id)"
         while !isEnding, keepers.contains(where: { $0.role == role && $0.isEnding }) { usleep(10_000) }
-        // The endpoints' process leaves the instance's address to the engine; if it has ended, nobody is there.
+        // Wait for the endpoint process to free the instance's address. If that process has exited, it is already free.
         let address = EndpointRecord.id(instance: record.id)
         let end = ContinuousClock.now + Self.endpointPatience
         while ContinuousClock.now < end, endpointReports.contains(where: { $0.id == address }) {

@@ -3,19 +3,19 @@
 internal import Foundation
 internal import Glibc
 
-/// DB proxies: a process each, whose configuration the control plane says again and again.
+/// DB proxies: one process each, whose configuration the control plane resends continually.
 ///
-/// Only their addresses of the network are in the metadata: what a restarted supervisor does not know it is told within a second.
+/// Only their network addresses are in the metadata. A restarted supervisor receives the rest within a second.
 extension Supervisor {
     private static let proxyStopSeconds = 10
-    /// The listener that a proxy has by itself; others are called like their endpoints.
+    /// The name of a proxy's default listener. Other listeners are named after their endpoints.
     private static let ownEndpoint = "default"
 
     private static func role(ofProxy name: String) -> String { "proxy-\(name)" }
 
-    /// Writes a proxy's settings and has its process run with them; says whether it listens.
+    /// Writes a proxy's settings and runs its process with them. Returns whether it is listening.
     ///
-    /// A running process takes new ones without losing a client.
+    /// A running process reloads its settings without dropping clients.
     func ensureProxy(_ order: ProxyOrder) throws -> Bool {
         let role = Self.role(ofProxy: order.name)
         let encoder = JSONEncoder()
@@ -32,7 +32,7 @@ extension Supervisor {
             && order.hosts.allSatisfy { !Ports.isFree(port, host: $0) }
     }
 
-    /// Its log and its certificates stay until the next start: it may only have nothing to lead to for a while.
+    /// The proxy's log and certificates stay until the next start, since it may only be without targets for a while.
     func removeProxy(_ name: String) {
         let role = Self.role(ofProxy: name)
         if let keeper = keepers.first(where: { $0.role == role }) {
@@ -46,7 +46,8 @@ extension Supervisor {
 
     private func targetsFile(_ role: String) -> String { "\(directory.run)/\(role).targets.json" }
 
-    /// The control plane's settings with what only this side knows: addresses of the network, certificates, and where the targets stand.
+    /// Adds what only the supervisor knows to the control plane's settings: network addresses, certificates and the
+    /// path of the targets file.
     private func configuration(_ order: ProxyOrder, _ role: String) throws -> Data {
         guard var whole = try JSONSerialization.jsonObject(with: order.configuration) as? [String: Any],
             var group = (whole["groups"] as? [[String: Any]])?.first,
@@ -71,8 +72,8 @@ extension Supervisor {
         return try JSONSerialization.data(withJSONObject: whole, options: [.sortedKeys, .prettyPrinted])
     }
 
-    /// A proxy's listeners once more, at their addresses of the network: those that this machine has by now, as a proxy that cannot listen
-    /// somewhere does not start.
+    /// Duplicates a proxy's listeners at their network addresses. Skips addresses that this machine does not have yet,
+    /// because a proxy that cannot bind a listener does not start.
     private func networkListeners(of order: ProxyOrder, _ listeners: [[String: Any]]) throws -> [[String: Any]] {
         let hosts = try setup.metadata.networkHosts()
         return listeners.compactMap { listener in
@@ -85,7 +86,7 @@ extension Supervisor {
         }
     }
 
-    /// As tokens name a listener.
+    /// A listener's address as it appears in IAM tokens.
     private static func address(of listener: [String: Any]) -> String? {
         guard let host = listener["host"] as? String, let port = listener["port"] as? Int else { return nil }
         return "\(host):\(port)"

@@ -7,17 +7,19 @@ internal import VolumeModel
 
 /// Replacing a storage node in volumes that have no writer.
 ///
-/// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or without
-/// instances, and for the volume that a cluster had before a backtrack, the supervisor runs a *stand-in*: a driver with no engine
-/// and no cache, which appends nothing. A writer that starts meanwhile fences it and continues the change, as after any takeover.
+/// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or
+/// without instances, and for the volume that a cluster had before a backtrack, the supervisor runs a *stand-in*: a
+/// driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it and continues
+/// the change, as after any takeover.
 extension Supervisor {
-    /// The drivers that work towards one new node. They know the nodes that there were when they started.
+    /// The drivers that are bringing in one new node. They know only the nodes that existed when they started.
     struct StandIns {
         var node: NodeID?
         var drivers: [VolumeID: VolumeDriver] = [:]
     }
 
-    /// Gives every volume without a writer a stand-in, and ends those that are fenced or no longer needed. Blocks for takeovers.
+    /// Gives every volume without a writer a stand-in, and ends those that are fenced or no longer needed. Blocks for
+    /// takeovers.
     ///
     /// - Throws: if a volume cannot be taken over now
     func runStandIns(replacing old: [NodeID], by new: NodeID) throws {
@@ -56,7 +58,8 @@ extension Supervisor {
         try setup.metadata.clusters().map { ($0.volume, $0) } + formerVolumes().map { ($0, nil) }
     }
 
-    /// The volumes that clusters had before a backtrack. One that has missed an earlier replacement is left to its backups.
+    /// The volumes that clusters had before a backtrack. One that has missed an earlier replacement is left to its
+    /// backups.
     private func formerVolumes() throws -> [VolumeID] {
         let nodes = Set(try setup.metadata.nodes().map(\.id))
         return try setup.metadata.backtrackedVolumes().filter { volume in

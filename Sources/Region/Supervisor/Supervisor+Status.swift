@@ -11,10 +11,10 @@ internal import VolumeDriver
 internal import VolumeModel
 
 extension Supervisor {
-    /// A process that has said nothing for so long is not asked.
+    /// A process that has been silent for this long is not queried.
     private static let frozenAfter: Duration = .seconds(2)
 
-    /// What each process says of itself, with the supervisor's own view of those that say nothing.
+    /// Combines each process's own status with the supervisor's view of those that do not answer.
     package func status() -> StatusReport {
         let answers = processes()
         var report = StatusReport(
@@ -26,7 +26,7 @@ extension Supervisor {
         return report
     }
 
-    /// Where other machines reach the region, and what of it they do not.
+    /// The region's network range, and what other machines cannot reach in it.
     private func network() -> StatusReport.Network? {
         guard let range = setup.network.map({ "\($0)" }) else { return nil }
         if let obstacle = setup.networkObstacle() {
@@ -48,7 +48,7 @@ extension Supervisor {
     func processes(_ question: AdminRequest.Command = .status) -> [String: ProcessStatus] {
         var answers: [String: ProcessStatus] = [:]
         for keeper in volumeKeepers where keeper.pid != nil {
-            // One that is frozen would hold up everybody who asks.
+            // A frozen process would delay every status request.
             if let last = memory.withLock({ $0.heard[keeper.role] }), last.at.duration(to: .now) > Self.frozenAfter {
                 continue
             }
@@ -70,7 +70,7 @@ extension Supervisor {
             let isWanted = own.contains { $0.id == record.writer && $0.isRunning }
             let obstacle = setup.keyObstacle(to: record)?.description
             let isUp = isWanted || writer != nil
-            // One whose process is only silent has what it needs.
+            // A writer whose process is merely silent already has its data key, so it is not locked.
             let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
             let isLocked = isWanted && isGone && obstacle != nil
             let isGoingBack = record.isPaused && memory.withLock { $0.goingBack[record.id] != nil }
@@ -78,7 +78,7 @@ extension Supervisor {
             let rest = isPaused ? "paused" : isGoingBack ? "backtracking" : nil
             let status = isLocked ? "locked" : rest ?? (isUp ? Self.status(writer) : "stopped")
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : nil
-            // Of a paused one, too, clients are told where it is.
+            // Clients need a paused writer's address too.
             let shown: StatusReport.Instance? =
                 writer != nil || isPaused
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
@@ -106,11 +106,11 @@ extension Supervisor {
         }
     }
 
-    /// An instance by the metadata and by what its process says; one of the two is there.
+    /// Describes an instance from its record and its process's status, at least one of which is present.
     ///
     /// - Parameters:
-    ///   - obstacle: why it would not be started
-    ///   - isPaused: whether its cluster is
+    ///   - obstacle: why the instance cannot be started
+    ///   - isPaused: whether its cluster is paused
     private func report(
         _ record: InstanceRecord?, _ status: InstanceStatus?, _ obstacle: String?, isPaused: Bool
     ) -> StatusReport.Instance {
@@ -143,10 +143,10 @@ extension Supervisor {
                 return "other regions are asked whether it still is the primary cluster"
             }
             if heard(of: id) != nil { return "the process of \(id) does not answer" }
-            // Others may have ended long ago, and run again.
+            // Only the writer's process: others may have exited long ago and be running again.
             return keepers.first { $0.role == process(of: id) }?.reason
         }
-        // A driver that waits for nodes is why an engine does not come up as well.
+        // A driver that is waiting for nodes also explains why the engine does not start.
         let waiting = writer.phase == .failed ? nil : writer.driver?.waiting
         return waiting ?? writer.reason ?? (writer.phase == .available ? nil : writer.progress)
     }

@@ -6,14 +6,14 @@ internal import Logging
 internal import StorageNode
 internal import VolumeModel
 
-/// Giving back the space of volumes whose clusters are gone.
+/// Reclaiming the space of removed clusters' volumes.
 ///
-/// That a volume is removed stands in the metadata, in the transaction that forgets its cluster. One thread tells every storage
-/// process, again and again, until all have answered that nothing of it is left on any of their nodes; then the metadata
-/// forget it as well. So a process that was down, or a supervisor that ended on the way, only make it later.
+/// The transaction that deletes a cluster marks its volume as removed. One thread retries the removal on every storage
+/// process until all confirm that their nodes hold nothing of the volume, and then deletes its record. A process that
+/// is down, or a supervisor crash, only delays the removal.
 extension Supervisor {
     private static let pauseSeconds: UInt32 = 1
-    /// Unlinking what a large volume has takes a while.
+    /// Unlinking a large volume's files takes a while.
     private static let removalSeconds = 120
 
     func watchVolumes() {
@@ -27,7 +27,7 @@ extension Supervisor {
                     try setup.metadata.erase(volume)
                     CrashPoint.pass("volume-erased")
                     try setup.saveRoles()
-                    // Its master key may have waited for that to go.
+                    // The deletion of an expired master key may have been waiting for this volume.
                     if !setup.keyring.expired.isEmpty { backups.leftovers.signal() }
                     logger.notice(
                         "no node has anything of a removed volume any more", metadata: ["volume": "\(volume)"])
@@ -39,14 +39,14 @@ extension Supervisor {
         }
     }
 
-    /// Whether no machine could take the region over that still has its cluster.
+    /// True once no machine whose metadata still has the volume's cluster could take over the region.
     private func isForgotten(_ volume: VolumeID, _ announced: inout Set<VolumeID>) -> Bool {
         guard !hosts.isEmpty else { return true }
         if !announced.contains(volume), (try? setup.saveCopies()) != nil { announced.insert(volume) }
         return announced.contains(volume) && Succession.isEnough(setup.copies.carried)
     }
 
-    /// Whether every storage process has answered that it is gone.
+    /// Returns whether every storage process has confirmed the volume's removal.
     private func removeFromNodes(_ volume: VolumeID) -> Bool {
         var request = AdminRequest(.removeVolume)
         request.removedVolume = "\(volume)"

@@ -7,48 +7,48 @@ internal import Logging
 internal import StorageNode
 internal import Synchronization
 
-/// Listening to the processes that run instances: each says how its instances are when something happens, and twice a second.
+/// Monitoring the processes that run instances. Each reports its instances' status on every change and twice a second.
 ///
-/// The end of a process is known at once, by the end of its stream; one that is frozen is known by its silence.
+/// A process exit is detected immediately, because the stream ends. A frozen process is detected by its silence.
 extension Supervisor {
     struct Heard {
         var at: ContinuousClock.Instant
         var instances: [InstanceStatus]
     }
 
-    /// What is remembered of instances beyond what their processes say.
+    /// The supervisor's in-memory state about instances, beyond what their processes report.
     struct Memory {
         /// By process.
         var heard: [String: Heard] = [:]
-        /// When a process was heard after all had been silent.
+        /// When the first report arrived after all processes had been silent.
         var woke: ContinuousClock.Instant?
-        /// By instance: since when no process has it, and whether it had let clients in.
+        /// By instance: since when no process has reported it, and whether it had accepted clients.
         var goneSince: [String: ContinuousClock.Instant] = [:]
         var wasAvailable: Set<String> = []
         /// When the newest failover of a cluster was decided, if this process did it.
         var decided: [String: ContinuousClock.Instant] = [:]
-        /// When the new writer of a failover that goes on was told last, by cluster.
+        /// When the new writer of an incomplete failover was last notified, by cluster.
         var told: [String: ContinuousClock.Instant] = [:]
-        /// When an instance that its process does not have was asked for last, by instance.
+        /// When a process was last told to start a missing instance, by instance.
         var missed: [String: ContinuousClock.Instant] = [:]
-        /// When an instance was given up as a writer that does not come up, by instance; forgotten once its successor serves.
+        /// When an instance was abandoned as a writer for failing to start. Cleared once its successor serves.
         var givenUp: [String: ContinuousClock.Instant] = [:]
-        /// When readers of a cluster were told the newest mark.
+        /// When a cluster's readers were last sent a stream mark.
         var marked: [String: ContinuousClock.Instant] = [:]
-        /// Since when all instances of a cluster serve, and were not found in use when it was to be paused.
+        /// Since when all of a cluster's instances have been serving. Reset when a pause attempt finds them in use.
         var settled: [String: ContinuousClock.Instant] = [:]
-        /// Clusters that are about to be paused, and those whose endpoints let nobody in for that.
+        /// Clusters that are being paused, and those whose endpoints have stopped admitting clients for the pause.
         var pausing: Set<String> = []
         var held: Set<String> = []
-        /// Instances of a resumed cluster whose own address is not theirs yet.
+        /// Instances of a resumed cluster that are waiting to get their address back from the endpoint process.
         var resuming: Set<String> = []
-        /// Clusters that are going back to an earlier moment, each with what tells the wish from others.
+        /// The id of the running backtrack request, by cluster.
         var goingBack: [String: String] = [:]
-        /// What processes are to be told once they take orders: by role and process id, then by its subject.
+        /// Orders queued until a process accepts them: by role and process id, then by subject.
         var untold: [String: [String: Adoption]] = [:]
     }
 
-    /// Follows one process until the region ends or the process is not to run any more.
+    /// Watches one process until the region stops or the process's keeper is removed.
     func watchProcess(_ keeper: any RoleKeeper) {
         Thread.detachNewThread { [self] in
             while !isEnding, keepers.contains(where: { $0 === keeper }) {
@@ -66,7 +66,7 @@ extension Supervisor {
         }
     }
 
-    /// When no process has spoken for so long, it is the machine or the supervisor that stood still.
+    /// If no process has reported for this long, the machine or the supervisor itself was stalled.
     private static let commonSilence = Duration.milliseconds(FailoverPolicy.silenceLimitMilliseconds / 2)
 
     private func hear(_ instances: [InstanceStatus], from role: String) {
@@ -83,7 +83,7 @@ extension Supervisor {
         clusterNews.signal()
     }
 
-    /// What was heard of an instance last, and how long ago.
+    /// An instance's last reported status and its age.
     func heard(of id: String) -> (status: InstanceStatus, ago: Duration)? {
         memory.withLock { memory in
             for heard in memory.heard.values {
@@ -124,18 +124,18 @@ extension Supervisor {
 
     // MARK: - Clusters
 
-    /// The longest time between two looks at the clusters; news come at once.
+    /// The maximum interval between checks of the clusters. A new report triggers a check immediately.
     private static let lookMilliseconds: Int32 = 250
-    /// How often readers are told how far the volume and the stream belong together.
+    /// How often readers are sent the mark that ties the stream to the volume.
     private static let markInterval: Duration = .seconds(10)
-    /// A new writer that does not come up is told again this often.
+    /// How often the start order is resent to a new writer that has not come up.
     private static let reminderInterval: Duration = .seconds(5)
-    /// A writer that was given up is not tried again for so long in the place of another one that does not come up either.
+    /// For this long, an abandoned writer is not chosen to replace another writer that also fails to start.
     private static let retryInterval: Duration = .seconds(600)
 
     func watchClusters() {
         while !isEnding {
-            // One look for all that has come meanwhile.
+            // One pass handles all reports that have arrived meanwhile.
             let seen = clusterNews.value
             do {
                 let instances = try setup.metadata.instances()
@@ -147,7 +147,7 @@ extension Supervisor {
         }
     }
 
-    /// Trouble with one cluster is no reason to neglect those after it.
+    /// An error in one cluster does not skip the remaining ones.
     func eachCluster(_ body: (ClusterRecord) throws -> Void) throws {
         try setup.clusters().attemptEach(body) { cluster, error in
             logger.error("cannot look after a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
@@ -170,7 +170,7 @@ extension Supervisor {
         guard records.count > 1 else { return }
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
         let members = records.map(member)
-        // After these: one of them may have been the first to wake.
+        // Read after `members`: one of them may have been the first to wake.
         let awake = memory.withLock { $0.woke }.map { Int($0.duration(to: .now) / .milliseconds(1)) }
         let policy = FailoverPolicy(
             members: members, writer: writer, givenUp: Set(givenUp.keys), awakeMilliseconds: awake ?? .max)
@@ -180,14 +180,14 @@ extension Supervisor {
         }
         guard let (status, _) = heard(of: writer) else { return }
         if status.watch.lost != nil, let record = records.first(where: { $0.id == writer }) {
-            // There is nobody else: it may start again in its place, at once.
+            // There is no candidate, so let the writer restart in place immediately.
             try adopt(record, keyKnown: true)
         }
         if let mark = status.watch.mark { tell(mark, to: cluster.id, records) }
     }
 
-    /// Whether a process that speaks has not had its instance for a while: orders that wait in a frozen process overtake each
-    /// other when it wakes up. Or there is none, because it could not be started.
+    /// Whether an instance has been missing for a while from a process that is reporting. That happens when orders
+    /// queued in a frozen process are reordered as it wakes. Also true if the process could not be started.
     private func isMissed(_ record: InstanceRecord) -> Bool {
         guard case .gone(let milliseconds, _) = member(record).sight,
             milliseconds > Int(Self.reminderInterval / .milliseconds(1)),
@@ -204,7 +204,7 @@ extension Supervisor {
         }
     }
 
-    /// An order may have been lost with the process that was to take it.
+    /// Resends the new writer's order, which may have been lost when its process exited.
     private func remind(_ failover: FailoverRecord, of cluster: ClusterRecord) {
         let isDue = memory.withLock { memory in
             guard let last = memory.told[cluster.id], last.duration(to: .now) < Self.reminderInterval * 2 else {
@@ -241,7 +241,7 @@ extension Supervisor {
         }
     }
 
-    /// The writer of a cluster, which its process still speaks of. A paused cluster is resumed for it.
+    /// A cluster's writer, provided that its process still reports it. Resumes a paused cluster first.
     func runningWriter(of cluster: String) throws -> String {
         try awaken(cluster)
         let writer = try setup.metadata.clusters().first { $0.id == cluster }?.writer
@@ -255,7 +255,7 @@ extension Supervisor {
         try client(ofInstance: runningWriter(of: cluster))
     }
 
-    /// Asks the process that runs an instance.
+    /// A client for the process that runs an instance.
     func client(ofInstance id: String) -> AdminClient { client(ofRole: process(of: id)) }
 
     func client(ofRole role: String) -> AdminClient {

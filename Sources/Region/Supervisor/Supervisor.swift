@@ -10,9 +10,10 @@ internal import StorageNode
 internal import Synchronization
 internal import VolumeModel
 
-/// Runs a region: sets the directory up, keeps the processes of the layout running, here and on hosts, answers on the admin socket.
+/// Runs a region: prepares the directory, keeps the layout's processes running locally and on hosts, and serves the
+/// admin socket.
 ///
-/// It owns the directory's lock and the metadata; it is on no data path. When it dies, its processes on this machine die with it.
+/// The supervisor owns the directory's lock and the metadata, and is on no data path. Its local processes die with it.
 package final class Supervisor: Sendable {
     /// A cluster's instance may have to write a last checkpoint.
     private static let instanceStopSeconds = 90
@@ -23,22 +24,22 @@ package final class Supervisor: Sendable {
     /// The processes of the region; instances that are made later add theirs.
     private let children: Mutex<[any RoleKeeper]>
     var keepers: [any RoleKeeper] { children.withLock { $0 } }
-    /// Those that host storage nodes or instances, and answer on a socket.
+    /// The processes that host storage nodes or instances and have an admin socket.
     var volumeKeepers: [any RoleKeeper] {
         keepers.filter { $0.hostsNodes || $0.role.hasPrefix("instance") }
     }
-    /// What the endpoints' process said last.
+    /// The endpoint process's latest report.
     let endpointReport = Mutex(EndpointReport(endpoints: []))
-    /// Serialises the control plane's orders, the sealing of keys after a rotation, and the end of a node's replacement.
+    /// Serialises control plane orders, resealing after a key rotation, and the completion of a node replacement.
     let ordering = Mutex<Void>(())
     /// Serialises failovers.
     let failing = Mutex<Void>(())
     let memory = Mutex(Memory())
-    /// Signalled when an instance has news.
+    /// Signalled when an instance's status may have changed.
     let clusterNews = EventCount()
     /// Instances that a fault keeps frozen.
     let frozen = Mutex<Set<String>>([])
-    /// Instances that endpoints lead nobody new to: they are about to be removed.
+    /// Instances that are about to be removed, to which endpoints route no new clients.
     let retired = Mutex<Set<String>>([])
     private let local: LocalMachine
     /// The other machines, by zone.
@@ -51,18 +52,18 @@ package final class Supervisor: Sendable {
     private let started = ContinuousClock.now
     private let isStopping = Atomic<Bool>(false)
     private let successor = Mutex<Superseded?>(nil)
-    /// Left by each thread that speaks to a host.
+    /// Each heartbeat thread leaves this group when it finishes.
     let farewells = DispatchGroup()
-    /// How many there have been. Held while one is made: what a killed one has left may be in the directory that it is to have.
+    /// The number of mounts so far. Held while creating one, whose directory may contain a killed mount's leftovers.
     private let mounts = Mutex(0)
     let backups: Backups
     /// How many requests wait for the object store.
     let storeRequests = Atomic<Int>(0)
     /// Signalled when a storage node is to be replaced.
     let nodeOrders = EventCount()
-    /// Serialises the beginnings, reversals and ends of nodes' replacements. It is taken before `ordering`.
+    /// Serialises starting, cancelling and completing node replacements. Taken before `ordering`.
     let replacing = Mutex<Void>(())
-    /// Why a replacement does not get on.
+    /// Why a replacement is not making progress.
     let replacementTrouble = Mutex<String?>(nil)
     /// Only the thread that watches the storage nodes changes them.
     let standIns = Mutex(StandIns())
@@ -73,14 +74,14 @@ package final class Supervisor: Sendable {
         var instancesDown: [String] = []
     }
 
-    /// Takes the directory and prepares it. Throws an error that says what to do.
+    /// Locks and prepares the directory. Errors include a remedy.
     package init(
         _ options: UpOptions, executable: String, environment: [String: String], logger: Logger
     ) throws {
         directory = DataDirectory(path: options.directory)
         self.logger = logger
         try directory.make()
-        // Whoever asks whether somebody has it holds it for a moment.
+        // Wait briefly: a process that only probes the lock also holds it for a moment.
         switch try FileLock.acquire(directory.lock, waitMilliseconds: 200) {
         case .held(let lock): self.lock = lock
         case .busy(let pid): throw RegionError.isRunning(pid)
@@ -91,7 +92,7 @@ package final class Supervisor: Sendable {
         } else if options.takesOver, !directory.hasMetadata {
             throw RegionError("\(directory.path) is not that of a host", remedy: "name its directory with --data")
         }
-        // Before anything is changed or started: what this machine knows may not be true any more.
+        // Check before changing or starting anything: this machine's metadata may be stale.
         if directory.hasMetadata {
             do { try Retirement.check(directory) } catch let error as Superseded {
                 try Retirement.run(in: directory, for: error.term, logger: logger)
@@ -113,7 +114,7 @@ package final class Supervisor: Sendable {
             setup.copies.carry(to: role) { copies in try host.keep(copies) }
         }
         children = Mutex([])
-        // First, for only then can it be seen which of its addresses are in use.
+        // This comes first: only with the route in place can we see which of the network's addresses are in use.
         try setup.openNetwork()
         try setup.awaitPeers()
         do { try prepareProcesses() } catch {
@@ -133,7 +134,7 @@ package final class Supervisor: Sendable {
 
     private func keeper(_ role: RoleConfiguration) throws -> any RoleKeeper {
         let name = role.role
-        // `saveRoles` may be at the same file, as when a cluster is resumed.
+        // `saveRoles` may be writing the same file, as when a cluster is resumed.
         try setup.metadata.writing.withLock { _ in try ConfigurationFile.save(role, to: directory.configuration(name)) }
         return try machine(ofRole: name).keeper(of: name) { [weak self] in self?.awaitVerdict(role: name) }
     }
@@ -161,14 +162,14 @@ package final class Supervisor: Sendable {
         keeper.start()
     }
 
-    /// A process has ended for good.
+    /// Drops the keeper of a process that has stopped permanently.
     func forget(_ keeper: any RoleKeeper) { children.withLock { $0.removeAll { $0 === keeper } } }
 
-    /// Starts the process of an instance that has one of its own, unless it runs.
+    /// Starts an instance's dedicated process, unless it is already running.
     func startProcess(_ role: RoleConfiguration) throws {
         let keeper = try keeper(role)
-        // Somebody else may start it at this moment. A second process would find the role taken and end, again and again, and each
-        // time the first one's engine would be killed as what is left of it.
+        // Another thread may be starting the same role. A second process would find the role taken and exit repeatedly,
+        // and each exit would get the first process's engine killed as a leftover.
         let isFirst = children.withLock { keepers in
             guard !keepers.contains(where: { $0.role == role.role }) else { return false }
             keepers.append(keeper)
@@ -179,7 +180,7 @@ package final class Supervisor: Sendable {
         watchProcess(keeper)
     }
 
-    /// Ends the process of an instance, in the background; its keeper is there until it has.
+    /// Stops an instance's process in the background. Its keeper remains until the process has exited.
     func endProcess(_ role: String) {
         guard let keeper = keepers.first(where: { $0.role == role }), keeper.beginEnd() else { return }
         Thread.detachNewThread { [self] in
@@ -225,10 +226,10 @@ package final class Supervisor: Sendable {
     package func stop() {
         isStopping.store(true, ordering: .releasing)
         sayGoodbye()
-        // What is frozen would not hear that it is to end.
+        // A frozen process could not handle the stop signal.
         try? thaw()
         backups.isEnding.store(true, ordering: .releasing)
-        // First, so that nobody asks for anything any more.
+        // Stop the services first, so that no new requests arrive.
         let services = keepers.filter {
             [ControlConfiguration.role, EndpointConfiguration.role].contains($0.role) || $0.role.hasPrefix("proxy-")
         }
@@ -243,16 +244,16 @@ package final class Supervisor: Sendable {
         server.withLock { $0 }?.stop()
     }
 
-    /// Ends this process.
+    /// Shuts this process down in favour of another supervisor.
     func makeWay(for other: Superseded) {
         successor.withLock { $0 = other }
         kill(getpid(), SIGTERM)
     }
 
-    /// Who has the region instead; nil: this one.
+    /// The supervisor that has replaced this one, if any.
     package var superseded: Superseded? { successor.withLock { $0 } }
 
-    /// Makes a machine a host that has taken the region over and cannot run it, so that others can.
+    /// Demotes a machine that took over the region but cannot run it back to a host, so that another can take over.
     package static func resign(_ directory: DataDirectory, logger: Logger) throws {
         guard case .held(let lock) = try FileLock.acquire(directory.lock, waitMilliseconds: 200) else {
             throw RegionError.isRunning(FileLock.holder(directory.lock))
@@ -261,7 +262,7 @@ package final class Supervisor: Sendable {
         withExtendedLifetime(lock) {}
     }
 
-    /// Makes this machine a host of whoever has the region now. After `stop`.
+    /// Makes this machine a host under the new supervisor. Call after `stop`.
     package func retire() throws { try Retirement.run(in: directory, for: superseded?.term, logger: logger) }
 
     var isEnding: Bool { isStopping.load(ordering: .acquiring) }
@@ -276,7 +277,7 @@ package final class Supervisor: Sendable {
                     guard cluster.state != .available else {
                         return try writer.incompleteVolume.map { try repeatCopy(of: cluster, after: $0) } ?? ()
                     }
-                    // One that is about to end has been filled, but with what is to be replaced.
+                    // A writer that is about to stop may report `created` for the volume that is being replaced.
                     if writer.created, writer.volume == "\(cluster.volume)" {
                         try noteCreation(of: cluster)
                     } else if let volume = writer.incompleteVolume {
@@ -290,7 +291,7 @@ package final class Supervisor: Sendable {
         }
     }
 
-    /// Moves the fact that a volume was filled from the instance into the metadata.
+    /// Records in the metadata that the instance has filled the volume.
     private func noteCreation(of cluster: ClusterRecord) throws {
         CrashPoint.pass("volume-filled")
         try setup.metadata.setState(.available, cluster: cluster.id)
@@ -353,7 +354,7 @@ package final class Supervisor: Sendable {
             } else {
                 let content = try prepare(order, emit: emit)
                 defer { if let clone = content?.clone { giveUp(clone.volume) } }
-                // It may have taken an hour, and a cluster that is made after its removal would stay.
+                // Preparation may have taken an hour. A cluster created after its removal order would never be removed.
                 guard content == nil || emit(.progress("the data are there")) else {
                     throw RegionError("nobody waits for the cluster any more", remedy: "ask for it again")
                 }
@@ -365,7 +366,7 @@ package final class Supervisor: Sendable {
                 ? waitingForObjectStore { try backups.report(isFresh: true) } : backups.report(isFresh: false)
         case .instances, .adopt, .release, .watch, .mark, .settle, .users, .removeVolume, .host: throw Self.unclear
         case .activity:
-            // A batch may have a megabyte, and its machine a slow network.
+            // A batch can be a megabyte, and the network to the instance's machine may be slow.
             reply.activity = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 20)
                 .activity
         case .inspect:
@@ -389,7 +390,7 @@ package final class Supervisor: Sendable {
         return reply
     }
 
-    /// Gives the path of the settings with which whoever asks for a mount runs it.
+    /// Returns the path of the settings file with which the client runs the mount.
     private func makeMount(_ order: VolumeOrder) throws -> String {
         var order = order
         let id = try clusterID(order.cluster)
@@ -424,14 +425,14 @@ extension RegionSetup {
         try saveCopies()
     }
 
-    /// Without the copies of the metadata.
+    /// Like `saveRoles`, but does not copy the metadata.
     func writeRoles() throws {
         try metadata.writing.withLock { _ in
             for role in try roles() { try ConfigurationFile.save(role, to: directory.configuration(role.role)) }
         }
     }
 
-    /// Has the metadata copied to the storage processes' directories, and waits for no disk of theirs.
+    /// Starts copying the metadata to the storage processes' directories, without waiting for their disks.
     func saveCopies() throws {
         try metadata.writing.withLock { _ in try copies.save(metadata) }
     }

@@ -3,14 +3,14 @@
 internal import Engines
 internal import StorageNode
 
-/// What is free on a disk, bytes.
+/// A disk's free space, in bytes.
 struct DiskRoom {
     let device: UInt64
     let free: UInt64
-    /// What is left to others: a tenth of the disk, but no more than 2 GiB.
+    /// The space left for other uses: a tenth of the disk, at most 2 GiB.
     private let reserve: UInt64
 
-    /// Nil if the path cannot be looked at.
+    /// Nil if the path is inaccessible.
     init?(_ path: String) {
         guard let file = FileIdentity(path), let disk = DiskSpace(at: path) else { return nil }
         device = file.device
@@ -18,8 +18,8 @@ struct DiskRoom {
         reserve = min(disk.size / 10, 2 << 30)
     }
 
-    /// Whether so much can be put there, bytes.
+    /// Whether this many bytes fit without using the reserve.
     func has(_ bytes: UInt64) -> Bool { free >= reserve + bytes }
-    /// What can be spared goes.
+    /// Whether space is so low that expendable data should be deleted.
     var isNearlyGone: Bool { free < reserve / 2 }
 }

@@ -5,7 +5,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 
-/// An exclusive flock(2) on a file that holds the owner's process id. Let go when the process ends, however it ends.
+/// An exclusive flock(2) on a file that holds the owner's process id. Released on any kind of process exit.
 package final class FileLock: Sendable {
     private let descriptor: Int32
 
@@ -15,11 +15,11 @@ package final class FileLock: Sendable {
 
     package enum Outcome: Sendable {
         case held(FileLock)
-        /// Somebody else holds it; their process id if the file says so.
+        /// Another process holds the lock. Carries its id if the file has one.
         case busy(Int32?)
     }
 
-    /// - Parameter waitMilliseconds: how long to wait for another owner to let go
+    /// - Parameter waitMilliseconds: how long to wait for another owner to release the lock
     package static func acquire(_ path: String, waitMilliseconds: Int = 0) throws -> Outcome {
         let fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard fd >= 0 else {
@@ -43,14 +43,15 @@ package final class FileLock: Sendable {
         return .held(FileLock(descriptor: fd))
     }
 
-    /// Ends this process, and what dies with it, once the path leads to another file or to none: as when a data directory is removed
-    /// while it is in use. Commits would go into files that nobody finds again, and the next region there would be in this one's way.
-    /// Nothing is cleared up, for it may be that one's.
+    /// Exits this process, and with it its children, once the path is missing or names a different file, as when a data
+    /// directory is removed while in use. Otherwise commits would go to unreachable files, and the region would
+    /// conflict with the next one at that path. Nothing is cleaned up, because the files may belong to that next
+    /// region.
     func endProcessWhenLost(_ path: String, logger: Logger) {
         let held = FileIdentity(path)
         Thread.detachNewThread { [weak self] in
             while self != nil {
-                // A disk that fails says nothing of that.
+                // Other errors, as from a failing disk, do not mean that the file is gone.
                 if FileIdentity(path).map({ $0 != held }) ?? (errno == ENOENT) {
                     logger.critical(
                         "the data directory was removed or moved: the region ends", metadata: ["lock": "\(path)"])
@@ -61,7 +62,7 @@ package final class FileLock: Sendable {
         }
     }
 
-    /// The process that holds the lock now, 0 if it does not say who it is, nil if nobody does.
+    /// The id of the process that holds the lock: 0 if the file names none, nil if the lock is free.
     package static func holder(_ path: String) -> Int32? {
         let fd = open(path, O_RDWR | O_CLOEXEC)
         guard fd >= 0 else { return nil }
@@ -70,7 +71,7 @@ package final class FileLock: Sendable {
         return owner(fd) ?? 0
     }
 
-    /// Whether the process that held the lock last has ended and left the file. Before one has it, the file is missing or empty.
+    /// Whether the last holder has exited and left the file behind. Before the first holder, it is missing or empty.
     static func isAbandoned(_ path: String) -> Bool {
         let fd = open(path, O_RDWR | O_CLOEXEC)
         guard fd >= 0 else { return false }

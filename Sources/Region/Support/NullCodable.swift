@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// An optional property that is written as null where it has no value; others are left out then.
+/// An optional property that encodes nil as null, whereas plain optionals are omitted.
 @propertyWrapper
 package struct NullCodable<Value: Codable & Sendable>: Codable, Sendable {
     package var wrappedValue: Value?
@@ -19,7 +19,7 @@ package struct NullCodable<Value: Codable & Sendable>: Codable, Sendable {
 }
 
 extension KeyedDecodingContainer {
-    /// An older region leaves some of them out.
+    /// Tolerates missing keys, because older versions omit some of these properties.
     func decode<Value>(_ type: NullCodable<Value>.Type, forKey key: Key) throws -> NullCodable<Value> {
         try decodeIfPresent(type, forKey: key) ?? NullCodable(wrappedValue: nil)
     }

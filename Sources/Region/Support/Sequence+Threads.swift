@@ -3,7 +3,7 @@
 internal import Foundation
 
 extension Sequence where Element: Sendable {
-    /// Does something for all elements at once, each in a thread of its own. Returns when all of it is done.
+    /// Runs `body` for all elements concurrently, one thread each, and waits for all to finish.
     func forEachAtOnce(_ body: @escaping @Sendable (Element) -> Void) {
         let done = DispatchGroup()
         for element in self {

@@ -2,18 +2,18 @@
 
 internal import Glibc
 
-/// Takes the signals that ask a process to end in an ordinary thread instead of a handler: SIGINT, SIGTERM, and the SIGHUP of a
-/// terminal that is closed, unless that is ignored as under `nohup`.
+/// Receives termination signals on an ordinary thread instead of in a handler: SIGINT, SIGTERM, and the SIGHUP of a
+/// closed terminal, unless that is ignored as under `nohup`.
 ///
-/// Make it in the first thread before any other starts: the signals are blocked there, and threads inherit that. Programs
-/// that are spawned get an empty mask.
+/// Create it on the first thread before any other starts: it blocks the signals, and new threads inherit the mask.
+/// Spawned programs get an empty mask.
 package struct SignalWaiter: Sendable {
     private let set: sigset_t
 
     package init() {
         var hangUp = sigaction()
         sigaction(SIGHUP, nil, &hangUp)
-        // Nobody has set a handler yet, so one that is not the default is `SIG_IGN`.
+        // No handler has been installed yet, so any non-default disposition is `SIG_IGN`.
         let numbers = [SIGINT, SIGTERM] + (hangUp.__sigaction_handler.sa_handler == nil ? [SIGHUP] : [])
         var set = sigset_t()
         sigemptyset(&set)
