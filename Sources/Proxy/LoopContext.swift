@@ -15,13 +15,13 @@ final class LoopContext {
     let loopCount: Int
     private(set) var configuration: ProxyConfiguration
     let logger: Logger
-    /// Of what is no client's; the clients' are counted at their endpoints.
+    /// Metrics that belong to no client. Client metrics are counted per endpoint.
     var metrics = ProxyMetrics()
     private var endpoints: [String: EndpointCounts] = [:]
     private(set) var clients: [UInt32: any ProxyClient] = [:]
-    /// Connections of which it is not known yet whether they become clients.
+    /// Connections that have not registered as clients yet, and may never do so.
     private var strangers: [ObjectIdentifier: any ProxyClient] = [:]
-    /// Most of them; they are let go after the login timeout.
+    /// Maximum number of `strangers`. They are closed after the login timeout.
     static let strangersMost = 2_000
     var groups: [GroupContext] = []
     private var nextClient: UInt32 = 0
@@ -41,7 +41,7 @@ final class LoopContext {
         loginRate = LoginRate(perSecond: configuration.loginsPerSecond)
     }
 
-    /// The file was read again; `settings` are those of the groups, in their order.
+    /// Applies a reloaded configuration. `settings` has one entry per group, in order.
     func configure(_ configuration: ProxyConfiguration, _ settings: [GroupSettings]) {
         if configuration.loginsPerSecond != self.configuration.loginsPerSecond {
             loginRate = LoginRate(perSecond: configuration.loginsPerSecond)
@@ -50,7 +50,7 @@ final class LoopContext {
         for (group, settings) in zip(groups, settings) { group.configure(settings) }
     }
 
-    /// Where the clients of a listener are counted.
+    /// The counters for a listener's clients.
     func endpoint(_ name: String) -> EndpointCounts {
         if let known = endpoints[name] { return known }
         let made = EndpointCounts()
@@ -58,7 +58,7 @@ final class LoopContext {
         return made
     }
 
-    /// Hangs up on the clients of listeners that are no more.
+    /// Disconnects the clients of removed listeners.
     func close(listeners names: Set<String>, group: GroupContext) {
         for client in everybody where client.group === group && names.contains(client.listenerName) { client.close() }
     }
@@ -100,7 +100,7 @@ final class LoopContext {
 
     private var everybody: [any ProxyClient] { Array(clients.values) + Array(strangers.values) }
 
-    /// Whether there is room for a connection that has yet to say what it wants.
+    /// Tracks a connection that has yet to send its startup packet. Returns false if there are too many.
     func meet(_ stranger: any ProxyClient) -> Bool {
         guard strangers.count < LoopContext.strangersMost else { return false }
         strangers[ObjectIdentifier(stranger)] = stranger
@@ -109,7 +109,7 @@ final class LoopContext {
 
     func forget(_ stranger: any ProxyClient) { strangers[ObjectIdentifier(stranger)] = nil }
 
-    /// Process ids handed to clients: the proxy's number, then a number that tells the loop.
+    /// Assigns the client a process ID: the proxy's number in the high bits, then a number that encodes the loop.
     func register(_ client: any ProxyClient) -> UInt32? {
         guard clients.count < max(1, configuration.maxClients / loopCount) else { return nil }
         let range: UInt32 = 1 << 23
@@ -131,14 +131,14 @@ final class LoopContext {
     /// A cancel request for one of this loop's clients.
     func cancel(_ number: UInt32, secret: [UInt8]) {
         metrics.cancelRequests += 1
-        // MySQL's clients are counted here too, and have no secret: theirs is KILL.
+        // MySQL clients are registered here too. They have no secret, because they cancel with KILL.
         guard let client = clients[number], !secret.isEmpty, PasswordDigests.equal(client.cancelSecret, secret) else {
             return
         }
         client.cancelRequested()
     }
 
-    /// KILL of one of this loop's MySQL clients, by a client that is `user`.
+    /// Handles a KILL of one of this loop's MySQL clients, issued by `user`.
     func kill(_ number: UInt32, user: String, admins: [String], queryOnly: Bool) -> KillOutcome {
         guard let client = clients[number] as? MySQLClientConnection else { return .unknown }
         guard client.user == user || admins.contains(user) else { return .forbidden }
@@ -174,7 +174,7 @@ final class GroupContext {
     private(set) var readers: [ProxyConfiguration.Address] = []
     var hasReaders: Bool { !readers.isEmpty }
     private(set) var pools: [PoolKey: any ConnectionPool] = [:]
-    /// What has become of attempts to connect, by target and by the role of the pool they were for.
+    /// Results of connection attempts, by target and pool role.
     private var attempts: [MetricsSnapshot.Place: ProxyMetrics] = [:]
     /// Wakes the group's monitor, wherever it runs.
     var alarm: () -> Void = {}
@@ -199,14 +199,14 @@ final class GroupContext {
         monitor?.configure()
     }
 
-    /// Who asks the targets what they are.
+    /// The credentials for polling the targets for their roles.
     var healthCredentials: BackendCredentials? {
         guard let user = configuration.healthUser ?? configuration.users.first?.name else { return nil }
         if let password = configuration.healthPassword { return BackendCredentials(user: user, password: password) }
         return authenticator.backendCredentials(user: user)
     }
 
-    /// The pool for `key`, made when there is none yet. A group has one engine, so that all its pools are of one kind.
+    /// The pool for `key`, created on demand. A group has one engine, so all its pools have the same type.
     func pool<Backend: PooledBackend>(_ key: PoolKey, of: Backend.Type = Backend.self) -> BackendPool<Backend> {
         if let known = pools[key] as? BackendPool<Backend> { return known }
         let pool = BackendPool<Backend>(key: key, group: self)
@@ -232,7 +232,7 @@ final class GroupContext {
         pools.values.reduce(0) { $0 + $1.connectionCount(target) }
     }
 
-    /// Counts something of the making of a connection; to be called seldom.
+    /// Updates the metrics of connection attempts. Not for hot paths.
     func count(
         _ target: ProxyConfiguration.Address, _ role: ProxyConfiguration.Role, _ change: (inout ProxyMetrics) -> Void
     ) {
@@ -245,7 +245,7 @@ final class GroupContext {
         MetricsSnapshot.Place(group: configuration.name, role: role, target: target)
     }
 
-    /// Connections are this loop's; with the topology comes what is the same for all loops.
+    /// Adds this loop's connection metrics. `withTopology` also adds the metrics that are the same for all loops.
     func add(to snapshot: inout MetricsSnapshot, withTopology: Bool) {
         for (place, metrics) in attempts { snapshot.add(metrics, at: place) }
         for pool in pools.values {
@@ -260,7 +260,7 @@ final class GroupContext {
             var metrics = ProxyMetrics()
             metrics.targets = known
             metrics.availableTargets = min(count, known)
-            // By users, whatever target their connections lead to; a share of a target's connections is counted there.
+            // Per-user limits span targets, so they are reported by role. Per-target limits are reported below.
             if configuration.pool.maxConnectionsOfTarget == .max {
                 metrics.maxDatabaseConnectionsAllowed =
                     shared.budget.poolCount(role.rawValue) * configuration.pool.maxConnections

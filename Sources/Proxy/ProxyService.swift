@@ -12,7 +12,7 @@ import ProxyCore
 ///
 /// Standalone use reads a YAML file (`ProxyConfiguration(yaml:)`); the control plane makes the configuration itself.
 package enum ProxyService {
-    /// Throws for what is wrong with the files that a configuration names.
+    /// Throws if a file that the configuration refers to is unusable.
     package static func check(_ configuration: ProxyConfiguration) throws {
         for group in configuration.groups {
             _ = try GroupSettings.targetTLS(of: group)
@@ -23,8 +23,8 @@ package enum ProxyService {
     /// Serves until the surrounding task is cancelled, then closes everything.
     ///
     /// - Parameters:
-    ///   - changes: configurations to go on with; they hold for what begins from then on
-    ///   - prometheus: the backend of swift-metrics that the metrics address shows
+    ///   - changes: updated configurations; each applies to work that starts after it arrives
+    ///   - prometheus: the swift-metrics backend that the metrics address serves
     package static func run(
         configuration: ProxyConfiguration, changes: AsyncStream<ProxyConfiguration>, prometheus: PrometheusMetrics,
         logger: Logger
@@ -47,7 +47,7 @@ package enum ProxyService {
 actor RunningProxy {
     private struct Server {
         let channel: any Channel
-        /// What its connections are told from now on.
+        /// The context for new connections.
         let context: NIOLockedValueBox<ListenerContext>
     }
 
@@ -86,7 +86,7 @@ actor RunningProxy {
         }
         router.attach(loops)
         let loops = self.loops
-        // The monitors live on the first loop and tell the others.
+        // The monitors run on the first loop and publish to the others.
         try await loops[0].eventLoop.submit { RunningProxy.startMonitors(loops) }.get()
         for (place, context) in try contexts(configuration) {
             servers[place] = try await bind(NIOLockedValueBox(context), at: place)
@@ -145,7 +145,7 @@ actor RunningProxy {
 
     // MARK: Listening
 
-    /// What the listeners of a configuration are to tell their connections.
+    /// Builds the context of each listener in a configuration.
     private func contexts(_ configuration: ProxyConfiguration) throws -> [(place: Place, context: ListenerContext)] {
         try configuration.groups.enumerated().flatMap { index, group in
             try group.listeners.map { listener in
@@ -215,11 +215,11 @@ actor RunningProxy {
         metrics = try await listen(bootstrap, at: address, for: "metrics")
     }
 
-    // MARK: Another configuration
+    // MARK: Reloading
 
-    /// Goes on with another configuration. Clients and connections stay; what is new holds for whoever comes next, time limits
-    /// and sizes of pools at once. What would need a restart is left as it is, and said. If a certificate cannot be read, or a
-    /// port cannot be had, everything stays as it was.
+    /// Applies a new configuration and keeps existing clients and connections. Timeouts and pool sizes take effect
+    /// immediately, other changes for new connections. Changes that need a restart are logged and ignored. If a
+    /// certificate cannot be read or a port cannot be bound, nothing changes.
     func configure(_ wanted: ProxyConfiguration) async {
         let fixed = configuration.differences(needingRestart: wanted)
         if !fixed.isEmpty {
@@ -246,7 +246,7 @@ actor RunningProxy {
         if fixed.isEmpty { logger.notice("configuration read again") }
     }
 
-    /// Listens where nobody does yet: everywhere, or in no new place.
+    /// Binds the addresses that have no listener yet: either all of them or none.
     private func open(_ places: [(place: Place, context: ListenerContext)]) async throws {
         var opened: [Place: Server] = [:]
         do {

@@ -2,12 +2,12 @@
 
 import NIOCore
 
-/// One read of a client that is logged in to the writer, on its way over a reader.
+/// One read from a client of the writer that is diverted to a reader.
 ///
-/// The answer is withheld until it is whole or `answerLimit` long. Up to then everything can be undone: a reader that
-/// refuses the read, fails it, or is lost has shown the client nothing, and the writer is asked instead.
+/// The response is withheld until it is complete or exceeds `answerLimit`. Until then the client has seen nothing, so
+/// the read can be retried on the writer if the reader refuses it, fails it or is lost.
 struct Detour {
-    /// The client's bytes, as they came, and those behind them that wait for their turn.
+    /// The client's unmodified request, and the bytes queued after it.
     let request: ByteBuffer
     private(set) var rest: ByteBuffer?
     /// Statements the request prepares (PostgreSQL).
@@ -17,14 +17,14 @@ struct Detour {
     private(set) var isShown = false
     /// The reader has answered with an error (PostgreSQL).
     var failed = false
-    /// How often the reader has been asked whether it is as far as the client (PostgreSQL).
+    /// How many times the reader has been asked whether it has caught up with the client (PostgreSQL).
     var asked = 0
 
-    /// Longest answer that is kept back.
+    /// Longest response that is withheld.
     private static let answerLimit = 64 << 10
     /// Longest request that takes a detour, as a copy of it is kept.
     private static let requestLimit = 64 << 10
-    /// The reader is asked so many times, `pauseSeconds` apart, before the writer is.
+    /// The reader is polled this many times, `pauseSeconds` apart, before the read falls back to the writer.
     static let askMost = 6
     static let pauseSeconds = 0.005
 
@@ -40,12 +40,12 @@ struct Detour {
         }
     }
 
-    /// The client sends more meanwhile.
+    /// Queues bytes that the client sends during the detour.
     mutating func append(_ bytes: ByteBuffer) {
         if rest == nil { rest = bytes } else { rest!.writeImmutableBuffer(bytes) }
     }
 
-    /// Takes what the reader sent into custody; what `out` holds afterwards is for the client.
+    /// Buffers the reader's response. Anything left in `out` afterwards goes to the client.
     mutating func withhold(_ out: inout RelayOutput, isWhole: Bool) {
         if isShown { return }
         if let bytes = out.take() { answer.append(bytes) }

@@ -19,7 +19,7 @@ public struct PinReasons: OptionSet, Sendable, Hashable, CustomStringConvertible
     public static let holdCursor = PinReasons(rawValue: 8)
     /// LOAD, or a function known to keep state in the server process (dblink_connect).
     public static let processState = PinReasons(rawValue: 16)
-    /// A statement text longer than the classifier reads, or more prepared ones than the proxy keeps.
+    /// A statement text longer than the classifier reads, or more prepared statements than the proxy tracks.
     public static let largeStatement = PinReasons(rawValue: 32)
     /// LOCK TABLES, FLUSH TABLES WITH READ LOCK (MySQL).
     public static let tableLock = PinReasons(rawValue: 64)
@@ -30,16 +30,17 @@ public struct PinReasons: OptionSet, Sendable, Hashable, CustomStringConvertible
     /// A SET whose effect the proxy does not know how to replay.
     public static let unknownSetting = PinReasons(rawValue: 512)
 
-    /// XA START until the transaction is decided (MySQL).
+    /// From XA START until the transaction commits or rolls back (MySQL).
     public static let distributedTransaction = PinReasons(rawValue: 1024)
     /// An unnamed statement that is longer than the classifier reads, until the next one (PostgreSQL).
     public static let largeUnnamed = PinReasons(rawValue: 2048)
-    /// The server could not be asked what state the session has (PostgreSQL).
+    /// The query for the session's state failed (PostgreSQL).
     public static let unknownState = PinReasons(rawValue: 4096)
-    /// SET TRANSACTION, until one begins or ends: the server does not tell whether a single statement has used it up (MySQL).
+    /// From SET TRANSACTION until a transaction begins or ends: the server does not report whether a single statement
+    /// has consumed the setting (MySQL).
     public static let nextTransaction = PinReasons(rawValue: 8192)
 
-    /// What a statement that sets variables may pin for: AWS's filter EXCLUDE_VARIABLE_SETS.
+    /// The pins caused by setting variables, which AWS's filter EXCLUDE_VARIABLE_SETS disables.
     public static let variableSets: PinReasons = [.userVariable, .unknownSetting]
 
     private static let names: [(PinReasons, String)] = [

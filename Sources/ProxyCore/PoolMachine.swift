@@ -1,36 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Which backend connection serves which waiting client: one pool of interchangeable connections.
+/// Assigns the interchangeable backend connections of one pool to clients.
 ///
-/// Clients are served in the order they asked. Connections are reused last in, first out, so that what is not needed
-/// grows old and is closed; among the newest few, the one that suits the client best (`rank`) comes first. Time comes in as
-/// nanoseconds.
+/// Clients are served in FIFO order. Connections are reused in LIFO order, so that surplus ones age and are closed.
+/// Among the most recently used, the best match for the client (`rank`) comes first. Times are in nanoseconds.
 public struct PoolMachine {
     public typealias ConnectionID = Int
     public typealias WaiterID = Int
 
     public enum Request: Equatable {
-        /// Here is one.
+        /// The client gets this connection.
         case lease(ConnectionID)
         /// Wait; `open` tells whether another connection should be opened meanwhile.
         case wait(open: Bool)
-        /// Too many are waiting already.
+        /// Too many clients are already waiting.
         case refuse
     }
 
     public enum Release: Equatable {
-        /// It goes to the client that waited longest.
+        /// The connection goes to the client that has waited longest.
         case lease(to: WaiterID)
-        /// It is kept for later.
+        /// The connection becomes idle.
         case park
-        /// Too old: close it.
+        /// The connection is too old or over the limit: close it.
         case close
     }
 
     public struct Limits: Sendable, Equatable {
-        /// Most connections that are open or being opened.
+        /// Maximum number of connections that are open or being opened.
         public var connections = 20
-        /// Most idle connections kept once they have been idle for `idleAfter`.
+        /// Idle connections beyond this number are closed once they have been idle for `idleAfter`.
         public var idleConnections = 10
         public var idleAfter: Int64 = 300_000_000_000
         /// A connection older than this is closed when it comes back.
@@ -66,8 +65,8 @@ public struct PoolMachine {
     public var waiting: Int { live }
     public var total: Int { idle.count + leased + opening }
 
-    /// `wanting` is the connection to take if it is idle; else it is the one of the highest `rank`, and of the same the one that
-    /// was used last. No rank is above `best`.
+    /// Leases `wanting` if it is idle, and otherwise the connection with the highest `rank`. Ties go to the most
+    /// recently used. `best` is the highest possible rank.
     public mutating func request(
         _ waiter: WaiterID, now: Int64, wanting: ConnectionID? = nil, best: Int = 1, rank: (ConnectionID) -> Int
     ) -> Request {
@@ -97,17 +96,17 @@ public struct PoolMachine {
         return found
     }
 
-    /// So many idle connections are looked at, the newest.
+    /// How many of the most recently used idle connections are ranked.
     private static let looked = 32
 
-    /// Whether a connection should be opened for those who wait.
+    /// Whether a connection should be opened for waiting clients.
     public var wantsMore: Bool { live > opening && total < limits.connections }
 
     public mutating func willOpen() { opening += 1 }
 
     public mutating func openFailed() { opening -= 1 }
 
-    /// A connection that was being opened is there.
+    /// A connection has finished opening.
     public mutating func opened(_ id: ConnectionID, now: Int64) -> Release {
         opening -= 1
         leased += 1
@@ -143,7 +142,7 @@ public struct PoolMachine {
         return nil
     }
 
-    /// Takes those away that have left the front of the queue, once they are the larger part of it.
+    /// Removes the consumed entries at the front of the queue once they make up more than half of it.
     private mutating func compact() {
         guard head > 64, head * 2 > waiters.count else { return }
         waiters.removeFirst(head)
@@ -166,14 +165,14 @@ public struct PoolMachine {
     /// The connection that has been idle longest.
     public var oldestIdle: ConnectionID? { idle.first?.id }
 
-    /// A client no longer waits.
+    /// Removes a client from the queue.
     public mutating func cancel(_ waiter: WaiterID) {
         guard let index = waiters.indices.dropFirst(head).first(where: { waiters[$0].id == waiter }) else { return }
         waiters[index].id = -1
         live -= 1
     }
 
-    /// Those who have waited for the borrow timeout; they are out of the queue.
+    /// Removes and returns the waiters that have reached the borrow timeout.
     public mutating func expire(now: Int64) -> [WaiterID] {
         var expired: [WaiterID] = []
         while head < waiters.count {
@@ -189,7 +188,7 @@ public struct PoolMachine {
         return expired
     }
 
-    /// Everyone who waits, out of the queue; for errors that waiting cannot mend.
+    /// Removes and returns all waiters; for errors that waiting cannot fix.
     public mutating func dismissAll() -> [WaiterID] {
         var all: [WaiterID] = []
         while let waiter = nextWaiter() { all.append(waiter.id) }

@@ -7,15 +7,15 @@ import NIOSSL
 import PostgresWire
 import ProxyCore
 
-/// What clients' connections have in common, whatever their protocol: stages, registration, TLS, time limits, counting.
+/// The protocol-independent part of a client connection: stages, registration, TLS, timeouts and metrics.
 ///
-/// The protocol's kind of connection overrides what is marked so, and is a `BackendBorrower`.
+/// Each protocol's subclass overrides the marked members and conforms to `BackendBorrower`.
 class ClientConnection: RelayEnd, ProxyClient {
     enum Stage {
-        /// Nothing has been said, because no server has answered yet whose greeting could be passed on.
+        /// The greeting has not been sent, because the proxy has yet to learn it from a server.
         case silent
         case loggingIn
-        /// A password is being checked elsewhere, a KILL is under way, or the first backend connection is awaited.
+        /// Waiting for an asynchronous password check, a KILL, or the first backend connection.
         case busy
         case open
         case admin(AdminConsole)
@@ -29,23 +29,23 @@ class ClientConnection: RelayEnd, ProxyClient {
     final let listener: ListenerContext
     final let group: GroupContext
     final let loop: LoopContext
-    /// Where this client is counted.
+    /// The counters of this client's endpoint.
     final let endpoint: EndpointCounts
     final private(set) var number: UInt32 = 0
     final var user = ""
     final private(set) var usesTLS = false
     final var stage: Stage
-    /// What came before the session was open.
+    /// Bytes received while the session was not open.
     final var buffer: ByteBuffer?
     final var isWaiting = false
     final var isWelcoming = false
-    /// The reader it had last.
+    /// The reader that this client used last.
     final var reader: ProxyConfiguration.Address?
-    /// Since when the client has been idle, if it is: when it was answered last, or was last seen to wait for an answer.
+    /// The start of the client's idle time: when it last got a response, or was last seen waiting for one.
     final var lastActive = Clock.now()
-    /// When what is under way was asked for; 0 when nothing is.
+    /// When the current request began; 0 if there is none.
     private var askedAt: Int64 = 0
-    /// When the backend was lent that answers.
+    /// When the current request got its backend.
     private var lentAt: Int64 = 0
 
     override final var isClient: Bool { true }
@@ -62,9 +62,9 @@ class ClientConnection: RelayEnd, ProxyClient {
 
     // MARK: To be overridden
 
-    /// It is connected.
+    /// Called once the client is connected.
     func begin() {}
-    /// The backend has not answered yet what the client asked of it.
+    /// The backend has yet to answer the client's request.
     var owesAnswer: Bool { false }
     var isPinned: Bool { false }
     var isInTransaction: Bool { false }
@@ -74,19 +74,19 @@ class ClientConnection: RelayEnd, ProxyClient {
             number: number, user: user, listener: listener.name,
             state: peer != nil ? "linked" : isWaiting ? "waiting" : "idle")
     }
-    /// Bytes of an open session.
+    /// Receives bytes once the session is open.
     func take(_ bytes: ByteBuffer) {}
-    /// Moves what the client has sent: to the backend it has, or into the queue for one.
+    /// Forwards the client's pending bytes to its backend, or queues the client for one.
     func drive() {}
     func continueLogin() {}
-    /// The check of a password that was going on elsewhere has ended.
+    /// Called with the result of an asynchronous password check.
     func checked(_ good: Bool) {}
-    /// The client is gone: give back what it holds.
+    /// Releases the client's resources after it disconnects.
     func leave() {}
     func cancelRequested() {}
     func idledTooLong() { close() }
 
-    // MARK: Beginning and end
+    // MARK: Opening and closing
 
     enum Admission {
         case admitted
@@ -102,7 +102,7 @@ class ClientConnection: RelayEnd, ProxyClient {
         return .admitted
     }
 
-    /// Before it, nothing that is written arrives, and the end is not told.
+    /// Until the channel is active, writes are not delivered and a close is not reported.
     override final func channelActive(context: ChannelHandlerContext) {
         endpoint.metrics.clientConnectionsReceived += 1
         guard listener.admits(context.channel.remoteAddress) else {
@@ -122,14 +122,14 @@ class ClientConnection: RelayEnd, ProxyClient {
         leave()
     }
 
-    /// Ends the session at once, although TLS goes on delivering until the client has said goodbye: what it sends meanwhile may be the
-    /// rest of a transaction that is lost.
+    /// Ends the session immediately. TLS keeps delivering data until the client closes its side, and that data may be
+    /// the rest of a lost transaction.
     final func close() {
         context?.close(promise: nil)
         end()
     }
 
-    /// The last bytes, and then the end.
+    /// Sends `bytes` and closes the connection.
     final func closeAfter(_ bytes: ByteBuffer) {
         context?.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
         close()
@@ -170,7 +170,7 @@ class ClientConnection: RelayEnd, ProxyClient {
         }
     }
 
-    /// The session is open: what came early is its first input.
+    /// Feeds the session the bytes that arrived before it was open.
     final func takeEarlyBytes() {
         guard let early = buffer else { return }
         buffer = nil
@@ -180,7 +180,7 @@ class ClientConnection: RelayEnd, ProxyClient {
 
     // MARK: Login
 
-    /// Puts TLS under the connection; bytes of it may have come along with the wish for it.
+    /// Starts TLS. Handshake bytes may have arrived together with the TLS request.
     final func startTLS() {
         guard let context, let tls = listener.tls else { return close() }
         do {
@@ -210,7 +210,7 @@ class ClientConnection: RelayEnd, ProxyClient {
         }
     }
 
-    // MARK: Counting
+    // MARK: Metrics
 
     final func countLogin() {
         if usesTLS { endpoint.metrics.clientConnectionsTLS += 1 } else { endpoint.metrics.clientConnectionsNoTLS += 1 }
@@ -226,7 +226,7 @@ class ClientConnection: RelayEnd, ProxyClient {
         }
     }
 
-    /// A backend is asked for, now.
+    /// Records that the client requests a backend, and returns the current time.
     @inline(__always)
     final func noteAsked() -> Int64 {
         askedAt = Clock.now()
@@ -235,7 +235,7 @@ class ClientConnection: RelayEnd, ProxyClient {
         return askedAt
     }
 
-    /// Something is asked of the backend that the client has.
+    /// Records that a request is sent to the backend that the client already holds.
     @inline(__always)
     final func noteSent() {
         guard askedAt == 0 else { return }
@@ -243,10 +243,10 @@ class ClientConnection: RelayEnd, ProxyClient {
         lentAt = askedAt
     }
 
-    /// After `noteAsked`, of a client that had to wait.
+    /// Records when a client that had to wait after `noteAsked` got its backend.
     final func noteLent(_ now: Int64) { lentAt = now }
 
-    /// What was asked for is answered, now; returns when that was.
+    /// Records that the current request is answered, and returns the time of the response.
     @inline(__always) @discardableResult
     final func noteAnswered() -> Int64 {
         guard askedAt > 0 else { return lastActive }
@@ -259,14 +259,14 @@ class ClientConnection: RelayEnd, ProxyClient {
         return now
     }
 
-    // MARK: Time
+    // MARK: Timeouts
 
     final func checkTimeouts(_ now: Int64) {
         switch stage {
         case .silent, .loggingIn:
             if now - lastActive > loop.configuration.loginTimeout.nanosecondsCount { close() }
         case .open, .admin:
-            // A transaction, and what pins, end with a client that says nothing: others wait for its backend.
+            // The idle timeout also applies in a transaction or while pinned: other clients wait for the backend.
             if isWaiting || owesAnswer {
                 lastActive = now
             } else if now - lastActive > group.configuration.pool.idleClientTimeout.nanosecondsCount {
@@ -277,7 +277,7 @@ class ClientConnection: RelayEnd, ProxyClient {
     }
 }
 
-/// What the admin console shows of a client.
+/// A client as the admin console shows it.
 struct ClientSummary: Sendable {
     var number: UInt32
     var user: String

@@ -5,7 +5,7 @@ import NIOCore
 
 /// Finds the client that a cancel request or a KILL is for, in this process or another.
 ///
-/// The numbers clients are given carry the proxy's own and the loop's, so that no table is shared.
+/// A client's number encodes its proxy and its event loop, so no shared table is needed.
 final class ClientRouter: Sendable {
     private let configuration: NIOLockedValueBox<ProxyConfiguration>
     private let loops: NIOLockedValueBox<[NIOLoopBound<LoopContext>]> = .init([])
@@ -24,7 +24,7 @@ final class ClientRouter: Sendable {
         loops.withLockedValue { $0[Int(number & (1 << 23 - 1)) % $0.count] }
     }
 
-    /// Takes a cancel request to the client with that number, if the secret is its own.
+    /// Routes a cancel request to the client with that number, if the secret matches.
     func cancel(_ number: UInt32, secret: [UInt8]) {
         let (own, peers) = configuration.withLockedValue { ($0.proxyID, $0.peers) }
         let proxy = Int(number >> 23)
@@ -39,7 +39,7 @@ final class ClientRouter: Sendable {
         loop.eventLoop.execute { loop.value.cancel(number, secret: secret) }
     }
 
-    /// The same for a KILL by a MySQL client that is `user`; completes on `eventLoop`.
+    /// Routes a KILL from a MySQL client logged in as `user`; completes on `eventLoop`.
     func kill(
         _ number: UInt32, user: String, queryOnly: Bool, on eventLoop: any EventLoop
     ) -> EventLoopFuture<KillOutcome> {
@@ -54,11 +54,11 @@ final class ClientRouter: Sendable {
     }
 }
 
-/// What came of a KILL for a number that may be one of the proxy's.
+/// The result of a KILL whose connection ID may belong to a client of the proxy.
 enum KillOutcome: Sendable {
     case done
     case forbidden
-    /// Not one of ours: the server may know it.
+    /// Not a client of the proxy: the server may know the ID.
     case unknown
     /// A client of another proxy process.
     case elsewhere(ProxyConfiguration.Address)

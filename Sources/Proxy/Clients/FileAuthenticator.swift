@@ -5,7 +5,7 @@ import MySQLWire
 package import PostgresWire
 package import ProxyCore
 
-/// How the users of the configuration file log in, and with which name and password the proxy does so in their stead.
+/// How the users in the configuration file authenticate, and which credentials the proxy uses on their behalf.
 ///
 /// Verifiers are derived once, when the file is read, as each costs milliseconds.
 package struct FileAuthenticator: Sendable {
@@ -86,7 +86,7 @@ package struct FileAuthenticator: Sendable {
         }
     }
 
-    /// Of what SELECT PASSWORD('...') gives.
+    /// Parses the result of SELECT PASSWORD('...').
     static func nativeDigest(_ text: String) -> [UInt8]? {
         text.utf8.count == 41 && text.hasPrefix("*") ? bytes(hex: text.dropFirst()) : nil
     }
@@ -100,16 +100,16 @@ package struct FileAuthenticator: Sendable {
     /// Nil when the proxy has no credentials for this user.
     package func backendCredentials(user: String) -> BackendCredentials? { entries[user]?.credentials }
 
-    /// With the password that its user has by now. Those of one that nobody has any more stay as they are.
+    /// Returns `credentials` with the user's current password, or unchanged if the user is no longer configured.
     func current(_ credentials: BackendCredentials) -> BackendCredentials {
         let known = allCredentials.filter { $0.user == credentials.user }
         return known.contains(credentials) ? credentials : known.first ?? credentials
     }
 
-    /// By the names of their users at the proxy.
+    /// Sorted by proxy user name.
     var allCredentials: [BackendCredentials] { entries.sorted { $0.key < $1.key }.map(\.value.credentials) }
 
-    /// The password a client logs in with, for asking another proxy in its name.
+    /// The client's own password, for logging in to another proxy on its behalf.
     package func password(user: String) -> Secret? { entries[user]?.password }
 }
 

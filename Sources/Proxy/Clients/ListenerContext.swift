@@ -20,7 +20,7 @@ final class ListenerContext: Sendable {
     init(
         _ listener: ProxyConfiguration.Listener, state: ProxyState, allowsLocalFiles: Bool, router: ClientRouter
     ) throws {
-        // Without TLS nobody is asked for a certificate.
+        // Client certificates can only be requested over TLS.
         let requiresTLS = listener.requireTLS || listener.tls?.clientCA != nil
         var mysqlPolicy = MySQLClientLogin.Policy()
         mysqlPolicy.offersTLS = listener.tls != nil
@@ -40,7 +40,7 @@ final class ListenerContext: Sendable {
     /// Whether a client of this address may connect.
     func admits(_ client: SocketAddress?) -> Bool { AddressRange.admits(client?.ipAddress, to: allowed) }
 
-    /// Its certificates, read anew.
+    /// Builds the listener's TLS context, rereading its certificates.
     static func tls(of listener: ProxyConfiguration.Listener) throws -> NIOSSLContext? {
         guard let files = listener.tls else { return nil }
         do {

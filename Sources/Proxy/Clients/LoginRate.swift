@@ -2,10 +2,11 @@
 
 import NIOCore
 
-/// How many log-ins a second a client address may begin on one event loop: a bucket of one second's worth an address.
+/// Limits logins per second from each client address on one event loop. Each address has a token bucket that holds one
+/// second's worth.
 ///
-/// Remembers at most `capacity` addresses; when there are more, those whose buckets are full again are forgotten, and if
-/// that is not enough all are, which errs on the clients' side.
+/// Tracks at most `capacity` addresses. Beyond that, buckets that have refilled are dropped. If that is not enough, all
+/// are dropped, which errs in the clients' favor.
 struct LoginRate {
     static let capacity = 10_000
 
@@ -23,7 +24,7 @@ struct LoginRate {
         self.perSecond = perSecond
     }
 
-    /// Whether one more log-in from `address` may begin at `now`, monotonic nanoseconds.
+    /// Whether another login from `address` may begin at `now`, in monotonic nanoseconds.
     mutating func allows(_ address: String, now: Int64) -> Bool {
         let burst = max(1, perSecond)
         var bucket = buckets[address] ?? Bucket(tokens: burst, filledAt: now)

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What of a configuration a running proxy can change.
+/// Which settings a running proxy can change.
 extension ProxyConfiguration {
-    /// The settings in which `wanted` differs and that hold from start to end, as the file calls them.
+    /// The settings that differ in `wanted` and need a restart, by their names in the file.
     func differences(needingRestart wanted: ProxyConfiguration) -> [String] {
         var names: [String] = []
         if wanted.threads != threads { names.append("threads") }
         if wanted.metrics != metrics { names.append("metrics") }
         if wanted.proxyID != proxyID { names.append("proxy_id") }
-        // Groups have no identity but their place.
+        // Groups are identified only by their position.
         if wanted.groups.map(\.engine) != groups.map(\.engine) { names.append("groups") }
         return names
     }
 
-    /// This configuration with what cannot be changed taken from `running`.
+    /// This configuration, with the settings that need a restart taken from `running`.
     func keeping(_ running: ProxyConfiguration) -> ProxyConfiguration {
         var kept = self
         kept.threads = running.threads

@@ -3,7 +3,7 @@
 import PostgresWire
 import ProxyCore
 
-/// The file as it is written, and what becomes of it.
+/// The file's structure and its conversion to a configuration.
 extension ProxyConfiguration {
     struct File: Codable {
         struct User: Codable {

@@ -4,9 +4,9 @@ import ProxyCore
 import Yams
 
 extension ProxyConfiguration {
-    /// What is wrong with a configuration file, and where in it, in one line for whoever wrote it.
+    /// An error in a configuration file and its location, as a one-line message for the user.
     package struct Invalid: Error, CustomStringConvertible {
-        /// As `groups[0].users[1].method`; empty for the file as a whole.
+        /// For example `groups[0].users[1].method`; empty for the file as a whole.
         package var path: String
         package var reason: String
 
@@ -21,7 +21,7 @@ extension ProxyConfiguration {
     static let proxyIDs = 0...127
 }
 
-/// What may stand at a place of the file. The bounds of numbers are those the proxy can count and keep time with.
+/// The schema of a value in the file. Numbers are limited to what the proxy's counters and timers can represent.
 private indirect enum Shape: Sendable {
     case text
     case flag
@@ -29,7 +29,7 @@ private indirect enum Shape: Sendable {
     case number(ClosedRange<Double>)
     case word(of: [String])
     case list(Shape)
-    /// A mapping whose keys are the writer's own.
+    /// A mapping with user-defined keys.
     case table(Shape)
     case keys([String: Shape])
 
@@ -41,7 +41,7 @@ private indirect enum Shape: Sendable {
         .word(of: Choice.allCases.map(\.rawValue))
     }
 
-    /// Throws where `node` is something else. Nothing at all is always good: the decoder knows what must be there.
+    /// Throws if `node` does not match. Null is always accepted: the decoder checks for required values.
     func check(_ node: Node, at path: String) throws(ProxyConfiguration.Invalid) {
         if node.null != nil { return }
         switch self {
@@ -87,7 +87,7 @@ private indirect enum Shape: Sendable {
 
 extension ProxyConfiguration.File {
     private static let count = Shape.whole(0...1_000_000)
-    /// Up to thirty years, of which the nanoseconds still fit in 64 bits.
+    /// Up to thirty years, which still fits in 64 bits as nanoseconds.
     private static let seconds = Shape.number(0...1e9)
 
     private static let address = Shape.mapping([
@@ -139,7 +139,7 @@ extension ProxyConfiguration.File {
         .proxyID: .whole(ProxyConfiguration.proxyIDs), .peers: .table(address), .groups: .list(group),
     ])
 
-    /// A key that is no setting is an error, as what was meant by it would silently not hold.
+    /// Unknown keys are errors, because the intended setting would otherwise be silently ignored.
     init(yaml: String) throws(ProxyConfiguration.Invalid) {
         do {
             guard let node = try compose(yaml: yaml) else { throw ProxyConfiguration.Invalid("", "the file is empty") }

@@ -4,7 +4,7 @@ import PostgresWire
 import ProxyCore
 
 extension ProxyConfiguration {
-    /// Throws for what each setting by itself does not show: such as contradict each other, or could never be of use.
+    /// Checks the settings in combination. Throws if they contradict each other or could never be used.
     func validate() throws(Invalid) {
         guard !groups.isEmpty else { throw Invalid("groups", "is empty") }
         var taken: Set<Address> = []
@@ -36,7 +36,7 @@ extension ProxyConfiguration.Group {
             throw .init("\(path).target_ca", "is missing, and target_tls is verify-full")
         }
         guard !listeners.isEmpty else { throw .init("\(path).listeners", "is empty") }
-        // A region's proxy may have nobody to let in for a while; it looks after its targets all the same.
+        // A region's proxy may temporarily have no users; it still monitors its targets.
         guard !users.isEmpty || healthPassword != nil else { throw .init("\(path).users", "is empty") }
         var names: Set<String> = []
         var passwords: [String: Secret] = [:]
@@ -44,7 +44,7 @@ extension ProxyConfiguration.Group {
             let path = "\(path).users[\(index)]"
             guard names.insert(user.name).inserted else { throw .init(path, "names \(user.name) a second time") }
             try user.validate(path, engine)
-            // They share their pools.
+            // Users with the same backend account share pools.
             let account = user.backendUser ?? user.name
             if let password = user.backendPassword ?? user.password,
                 passwords.updateValue(password, forKey: account) ?? password != password
@@ -78,7 +78,7 @@ extension ProxyConfiguration.User {
         }
     }
 
-    /// Whether `password` only serves to check one.
+    /// Whether `password` is a verifier, which can check a password but cannot be used to log in.
     private func isVerifier(_ engine: ProxyConfiguration.Engine) -> Bool {
         guard let text = password?.reveal() else { return false }
         return switch (engine, method) {

@@ -4,7 +4,7 @@ package import NetworkModel
 package import PostgresWire
 package import ProxyCore
 
-/// Everything the proxy is told at start; the YAML file has the same shape, with names in snake case.
+/// The proxy's configuration. The YAML file has the same shape, with names in snake case.
 ///
 /// Documented in `docs/proxy.md`. Names and defaults follow the RDS API where it has the setting
 /// (<https://docs.aws.amazon.com/AmazonRDS/latest/APIReference/API_ConnectionPoolConfiguration.html>).
@@ -47,9 +47,9 @@ package struct ProxyConfiguration: Sendable {
     package struct TLSFiles: Sendable, Codable {
         package var certificate: String
         package var key: String
-        /// Other certificates, by the name that a client asks for (SNI); `*.NAME` is good for one more label in front.
+        /// Additional certificates, by requested server name (SNI). The wildcard in `*.NAME` matches one label.
         package var hosts: [String: CertificateFiles]?
-        /// With it, clients must present a certificate this CA has signed.
+        /// If set, clients must present a certificate signed by this CA.
         package var clientCA: String?
 
         enum CodingKeys: String, CodingKey {
@@ -67,9 +67,9 @@ package struct ProxyConfiguration: Sendable {
         package var role: Role = .readWrite
         package var tls: TLSFiles?
         package var requireTLS: Bool = false
-        /// READ_WRITE: reads outside transactions run on readers that have what the session wrote.
+        /// READ_WRITE: reads outside transactions run on readers that have applied the session's writes.
         package var readWriteSplit = false
-        /// Who may connect, as `AddressRange.admits` has it; nil: everybody.
+        /// The addresses that may connect (see `AddressRange.admits`); nil allows all.
         package var allowed: [AddressRange]?
 
         var address: Address { Address(host: host, port: port) }
@@ -124,25 +124,25 @@ package struct ProxyConfiguration: Sendable {
         package var backendPassword: Secret?
     }
 
-    /// Whose tokens are good where users log in by IAM.
+    /// Which tokens are accepted for IAM logins.
     package struct IAM: Sendable {
         package struct Key: Sendable {
             package var secret: Secret
-            /// The users it may log in as; nil means all that log in by IAM.
+            /// The users that this key may log in as; nil means all IAM users.
             package var users: Set<String>?
         }
 
-        /// Tokens for other regions are refused; nil takes any.
+        /// Tokens for other regions are refused; nil accepts any region.
         package var region: String?
-        /// Names and ports of this proxy, as whoever signs a token is told them; nil takes a token for any.
+        /// This proxy's host names and ports, as given to token signers; nil accepts a token for any host.
         package var hosts: Set<String>?
         package var keys: [String: Key] = [:]
     }
 
     package struct PoolSettings: Sendable {
-        /// Most connections for each user, database and role.
+        /// Maximum connections for each user, database and role.
         package var maxConnections = 20
-        /// Most connections to one target, whoever they are for: `max_connections_percent` of `target_max_connections`.
+        /// Maximum connections to one target across all pools: `max_connections_percent` of `target_max_connections`.
         package var maxConnectionsOfTarget = Int.max
         package var maxIdleConnections = 10
         package var minConnections = 0
@@ -165,13 +165,14 @@ package struct ProxyConfiguration: Sendable {
         /// A file with a JSON list of targets, read again when it changes; it replaces `targets`.
         package var targetsFile: String?
         package var targetTLS = PostgresBackendLogin.TLSMode.disable
-        /// A file in PEM with the authority of the targets' certificates; nil takes any certificate.
+        /// A PEM file with the CA of the targets' certificates; nil accepts any certificate.
         package var targetCA: String?
         package var listeners: [Listener] = []
         package var users: [User] = []
         package var iam = IAM()
         package var pool = PoolSettings()
-        /// Who asks the targets what they are; without a password it is one of the users, and nil the first of them.
+        /// The user that polls the targets for their roles. Without `healthPassword` it must be one of `users`; nil
+        /// means the first of them.
         package var healthUser: String?
         package var healthPassword: Secret?
         package var healthDatabase = "postgres"
@@ -182,9 +183,9 @@ package struct ProxyConfiguration: Sendable {
     package var metrics: Address?
     package var maxClients = 20_000
     package var loginTimeout = Duration.seconds(15)
-    /// Log-ins a second from one client address, for each thread; nil is no limit.
+    /// Logins per second from one client address, per thread; nil means no limit.
     package var loginsPerSecond: Double?
-    /// Users who may connect to the database `borealis` and ask SHOW.
+    /// Users who may connect to the database `borealis` and run SHOW.
     package var adminUsers: [String] = []
     /// This process's number among its peers, 0 to 127; it is part of the cancel keys it hands out.
     package var proxyID = 0

@@ -5,7 +5,7 @@ import PostgresWire
 
 /// The database `borealis`: SHOW PINS, CLIENTS, POOLS, STATS, TARGETS over the PostgreSQL protocol.
 ///
-/// Simple queries only; an admin's psql is all it is for.
+/// Supports simple queries only, as it is meant for an administrator's psql.
 final class AdminConsole {
     static let parameters = [
         ("server_version", "15.0 (Borealis proxy)"), ("client_encoding", "UTF8"), ("server_encoding", "UTF8"),
@@ -57,7 +57,7 @@ final class AdminConsole {
         "targets": ["group", "target", "role", "lag_seconds"],
     ]
 
-    /// Columns and rows of one subject; nil when there is no such. Also what `GET /pins` and its like answer.
+    /// The columns and rows of a subject; nil if it is unknown. Also serves `GET /pins` and similar requests.
     static func table(_ subject: String, _ state: ProxyState.Part) -> ([String], [[String?]])? {
         guard let columns = columns[subject] else { return nil }
         return (columns, rows(subject, state))

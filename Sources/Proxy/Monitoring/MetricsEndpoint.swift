@@ -2,11 +2,10 @@
 
 import NIOCore
 
-/// `GET /metrics` in Prometheus' text format, and `/pins`, `/clients`, `/pools`, `/targets` as JSON; one request a
-/// connection.
+/// Serves `GET /metrics` in Prometheus' text format, and `/pins`, `/clients`, `/pools` and `/targets` as JSON. One
+/// request per connection.
 ///
-/// Nothing of the request but its first line is read. Requests longer than 8 KiB are hung up on, and so is whoever is still there
-/// after ten seconds.
+/// Only the request line is parsed. The connection is closed after ten seconds, or if the request exceeds 8 KiB.
 final class MetricsEndpoint: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 

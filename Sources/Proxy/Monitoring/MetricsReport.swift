@@ -3,10 +3,10 @@
 import CoreMetrics
 import Synchronization
 
-/// Gives snapshots to swift-metrics, with CloudWatch's sets of dimensions: the proxy; the proxy and an endpoint; the proxy, its
-/// target group and a target; the proxy, its target group and a role.
+/// Reports snapshots to swift-metrics with CloudWatch's dimension sets: proxy; proxy and endpoint; proxy, target group
+/// and target; proxy, target group and role.
 ///
-/// Whoever runs the proxy chooses the backend by `MetricsSystem.bootstrap`; `borealis proxy` takes `PrometheusMetrics`.
+/// The executable chooses the backend with `MetricsSystem.bootstrap`; `borealis proxy` uses `PrometheusMetrics`.
 final class MetricsReport: Sendable {
     private let reported: Mutex<[String: Int64]> = Mutex([:])
     private let shown: Mutex<[String: Meter]> = Mutex([:])
@@ -27,7 +27,7 @@ final class MetricsReport: Sendable {
             give(metrics, dimensions, .target, &meters)
             set("AvailabilityPercentage", metrics.availability, dimensions, &meters)
         }
-        // Of what has left, the last value would be shown for ever.
+        // Zero the meters that are no longer reported, or they would show their last value forever.
         let gone = shown.withLock { shown in
             defer { shown = meters }
             return shown.filter { meters[$0.key] == nil }
@@ -47,7 +47,7 @@ final class MetricsReport: Sendable {
         name + dimensions.map { "\u{0}\($0)\u{0}\($1)" }.joined()
     }
 
-    /// By as much as it has grown since the last report.
+    /// Increments the counter by the growth of `value` since the last report.
     private func count(_ name: String, _ value: Int64, _ dimensions: [(String, String)]) {
         let key = Self.key(name, dimensions)
         let growth = reported.withLock { reported in

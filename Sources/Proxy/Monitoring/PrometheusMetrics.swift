@@ -65,13 +65,13 @@ package final class PrometheusMetrics: MetricsFactory {
         cell(.gauge, label + "_seconds", dimensions)
     }
 
-    // Names stay for as long as the process does.
+    // Metrics are kept for the life of the process.
     package func destroyCounter(_ handler: any CounterHandler) {}
     package func destroyMeter(_ handler: any MeterHandler) {}
     package func destroyRecorder(_ handler: any RecorderHandler) {}
     package func destroyTimer(_ handler: any TimerHandler) {}
 
-    /// All of it; of one name the line with the fewest labels comes first.
+    /// All metrics as text. Within a metric, the line with the shortest label string comes first.
     package var text: String {
         families.withLock { families in
             families.sorted { $0.key < $1.key }.map { name, family in

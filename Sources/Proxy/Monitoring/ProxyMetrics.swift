@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Counters and gauges of one event loop; added up when someone asks.
+/// Counters and gauges of one event loop, summed on demand.
 ///
 /// Names are those of <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/rds-proxy.monitoring.html>.
 /// Plain integers: each is written by one loop only.
@@ -27,7 +27,7 @@ struct ProxyMetrics: Sendable {
     var borrowLatencyNanoseconds = 0
     var borrowLatencyCount = 0
     var queryResponseNanoseconds = 0
-    /// Of that, from the moment a backend was lent.
+    /// The part of `queryResponseNanoseconds` after a backend was lent.
     var databaseResponseNanoseconds = 0
     var queryResponseCount = 0
     var queryRequests = 0
@@ -57,7 +57,7 @@ struct ProxyMetrics: Sendable {
 
     mutating func add(_ other: ProxyMetrics) { self = self + other }
 
-    /// Which sets of dimensions a name comes in, beside that of the proxy alone.
+    /// The dimension sets in which a metric is reported, besides the proxy-wide one.
     enum Scope {
         case proxy, endpoint, target
     }
@@ -99,14 +99,14 @@ struct ProxyMetrics: Sendable {
         (\.targets, "Targets", .proxy),
     ]
 
-    /// Sums of nanoseconds, which are told in microseconds, and how many there were.
+    /// Latency sums and their sample counts. The sums are kept in nanoseconds and reported in microseconds.
     private static let latencies: [(sum: any Field, count: any Field, name: String)] = [
         (\.borrowLatencyNanoseconds, \.borrowLatencyCount, "DatabaseConnectionsBorrowLatency"),
         (\.queryResponseNanoseconds, \.queryResponseCount, "QueryResponseLatency"),
         (\.databaseResponseNanoseconds, \.queryResponseCount, "QueryDatabaseResponseLatency"),
     ]
 
-    /// What counts up, by name; with a scope only what comes in its sets.
+    /// The counters by name, limited to `scope` if it is given.
     func totals(in scope: Scope? = nil) -> [(name: String, value: Int)] {
         var found = Self.counters.filter { scope == nil || $0.scope == scope }.map {
             ($0.name, self[keyPath: $0.field])
@@ -119,7 +119,7 @@ struct ProxyMetrics: Sendable {
         return found
     }
 
-    /// What is as it is now, by name.
+    /// The gauges by name.
     func levels(in scope: Scope? = nil) -> [(name: String, value: Int)] {
         let found = Self.gauges.filter { scope == nil || $0.scope == scope }.map { ($0.name, self[keyPath: $0.field]) }
         return scope == nil ? found + [("AvailabilityPercentage", availability)] : found
@@ -129,14 +129,14 @@ struct ProxyMetrics: Sendable {
     var availability: Int { targets == 0 ? 0 : 100 * availableTargets / targets }
 }
 
-/// What is counted of the clients of one endpoint on one event loop.
+/// The metrics of one endpoint's clients on one event loop.
 final class EndpointCounts {
     var metrics = ProxyMetrics()
 }
 
-/// What one loop counted, or all of them.
+/// The metrics of one loop, or their sum over all loops.
 struct MetricsSnapshot: Sendable {
-    /// A target in one role; without a target or a role, all there are of the group.
+    /// A target in one role. A nil target or role stands for all those of the group.
     struct Place: Hashable, Sendable {
         var group: String
         var role: ProxyConfiguration.Role?
@@ -145,7 +145,7 @@ struct MetricsSnapshot: Sendable {
 
     var rest = ProxyMetrics()
     var endpoints: [String: ProxyMetrics] = [:]
-    /// What is no single target's, such as whether there is one, has a role alone.
+    /// Metrics that belong to no single target, such as availability, are keyed by role only.
     var places: [Place: ProxyMetrics] = [:]
 
     var whole: ProxyMetrics { places.values.reduce(endpoints.values.reduce(rest, +), +) }

@@ -4,7 +4,7 @@ import NIOCore
 import ProxyCore
 import Synchronization
 
-/// Asks every loop about itself, for the metrics endpoint and the admin console.
+/// Collects the state of every loop for the metrics endpoint and the admin console.
 final class ProxyState: Sendable {
     struct Part: Sendable {
         var metrics = MetricsSnapshot()
@@ -19,7 +19,7 @@ final class ProxyState: Sendable {
 
     init(name: String) { knownName = Mutex(name) }
 
-    /// The proxy's, as the metrics have it.
+    /// The proxy's name in the metrics.
     var name: String {
         get { knownName.withLock { $0 } }
         set { knownName.withLock { $0 = newValue } }
@@ -27,7 +27,7 @@ final class ProxyState: Sendable {
 
     func attach(_ loop: NIOLoopBound<LoopContext>) { loops.withLock { $0.append(loop) } }
 
-    /// What all loops say now, added up; completes on `eventLoop`.
+    /// The combined current state of all loops; completes on `eventLoop`.
     func gather(on eventLoop: any EventLoop) -> EventLoopFuture<Part> {
         let answers = loops.withLock { $0 }.map { loop in loop.eventLoop.submit { ProxyState.part(of: loop.value) } }
         return EventLoopFuture.whenAllSucceed(answers, on: eventLoop).map { parts in
@@ -42,7 +42,7 @@ final class ProxyState: Sendable {
         }
     }
 
-    /// Tells swift-metrics.
+    /// Reports the metrics to swift-metrics.
     func report(_ part: Part) { metrics.give(part.metrics, proxy: name) }
 
     private static func part(of loop: LoopContext) -> Part {

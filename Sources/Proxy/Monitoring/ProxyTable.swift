@@ -4,7 +4,7 @@ import Foundation
 import NIOCore
 import NIOPosix
 
-/// What a running proxy says of one subject: the JSON at its metrics address, read back.
+/// A status table of a running proxy, parsed from the JSON at its metrics address.
 package struct ProxyTable: Sendable {
     package let columns: [String]
     package let rows: [[String?]]
@@ -39,7 +39,7 @@ package struct ProxyTable: Sendable {
         return String(buffer: try answer.futureResult.wait())
     }
 
-    /// Everything up to the end of a connection.
+    /// Collects all bytes until the connection closes.
     private final class Collector: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         private let done: EventLoopPromise<ByteBuffer>

@@ -10,7 +10,7 @@ import ProxyCore
 /// What the clients of one MySQL pool share.
 final class MySQLPoolCommon: Initialisable {
     let registry = MySQLStatementRegistry()
-    /// Databases a server has let this user into lately, so that a login need not ask.
+    /// Databases that a server recently allowed this user to use, so that a login can skip the check.
     private var databases: [String: Int64] = [:]
 
     func knows(_ database: String, now: Int64) -> Bool {
@@ -25,15 +25,15 @@ final class MySQLPoolCommon: Initialisable {
     func forgetDatabases() { databases.removeAll() }
 }
 
-/// One connection to a MySQL or MariaDB server: logs in, sets the session up, then moves bytes between
-/// `MySQLBackendSession` and whoever uses it.
+/// One connection to a MySQL or MariaDB server. It logs in, sets up the session, then relays bytes between
+/// `MySQLBackendSession` and the current client.
 ///
-/// Belongs to one event loop. Decisions are the machines'.
+/// Belongs to one event loop. The state machines make the decisions.
 final class MySQLBackendConnection: ServerConnection, PooledBackend {
-    /// What is asked after the login.
+    /// The queries that follow the login.
     private enum Setup {
         case session
-        /// Once a group: the list of collations.
+        /// Once per group: the list of collations.
         case collations
     }
 
@@ -149,7 +149,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
 }
 
 extension MySQLServerError {
-    /// The code clients know for a connection that broke; they report it as one they may retry.
+    /// The standard error code for a lost connection, which clients report as retryable.
     static func lost(_ message: String) -> MySQLServerError {
         MySQLServerError(code: 2013, state: "08S01", message: message)
     }
@@ -169,7 +169,7 @@ extension MySQLBackendConnection {
         if let session { send(session.beginStatement(statement)) }
     }
 
-    /// One command undoes both an open transaction and whatever else was left.
+    /// A single command rolls back an open transaction and clears the other session state.
     func reset(rollBack: Bool, discard: Bool) {
         guard let session else { return }
         if session.hasRole { close() } else { send(session.beginReset()) }
@@ -189,8 +189,8 @@ extension MySQLBackendConnection {
         SHOW GLOBAL VARIABLES WHERE Variable_name IN ('read_only', 'gtid_current_pos'); SHOW REPLICA STATUS
         """
 
-    /// The second statement needs a privilege that the user may lack, and MySQL 5.7 does not know it: then the lag is
-    /// taken for none.
+    /// The lag is taken as zero if the second statement fails: it needs a privilege that the user may lack, and MySQL
+    /// 5.7 does not support it.
     var topologyAnswer: TopologyAnswer? {
         guard let session else { return nil }
         var variables: [String: String] = [:]
@@ -201,7 +201,7 @@ extension MySQLBackendConnection {
             } else if let column = session.internalColumns.dropFirst(2).firstIndex(where: {
                 $0 == "Seconds_Behind_Master" || $0 == "Seconds_Behind_Source"
             }), column - 2 < row.count {
-                // NULL: it does not replicate at all.
+                // NULL means that replication is not running.
                 lag = max(lag, row[column - 2].flatMap { Double($0) } ?? 1e9)
             }
         }

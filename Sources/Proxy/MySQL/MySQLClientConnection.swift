@@ -8,9 +8,10 @@ import NIOSSL
 import PostgresWire
 import ProxyCore
 
-/// One MySQL client's connection: logs it in, then carries bytes between `MySQLClientSession` and the backend it is lent.
+/// One MySQL client's connection. It logs the client in, then relays bytes between `MySQLClientSession` and the
+/// borrowed backend.
 ///
-/// Belongs to one event loop. Decisions are those of `MySQLClientLogin`, `MySQLClientSession` and the pool.
+/// Belongs to one event loop. `MySQLClientLogin`, `MySQLClientSession` and the pool make the decisions.
 final class MySQLClientConnection: ClientConnection, BackendBorrower {
     /// How long a connection is kept for a client that may ask about its last statement.
     static let lingerNanoseconds: Int64 = 300_000_000
@@ -18,12 +19,12 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private(set) var session: MySQLClientSession?
     private var login: MySQLClientLogin?
     private var challenge: [UInt8] = []
-    /// Those of the login; `flags` are the ones that matter to a backend.
+    /// The client's capabilities at login; `flags` are the ones that matter to a backend.
     private var capabilities = MySQLCapabilities()
     private var flags = MySQLCapabilities()
     private var credentials: BackendCredentials?
     private var pool: BackendPool<MySQLBackendConnection>?
-    /// Where the backend comes from, or is to: `pool`, or that of the readers.
+    /// The pool of the current or requested backend: `pool` or its reader pool.
     private var lender: BackendPool<MySQLBackendConnection>?
     private var backend: MySQLBackendConnection?
     private var lastBackend: Int?
@@ -63,7 +64,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             address: context?.channel.remoteAddress?.ipAddress ?? "localhost", keyPair: { shared.keyPair() })
     }
 
-    /// Clients speak second: greet as soon as it is known what the servers are.
+    /// In this protocol the server speaks first. Sends the greeting as soon as it has been learned from a server.
     private func greet() {
         guard case .silent = stage, context != nil else { return }
         guard let greeting = group.shared.greeting else {
@@ -147,7 +148,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         if let action = login?.checked(good) { perform(action) }
     }
 
-    /// An error the client gets in place of what it waits for, and then the end.
+    /// Sends an error in place of the expected response and closes the connection.
     private func reject(_ error: MySQLServerError, sequence: UInt8?) {
         var bytes = ByteBuffer()
         if let sequence {
@@ -168,7 +169,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
-    /// Authenticated: find the pool, and let a server say whether the database may be used.
+    /// After authentication, finds the pool and has a server check access to the database.
     private func enter() {
         guard let response = login?.response, let greeting = group.shared.greeting else { return close() }
         guard let known = group.authenticator.backendCredentials(user: user) else {
@@ -191,7 +192,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         pool.clients += 1
         let session = MySQLClientSession(
             settings: settings, defaultStatus: greeting.status, registry: pool.common.registry)
-        // Only MariaDB tells clients how far the log was behind a write.
+        // Only MariaDB reports the log position after a write to its clients.
         session.splitsReads = listener.splitsReads && greeting.version.contains("MariaDB")
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
         self.session = session
@@ -222,7 +223,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         takeEarlyBytes()
     }
 
-    /// The backend has taken the client's settings, or refused them.
+    /// Called when the backend has accepted or refused the client's settings.
     private func finishWelcome(_ error: MySQLServerError?) {
         isWelcoming = false
         if let error {
@@ -233,7 +234,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         sendWelcome()
     }
 
-    /// COM_CHANGE_USER: as a login, over the connection there is.
+    /// COM_CHANGE_USER: a new login over the existing connection.
     private func changeUser(_ payload: ByteBuffer) {
         giveUpBackend()
         guard let response = MySQLHandshakeResponse(changeUser: payload, capabilities: capabilities) else {
@@ -251,7 +252,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     // MARK: Requests
 
-    /// Never within itself: thousands of commands that come at once, and need no server, would use the stack up.
+    /// Loops instead of recursing: thousands of pipelined commands that need no server would overflow the stack.
     override func drive() {
         mustDriveAgain = true
         guard !isDriving else { return }
@@ -311,7 +312,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         borrow(from: pool, settings: session.settings, last: last ? lastBackend : nil, now: noteAsked())
     }
 
-    /// The backend has state nobody wants.
+    /// Resets or discards a backend whose session state is no longer needed.
     private func giveUpBackend() {
         guard let connection = backend else { return }
         backend = nil
@@ -395,7 +396,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         case .none: break
         case .pump:
             if isWelcoming {
-                // Nothing is asked of the backend but to take the settings.
+                // During login, the backend only has to accept the settings.
                 if session?.endLinger() == true { releaseBackend() }
                 finishWelcome(nil)
             } else {
@@ -425,7 +426,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
-    /// The session machine has unlinked it.
+    /// Returns the backend to its pool. The session must already have unlinked it.
     private func releaseBackend() {
         guard let connection = backend else { return }
         backend = nil
@@ -477,12 +478,13 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         if wasOnDetour { return drive() }
         if isWelcoming { return finishWelcome(error) }
         if error.code == 1049 || error.code == 1044, session.settings.content.database != nil {
-            // Somebody dropped it: go on without, as the server would.
+            // The database is dropped or inaccessible: continue without one, as the server would.
             session.forgetDatabase()
             move()
             return drive()
         }
-        // A database, table, column or routine of one is gone or forbidden, and the client would never get a connection again.
+        // A prepared statement uses a database, table, column or routine that is dropped or inaccessible. Unless the
+        // statement is forgotten, the client never gets a connection again.
         if [1046, 1054, 1142, 1143, 1146, 1305, 1370].contains(error.code), session.forgetPrepared() { return drive() }
         refuse(error)
     }
@@ -580,7 +582,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         drive()
     }
 
-    /// Another client's KILL, or its own over a second connection.
+    /// Handles a KILL from another client, or from this one over a second connection.
     override func cancelRequested() {
         if isWaiting, !isWelcoming {
             lender?.cancelRequest(self)

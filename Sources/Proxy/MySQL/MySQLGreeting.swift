@@ -3,12 +3,12 @@
 import MySQLWire
 import ProxyCore
 
-/// What a MySQL client is told before anyone knows who it is: learned from the first server that answers.
+/// The greeting that MySQL clients get before authentication, learned from the first server that answers.
 struct MySQLGreeting: Sendable {
     var version: String
-    /// Status flags of a fresh session: whether it commits by itself.
+    /// Status flags of a fresh session, which include autocommit.
     var status: MySQLStatus
-    /// What SET NAMES has to say for the collation number of a client's login.
+    /// The SET NAMES clause for each collation ID that a client may send at login.
     private var names: [UInt8: String] = [:]
 
     static let collationQuestion =
@@ -23,13 +23,12 @@ struct MySQLGreeting: Sendable {
         }
     }
 
-    /// The settings a client starts with. A number no server here knows means the server's own default, as it does
-    /// for the server.
+    /// A client's initial settings. An unknown collation ID means the server's default, as it does on the server.
     func settings(of response: MySQLHandshakeResponse) -> MySQLSettings {
         MySQLSettings.none.changed { content in
             content.database = response.database
             content.multiStatements = response.capabilities.contains(.multiStatements)
-            // 45 is what backends are set up with.
+            // Backends are set up with collation 45.
             if response.collation != 45 { content.names = names[response.collation] ?? "NAMES DEFAULT" }
         }
     }

@@ -4,10 +4,10 @@ import MySQLWire
 import NIOCore
 import ProxyCore
 
-/// Runs one KILL over a connection of its own and closes it.
+/// Runs one KILL over a dedicated connection, then closes it.
 ///
-/// The connection it concerns is busy with the statement to be killed. `done` is called on the loop, with the server's
-/// error if there was one, also when the server could not be reached, and with `timedOut` when it says nothing.
+/// The victim's connection is busy with the statement to be killed. `done` is called on the loop, even if the server is
+/// unreachable. It gets the error, if any, or `timedOut` if the server does not respond.
 final class MySQLKill: BackendOwner {
     typealias Backend = MySQLBackendConnection
 

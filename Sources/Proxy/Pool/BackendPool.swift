@@ -13,10 +13,11 @@ struct PoolKey: Hashable {
     var database: String
     /// MySQL: capability flags that change what the server answers.
     var flags: UInt32 = 0
-    /// For reads of clients of the writer's pool, whose prepared statements these connections have.
+    /// The pool serves split reads for clients of the writer's pool, and its connections hold their prepared
+    /// statements.
     var isSplit = false
 
-    /// Whatever the password: that may change while clients stay.
+    /// Ignores the password, which may change while clients stay connected.
     static func == (left: PoolKey, right: PoolKey) -> Bool {
         (left.role, left.credentials.user, left.database, left.flags, left.isSplit)
             == (right.role, right.credentials.user, right.database, right.flags, right.isSplit)
@@ -28,18 +29,18 @@ struct PoolKey: Hashable {
     }
 }
 
-/// What the loop and the console ask of a pool, whatever its engine.
+/// The engine-independent interface of a pool, for the loop and the console.
 protocol ConnectionPool: AnyObject {
     var key: PoolKey { get }
     var isUnused: Bool { get }
     var counts: PoolCounts { get }
-    /// What the metrics have of its connections as they are now.
+    /// The pool's current connection gauges, by target.
     var perTarget: [ProxyConfiguration.Address: ProxyMetrics] { get }
     func tick(_ now: Int64)
     func trim(_ now: Int64)
     func connectionCount(_ target: ProxyConfiguration.Address) -> Int
     func topologyChanged()
-    /// The group has other settings; `renewing` when connections that were opened before are not what they should be.
+    /// Applies the group's new settings. `renewing` means that the existing connections must be replaced.
     func configure(renewing: Bool)
     func closeAll()
 }
@@ -59,7 +60,7 @@ struct PoolCounts {
 final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     let key: PoolKey
     let group: GroupContext
-    /// What clients of the pool share: prepared statements, what is known of a fresh connection.
+    /// State shared by the pool's clients: prepared statements and the defaults of a fresh connection.
     let common = Backend.Common()
     private(set) var machine: PoolMachine
     private var connections: [Int: Backend] = [:]
@@ -74,11 +75,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private var retryAt: Int64 = 0
     private var failures = 0
     private let budgetKey: String
-    /// Connections that were opened earlier are closed when they come back.
+    /// Connections opened before this time are closed on release.
     private var renewedAt: Int64 = 0
-    /// Clients that use this pool, and pools whose readers it has.
+    /// The number of clients that use this pool, plus the pools that use it as their `readers`.
     var clients = 0
-    /// For reads that this pool's clients may have from readers.
+    /// The pool that serves the split reads of this pool's clients.
     lazy var readers: BackendPool<Backend> = {
         var key = self.key
         key.role = .readOnly
@@ -90,13 +91,13 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         return pool
     }()
     private var knowsReaders = false
-    /// The pool whose `readers` this one is.
+    /// The pool that uses this one as its `readers`.
     private weak var writers: BackendPool<Backend>?
 
     /// What a connection does on the pool's behalf before it is lent.
     private enum Preparation {
         case rollBack
-        /// Undoes what clients left in the session, and with it what the initial query had done.
+        /// Clears the session state that clients left, which also undoes the initial query.
         case reset
         /// The initial query; a new connection is not in the machine yet.
         case initialise(isNew: Bool)
@@ -151,20 +152,20 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         return found
     }
-    /// Not while readers have connections: only the statements of this pool's clients tell what is prepared there.
+    /// False while the reader pool has connections: only this pool's registry identifies the statements prepared there.
     var isUnused: Bool {
         clients == 0 && connections.isEmpty && (!knowsReaders || readers.connections.isEmpty)
     }
 
     // MARK: Borrowing
 
-    /// Lends a connection now, or later by `client.borrowed`, or fails by `client.borrowFailed`.
-    /// `last`, if it is idle, is the connection the client gets.
+    /// Calls `client.borrowed` or `client.borrowFailed`, either now or later. If connection `last` is idle, the client
+    /// gets that one.
     func request(_ client: Backend.Client, settings: Backend.Settings, last: Int? = nil, now: Int64 = Clock.now()) {
         if key.role == .readOnly, group.topology.known == 1, group.topology.writer != nil {
             return client.borrowFailed(.noReader)
         }
-        // A reader's clients stay with it where they can, so that they do not see an older state than before.
+        // A client stays with the same reader where possible, so that it does not see an older state than before.
         let home = key.role == .readOnly ? client.reader : nil
         let decision = machine.request(client.id, now: now, wanting: last, best: home == nil ? 1 : 3) { id in
             guard let connection = connections[id] else { return 0 }
@@ -182,7 +183,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
     }
 
-    /// The client needs its connection no more, but may ask it about the last statement: keep it a moment.
+    /// Lets a client keep its connection briefly, because it may still ask about its last statement.
     func linger(_ client: Backend.Client) {
         lingering[client.id] = client
         if machine.waiting > 0 { client.stopLingering() }
@@ -206,7 +207,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         client.borrowed(connection)
     }
 
-    /// The connection is idle and unlinked from any client.
+    /// Takes back a connection that is idle and unlinked from its client.
     func release(_ connection: Backend, now: Int64 = Clock.now()) {
         connection.client = nil
         if connection.cancelsUnderWay > 0 {
@@ -229,7 +230,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         switch release {
         case .lease(let waiter):
             guard let entry = waiters.removeValue(forKey: waiter) else {
-                // Cannot be, as cancelling takes it out of both; keep the connection rather than lose it.
+                // Unreachable, as cancelling removes a waiter here and in the machine. Avoid leaking the connection.
                 self.release(connection)
                 return
             }
@@ -249,7 +250,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         connection.close()
     }
 
-    // MARK: Places
+    // MARK: Connection budget
 
     private func place(on target: ProxyConfiguration.Address) -> ConnectionBudget.Place {
         ConnectionBudget.Place(
@@ -265,8 +266,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
                 place(on: connection.target), poolMost: machine.limits.connections, now: Clock.now())
     }
 
-    /// Gives up the connection that has been idle longest if its place is wanted: by a pool of another user, of the same user
-    /// with other flags, or on another loop.
+    /// Closes the longest-idle connection if another pool needs its slot: a pool of another user, of the same user with
+    /// different flags, or on another loop.
     private func yieldPlace() {
         guard group.shared.budget.isTight, let id = machine.oldestIdle, let oldest = connections[id],
             group.shared.budget.isWanted(
@@ -281,7 +282,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
     }
 
-    /// A pinned or interrupted client leaves state behind: undo it before anyone else gets the connection.
+    /// Clears the state that a pinned or interrupted client left behind, before the connection is lent again.
     func releaseAfterReset(_ connection: Backend, rollBack: Bool, discard: Bool) {
         connection.client = nil
         guard connection.isOpen else { return }
@@ -289,7 +290,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         connection.reset(rollBack: rollBack, discard: discard)
     }
 
-    /// The connection is in an unknown state.
+    /// Closes a connection that is in an unknown state.
     func discard(_ connection: Backend) {
         connection.client = nil
         connection.close()
@@ -345,7 +346,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     func backendOpened(_ connection: Backend) {
         if key.role == .readWrite, connection.isReadOnly {
-            // It was the writer a moment ago.
+            // The target was the writer a moment ago.
             group.alarm()
             forgetOpening(connection)
             retryLater()
@@ -375,10 +376,10 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
     }
 
-    /// The connection is gone: whoever was to have it needs another.
+    /// Finds another connection for the client that was promised this lost one.
     private func breakPromise(_ connection: Backend) {
         guard let next = promised.removeValue(forKey: connection.id) else { return }
-        // Who would wait for a reader has the writer.
+        // Split reads fall back to the writer instead of waiting for a reader.
         if key.isSplit { next.client.borrowFailed(.noReader) } else { request(next.client, settings: next.settings) }
     }
 
@@ -393,10 +394,10 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         forgetOpening(connection)
         let isLasting = Backend.isLasting(error)
         if isLasting { Backend.forgetWelcomes(common) }
-        // Who would wait for a reader has the writer.
+        // Split reads fall back to the writer instead of waiting for a reader.
         if isLasting || key.isSplit { dismissAll(error) }
         if isLasting { return }
-        // Refused, starting up, too many connections: those who wait go on waiting, up to their borrow timeout.
+        // Transient (refused, starting up, too many connections): clients keep waiting until their borrow timeout.
         group.alarm()
         retryLater()
     }
@@ -412,7 +413,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         retryAt = Clock.now() + Int64(min(1_000, 25 << min(failures, 6))) * 1_000_000
     }
 
-    // MARK: Connections nobody uses
+    // MARK: Connections without a client
 
     func backendQuiet(_ connection: Backend) {
         guard let preparation = preparations[connection.id] else { return }
@@ -447,7 +448,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         openMore(Clock.now())
     }
 
-    // MARK: Time
+    // MARK: Periodic work
 
     func tick(_ now: Int64) {
         if machine.waiting > 0 {
@@ -466,7 +467,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         for id in machine.trim(now: now) {
             if let connection = connections[id] { remove(connection) }
         }
-        // `clients` of readers counts the writers' pool too, which stays until they have no connections.
+        // A reader pool's `clients` includes the writer's pool, which lives as long as the reader pool has connections.
         if (writers ?? self).clients > 0, machine.total < group.configuration.pool.minConnections {
             _ = openOne()
         }
@@ -482,8 +483,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         openMore(Clock.now())
     }
 
-    /// Whoever waits for a target that does not answer is told: for a reader when it is given up, for a writer when it has a
-    /// successor, as its statements may still be carried out.
+    /// Closes connections to unresponsive targets, so that their clients stop waiting. For a reader this happens when
+    /// it times out; for a writer only when it has a successor, as its statements may still execute.
     private func leaveSilent() {
         for connection in Array(connections.values) where isForsaken(connection.target) { connection.close() }
     }

@@ -4,17 +4,17 @@ import Synchronization
 
 /// Permits to open backend connections, shared by the pools of all loops.
 ///
-/// A connection takes a place of its pool's and one of its target's. A pool that finds none left says so again on each of its
-/// ticks. Meanwhile idle connections are given up for it; and as long as it has less than its share of the target, those with
-/// more open none, and give up theirs as they come back. Of several the one that has waited longest is the next. The parts of a
-/// pool, on other loops or with other flags, level out in the same way.
+/// A connection takes one slot from its pool's limit and one from its target's. A pool that finds no slot repeats its
+/// request on every tick. Meanwhile, other pools close idle connections for it. As long as it has less than its share
+/// of the target, pools with more open no connections and close theirs on release. The pool that has waited longest
+/// goes first. The parts of a pool, on other loops or with different flags, are balanced in the same way.
 final class ConnectionBudget: Sendable {
-    /// Where a connection counts.
+    /// The limits that a connection counts against.
     struct Place {
-        /// Of all loops' pools for one user and database.
+        /// The name shared by the pools of all loops for one user and database.
         var pool: String
         var target: String
-        /// Which of these pools asks, and how many connections it has.
+        /// The requesting part of the pool, and how many connections it has.
         var part: ObjectIdentifier
         var partHas: Int
     }
@@ -49,10 +49,11 @@ final class ConnectionBudget: Sendable {
     private struct State {
         var used: [String: Int] = [:]
         var targets: [String: Target] = [:]
-        /// By pool, its parts that want places of their own name: how many each has, and when it said so.
+        /// For each pool, the parts blocked by the pool's own limit, with their connection counts and last request
+        /// times.
         var cramped: [String: [ObjectIdentifier: (has: Int, said: Int64)]] = [:]
 
-        /// How many connections the poorest other part has that wants more.
+        /// The lowest connection count among the pool's other parts that want more.
         func poorest(beside place: Place, _ now: Int64) -> Int? {
             cramped[place.pool]?.filter { $0.key != place.part && now - $0.value.said < wishNanoseconds }.map(
                 \.value.has
@@ -60,18 +61,18 @@ final class ConnectionBudget: Sendable {
         }
     }
 
-    /// A wish that is not said again is over; pools tick more often.
+    /// A request expires unless it is repeated within this time; pools tick more often.
     private static let wishNanoseconds: Int64 = 300_000_000
 
     private let state = Mutex(State())
     private let starves = Atomic(false)
 
-    /// Whether anybody is without a place; asked whenever a connection comes back, so without the lock.
+    /// Whether any pool is waiting for a slot. Lock-free, because it is checked on every release.
     var isTight: Bool { starves.load(ordering: .relaxed) }
 
     func take(_ place: Place, poolMost: Int, targetMost: Int, now: Int64) -> Bool {
         state.withLock { state in
-            // The last place is a poorer part's.
+            // The last slot is reserved for a waiting part with fewer connections.
             let reserved = state.poorest(beside: place, now) ?? .max < place.partHas ? 1 : 0
             guard state.used[place.pool, default: 0] + reserved < poolMost else {
                 state.cramped[place.pool, default: [:]][place.part] = (place.partHas, now)
@@ -114,7 +115,7 @@ final class ConnectionBudget: Sendable {
 
     private static func less(_ count: Int?) -> Int? { count.flatMap { $0 > 1 ? $0 - 1 : nil } }
 
-    /// Whether somebody wants the place of a connection that nobody uses.
+    /// Whether another pool needs the slot of an idle connection.
     func isWanted(_ place: Place, poolMost: Int, now: Int64) -> Bool {
         state.withLock { state in
             state.cramped = state.cramped.mapValues { $0.filter { now - $0.value.said < Self.wishNanoseconds } }.filter
@@ -129,7 +130,7 @@ final class ConnectionBudget: Sendable {
         }
     }
 
-    /// Whether another pool is to have the place of a connection that comes back, although its own clients wait for it.
+    /// Whether a released connection's slot must go to another pool, even if its own pool has waiting clients.
     func isOwed(_ place: Place, poolMost: Int, now: Int64) -> Bool {
         state.withLock { state in
             if state.used[place.pool, default: 0] >= poolMost, let least = state.poorest(beside: place, now),

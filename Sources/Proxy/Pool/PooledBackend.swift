@@ -13,9 +13,9 @@ enum BorrowFailure<Failure> {
     case login(Failure)
 }
 
-/// Who hears about a connection while no client uses it.
+/// Receives a connection's events while no client uses it.
 ///
-/// The connection keeps its owner: with TLS it may be closed long after the owner has let go of it.
+/// The connection retains its owner: with TLS, it may finish closing long after the owner has released it.
 protocol BackendOwner<Backend>: AnyObject {
     associatedtype Backend: PooledBackend
     func backendOpened(_ connection: Backend)
@@ -27,14 +27,14 @@ protocol BackendOwner<Backend>: AnyObject {
 
 /// Session settings that are replayed on whichever connection a client gets.
 protocol ReplayedSettings: Equatable {
-    /// Whether a connection that has `applied` gets a default back on its way to these settings.
+    /// Whether changing from `applied` to these settings resets any setting to its default.
     func resetsAny(of applied: Self) -> Bool
 }
 
 extension SessionSettings: ReplayedSettings {}
 extension MySQLSettings: ReplayedSettings {}
 
-/// A connection to a server, as its pool and the topology monitor see it: one implementation an engine.
+/// A connection to a server, as its pool and the topology monitor see it. There is one implementation per engine.
 protocol PooledBackend: AnyObject {
     associatedtype Settings: ReplayedSettings
     associatedtype Client: BackendBorrower where Client.Backend == Self
@@ -52,33 +52,33 @@ protocol PooledBackend: AnyObject {
     var isOpen: Bool { get }
     var usesTLS: Bool { get }
     var settings: Settings { get }
-    /// By a client, in a way that `settings` do not tell.
+    /// A client has undone the initial query in a way that `settings` does not reflect.
     var isInitialQueryUndone: Bool { get }
     var isInTransaction: Bool { get }
-    /// Known from login to be no writer.
+    /// The login showed that the server is not a writer.
     var isReadOnly: Bool { get }
-    /// The server announced that it would hang up.
+    /// The server announced that it would close the connection.
     var saidGoodbye: Bool { get }
     var client: Client? { get set }
-    /// Cancel requests on their way to the server; until they are through, the connection may serve nobody else.
+    /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     var cancelsUnderWay: Int { get set }
     var releaseDeferred: Bool { get set }
-    /// The error of the proxy's own statements that ended last, in words.
+    /// The error message, if any, of the proxy's most recent internal statements.
     var ownError: String? { get }
 
     func open(on loop: any EventLoop)
     func close()
-    /// Runs a statement of the proxy's own; the owner hears `backendQuiet`.
+    /// Runs an internal statement, then calls the owner's `backendQuiet`.
     func run(_ statement: String)
     func reset(rollBack: Bool, discard: Bool)
-    /// A connection has been made: what clients are told of the server is known now.
+    /// Records in `common` the server properties that a new connection learned and that clients are sent.
     func teach(_ common: Common)
 
-    /// Errors of login that waiting does not mend: wrong password, no such database or role, not permitted.
+    /// Whether a login error is permanent: wrong password, unknown database or role, permission denied.
     static func isLasting(_ failure: Failure) -> Bool
     static func forgetWelcomes(_ common: Common)
 
-    /// What the monitor asks a target, and what the answer means; nil when it cannot be read.
+    /// The monitor's query and its parsed result, which is nil if it cannot be parsed.
     static var topologyQuestion: String { get }
     var topologyAnswer: TopologyAnswer? { get }
     static func words(_ failure: Failure) -> String
@@ -91,11 +91,11 @@ protocol Initialisable {
 struct TopologyAnswer {
     var isWriter: Bool
     var lagSeconds: Double
-    /// Of two that claim to be the writer, the one with the larger number is.
+    /// If two targets claim to be the writer, the higher generation wins.
     var generation: Int
-    /// Whether only a promotion raises that, so that a writer with a lesser one is none any more.
+    /// Whether only a promotion raises `generation`, so that a writer with a lower one is stale.
     var isEpoch = false
-    /// It has replayed all that it has, and gets no more.
+    /// The reader has replayed all the log it received, and is no longer streaming.
     var isCutOff = false
 }
 
@@ -103,14 +103,14 @@ struct TopologyAnswer {
 protocol BackendBorrower: AnyObject {
     associatedtype Backend: PooledBackend
     var id: Int { get }
-    /// Where it is counted.
+    /// The counters of this client's endpoint.
     var endpoint: EndpointCounts { get }
     var isPinned: Bool { get }
     var isInTransaction: Bool { get }
-    /// The reader it had last.
+    /// The reader that this client used last.
     var reader: ProxyConfiguration.Address? { get set }
     func borrowed(_ connection: Backend)
-    /// It had to wait for the connection it is about to get.
+    /// Called just before a client that had to wait gets its connection.
     func noteLent(_ now: Int64)
     func borrowFailed(_ failure: BorrowFailure<Backend.Failure>)
     func lingeredLongEnough(_ now: Int64) -> Bool

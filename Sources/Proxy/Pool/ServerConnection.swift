@@ -6,14 +6,14 @@ import NIOPosix
 import NIOSSL
 import ProxyCore
 
-/// What connections to servers have in common, whatever their engine: how they come to be, and how they end.
+/// The engine-independent part of a server connection: connecting and closing.
 ///
-/// The engine's kind of connection overrides what is marked so, and is a `PooledBackend`.
+/// Each engine's subclass overrides the marked members and conforms to `PooledBackend`.
 class ServerConnection: RelayEnd {
     enum Stage {
-        /// From the first byte to the moment at which the owner hears `backendOpened`.
+        /// From the first byte until the owner's `backendOpened` is called.
         case loggingIn
-        /// In the pool, lent, or running statements of the proxy's own.
+        /// In the pool, lent, or running internal statements.
         case open
         case closed
     }
@@ -21,7 +21,8 @@ class ServerConnection: RelayEnd {
     final let id: Int
     final let target: ProxyConfiguration.Address
     final let group: GroupContext
-    /// The group's from when the log-in began, for that has settled whether there is TLS: a reload may come before the answer.
+    /// The group's TLS context at the start of the login, which is when the use of TLS is decided. A reload may happen
+    /// before the server responds.
     final let targetTLS: NIOSSLContext?
     final let openedAt = Clock.now()
     final var stage = Stage.loggingIn {
@@ -30,13 +31,13 @@ class ServerConnection: RelayEnd {
             loginDeadline = nil
         }
     }
-    /// Keeps this object, until `stage` changes: a weak reference would make each retain of it slow for ever.
+    /// Retains this object until `stage` changes. A weak reference would permanently slow down every retain of it.
     private var loginDeadline: Scheduled<Void>?
-    /// Cancel requests on their way to the server; until they are through, the connection may serve nobody else.
+    /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     final var cancelsUnderWay = 0
     final var releaseDeferred = false
     final private(set) var usesTLS = false
-    /// What came during the login and is not read yet.
+    /// Bytes received during the login and not yet parsed.
     final var buffer = ByteBuffer()
 
     init(id: Int, target: ProxyConfiguration.Address, group: GroupContext) {
@@ -48,13 +49,13 @@ class ServerConnection: RelayEnd {
 
     final var isOpen: Bool { stage == .open }
 
-    /// Longest time for connecting and logging in.
+    /// Timeout for connecting and logging in.
     private static let loginSeconds: Int64 = 10
 
-    /// Starts connecting; the owner hears the result.
+    /// Starts connecting and reports the result to the owner.
     ///
-    /// Each address that a name has is tried over a channel of its own. Only the one that connects gets this handler, and nothing
-    /// is read from it before it has.
+    /// Each address of the host is tried on a separate channel. Only the channel that connects gets this handler, and
+    /// it is not read until then.
     final func open(on loop: any EventLoop) {
         loginDeadline = loop.assumeIsolated().scheduleTask(in: .seconds(Self.loginSeconds)) {
             self.failed("no login at \(self.target.host):\(self.target.port) within \(Self.loginSeconds) s")
@@ -77,7 +78,7 @@ class ServerConnection: RelayEnd {
     }
 
     private func enter(_ channel: any Channel) throws {
-        // It may have been given up meanwhile.
+        // The attempt may have been abandoned in the meantime.
         guard stage == .loggingIn, channel.isActive else {
             channel.close(promise: nil)
             throw ChannelError.ioOnClosedChannel
@@ -89,12 +90,12 @@ class ServerConnection: RelayEnd {
 
     final func send(_ bytes: ByteBuffer) { write(bytes, flush: true) }
 
-    /// Before there is a connection to close, the owner hears that there will be none.
+    /// Closes the connection. If it is still connecting, reports a failure to the owner instead.
     final func close() {
         if let context { context.close(promise: nil) } else { failed("given up before it was connected") }
     }
 
-    /// Puts TLS under the connection.
+    /// Starts TLS on the connection.
     final func startTLS(_ tls: NIOSSLContext, _ context: ChannelHandlerContext) throws {
         try addTLS(NIOSSLClientHandler(context: tls, serverHostname: target.serverName))
         usesTLS = true
@@ -137,24 +138,24 @@ class ServerConnection: RelayEnd {
 
     func received(_ bytes: ByteBuffer, _ context: ChannelHandlerContext) throws {}
 
-    /// What the server sent makes no sense.
+    /// The server has violated the protocol.
     func violated(_ error: any Error) {}
 
     /// The connection could not be made, or broke.
     func failed(_ text: String) {}
 
-    /// It was open: owner and client have to hear of it.
+    /// An open connection has closed: notify the owner and the client.
     func lost() {}
 }
 
 extension ProxyConfiguration.Address {
-    /// What tells the server which certificate to show, and has to be in it with `verify-full`; nil: `host` is an address, and the
-    /// one that was connected to has to be in it.
+    /// The SNI name, which the certificate must contain under `verify-full`. Nil if `host` is an IP address; the
+    /// certificate must then contain the address that was connected to.
     package var serverName: String? { (try? SocketAddress(ipAddress: host, port: port)) == nil ? host : nil }
 }
 
 extension PooledBackend where Self: ServerConnection {
-    /// Ends the connection; its owner hears why if it was not open yet.
+    /// Closes the connection, and reports `error` to the owner if it was not open yet.
     func fail(_ error: Failure) {
         switch stage {
         case .loggingIn:
@@ -166,8 +167,8 @@ extension PooledBackend where Self: ServerConnection {
         }
     }
 
-    /// A cancel request has been dealt with: a connection that waited for it may go back, unless the request may yet hit
-    /// whoever has the connection next.
+    /// Called when a cancel request finishes. Completes a deferred release, or discards the connection if the request
+    /// could still hit its next client.
     func cancelEnded(_ pool: BackendPool<Self>?, isCertain: Bool = true) {
         cancelsUnderWay -= 1
         if cancelsUnderWay == 0, releaseDeferred {

@@ -4,10 +4,10 @@ import NIOCore
 import NIOPosix
 import PostgresWire
 
-/// Sends one CancelRequest over a connection of its own and waits until the other side closes it.
+/// Sends one CancelRequest over a dedicated connection and waits until the other side closes it.
 ///
-/// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-CANCELING-REQUESTS>: only when the server
-/// has closed the connection is it sure that no later query will be hit.
+/// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-CANCELING-REQUESTS>: until the server has
+/// closed the connection, the request may still hit a later query.
 enum CancelSender {
     private final class Handler: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
@@ -24,8 +24,8 @@ enum CancelSender {
         func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
     }
 
-    /// `done` is called on `loop`, also when the server could not be reached. Cancel requests go unencrypted even to
-    /// servers with TLS, as libpq's did before version 17; PostgreSQL accepts that.
+    /// `done` is called on `loop`, even if the server is unreachable. Cancel requests go unencrypted even to servers
+    /// with TLS, as libpq's did before version 17; PostgreSQL accepts that.
     static func send(
         to target: ProxyConfiguration.Address, processID: UInt32, secret: [UInt8], on loop: any EventLoop,
         done: @escaping () -> Void

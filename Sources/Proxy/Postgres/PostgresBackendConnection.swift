@@ -7,9 +7,10 @@ import NIOSSL
 import PostgresWire
 import ProxyCore
 
-/// One connection to a PostgreSQL server: logs in, then moves bytes between `PostgresBackendSession` and whoever uses it.
+/// One connection to a PostgreSQL server. It logs in, then relays bytes between `PostgresBackendSession` and the
+/// current client.
 ///
-/// Belongs to one event loop. Decisions are the machines'.
+/// Belongs to one event loop. The state machines make the decisions.
 final class PostgresBackendConnection: ServerConnection, PooledBackend {
     let owner: any BackendOwner<PostgresBackendConnection>
     private(set) var session: PostgresBackendSession?
@@ -123,8 +124,8 @@ extension PostgresBackendConnection {
 
     static func words(_ error: ServerError) -> String { error.message }
 
-    /// The control file names a writer's timeline only from the first checkpoint after its promotion on, which may take
-    /// minutes; the name of the WAL file it writes begins with it at once.
+    /// A writer's timeline is taken from the prefix of its current WAL file name, which changes at promotion. The
+    /// control file only shows it after the next checkpoint, which may take minutes.
     static let topologyQuestion = """
         SELECT pg_catalog.pg_is_in_recovery(), CASE WHEN pg_catalog.pg_is_in_recovery() THEN \
         EXTRACT(epoch FROM pg_catalog.now() - \
@@ -147,7 +148,7 @@ extension PostgresBackendConnection {
 /// Random text for SCRAM.
 enum Nonce {
     static func text() -> String {
-        // Each number is a system call.
+        // Each random number costs a system call.
         let numbers = (
             UInt64.random(in: .min ... .max), UInt64.random(in: .min ... .max), UInt64.random(in: .min ... .max)
         )

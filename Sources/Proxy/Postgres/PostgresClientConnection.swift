@@ -7,16 +7,17 @@ import NIOSSL
 import PostgresWire
 import ProxyCore
 
-/// One client's connection: logs it in, then carries bytes between `PostgresClientSession` and the backend it is lent.
+/// One client's connection. It logs the client in, then relays bytes between `PostgresClientSession` and the borrowed
+/// backend.
 ///
-/// Belongs to one event loop. Decisions are those of `PostgresClientLogin`, `PostgresClientSession` and the pool.
+/// Belongs to one event loop. `PostgresClientLogin`, `PostgresClientSession` and the pool make the decisions.
 final class PostgresClientConnection: ClientConnection, BackendBorrower {
     private(set) var session: PostgresClientSession?
     private(set) var database = ""
     private var login: PostgresClientLogin?
     private var secret: [UInt8] = []
     private var pool: BackendPool<PostgresBackendConnection>?
-    /// Where the backend comes from, or is to: `pool`, or that of the readers.
+    /// The pool of the current or requested backend: `pool` or its reader pool.
     private var lender: BackendPool<PostgresBackendConnection>?
     private var backend: PostgresBackendConnection?
     private var welcomeKey = ""
@@ -32,7 +33,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         super.init(listener: listener, group: group, loop: loop, stage: .loggingIn)
     }
 
-    /// It may come only to cancel, which has to be possible also when there is no room for another client.
+    /// Does not register a client yet: this may be a cancel request, which must work even at the client limit.
     override func begin() {
         if !loop.meet(self) { close() }
     }
@@ -47,7 +48,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         guard let backend, let state = backend.session, let session, let pool = lender else { return }
         self.backend = nil
         backend.resumeReads()
-        // Quiet, idle and not pinned would mean a batch without its Sync: too rare to be worth mending.
+        // Quiet, idle and not pinned would mean a batch without its Sync: too rare to be worth saving the backend.
         let inTransaction = state.status != .idle
         if state.isQuiet, session.isLinked, inTransaction || session.isPinned, !state.isMidBatch {
             state.detach(settings: session.settings)
@@ -149,7 +150,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
 
     // MARK: Welcome
 
-    /// Authenticated: find the pool and tell the client the parameters of its session.
+    /// After authentication, finds the pool and sends the client its session parameters.
     private func enter() {
         login = nil
         countLogin()
@@ -195,7 +196,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         self.session = session
     }
 
-    /// The parameters of the startup packet as settings; rejects the client and returns nil if there is one that is not.
+    /// Converts the startup parameters to settings. If one cannot be converted, rejects the client and returns nil.
     private func startupSettings() -> SessionSettings? {
         var values: [String: SessionSettings.Assignment] = [:]
         for (name, value) in startup?.pairs ?? [] {
@@ -353,7 +354,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             return
         }
         backend = connection
-        // When this client came, there may have been no connection yet to know them from.
+        // When this client arrived, the pool may not have had a connection to learn the defaults from.
         if isWelcoming, let defaults = pool?.common.defaults { session.defaults = defaults }
         var out = RelayOutput()
         perform(isWelcoming ? session.linkForWelcome(state) : session.link(state), &out)
@@ -382,7 +383,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     func lingeredLongEnough(_ now: Int64) -> Bool { true }
     func stopLingering() {}
 
-    /// Bytes and news from the backend.
+    /// Handles the bytes and the outcome of a read from the backend.
     func deliver(_ out: inout RelayOutput, _ outcome: PostgresBackendSession.Outcome) {
         guard let session else { return }
         if session.isOnDetour { session.withhold(&out, outcome) }
@@ -393,7 +394,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             return
         case .ready:
             count(requests: backend?.session?.takeAnswered() ?? 0)
-            // Of a read that a reader fails, the writer's answer counts.
+            // If a read fails on a reader, its latency runs until the writer's response.
             if !session.isOnDetour { noteAnswered() }
         case .internalDone: break
         }
@@ -478,7 +479,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         sendCancel(to: backend)
     }
 
-    /// The request has not reached a backend; it leaves the queue.
+    /// Cancels a request that has not reached a backend, and removes it from the queue.
     private func cancelWaiting() {
         var out = RelayOutput()
         guard let session, session.cancelWaiting(&out) else { return }

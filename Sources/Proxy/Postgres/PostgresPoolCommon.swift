@@ -11,12 +11,12 @@ final class PostgresPoolCommon: Initialisable {
     }
 
     let registry = StatementRegistry()
-    /// Parameters a fresh connection reports; nil until there was one.
+    /// Parameters that a fresh connection reports; nil until the first connection opens.
     var defaults: [String: String]?
     var welcomes: [String: Welcome] = [:]
     private var interned: [SessionSettings] = []
 
-    /// The pool's own object for equal settings, so that comparing them is comparing references.
+    /// The pool's canonical object for these settings, so that equal settings compare by reference.
     func intern(_ settings: SessionSettings) -> SessionSettings {
         if settings.values.isEmpty { return .none }
         if let known = interned.first(where: { $0 == settings }) { return known }

@@ -3,15 +3,15 @@
 internal import Glibc
 import NIOCore
 
-/// A channel's socket, to be written to past the channel.
+/// A channel's socket, for writes that bypass the channel.
 ///
-/// A small answer spends as long in a channel's pipeline and write queue as in the proxy's own code. Only while nothing is in that
-/// queue may bytes go this way, or they would overtake it; and only where no TLS is under the connection.
+/// A small response spends as long in a channel's pipeline and write queue as in the proxy's own code. Direct writes
+/// are allowed only without TLS, and only while that queue is empty, as they would otherwise overtake it.
 struct DirectSocket {
     private let channel: any Channel
     private let handle: NIOBSDSocket.Handle
 
-    /// Nil for channels that are no sockets. To be called on the channel's loop, while it is open.
+    /// Nil if the channel is not a socket. Call on the channel's loop, while the channel is open.
     init?(_ channel: any Channel) {
         let operations = channel.pipeline.syncOperations
         guard let handle = try? operations.withUnsafeTransportIfAvailable(of: NIOBSDSocket.Handle.self, { $0 }) else {
@@ -21,11 +21,11 @@ struct DirectSocket {
         self.handle = handle
     }
 
-    /// Returns how many of the bytes the kernel took; 0 when it takes none now, and on any error, which the channel will meet and
-    /// tell.
+    /// Returns the number of bytes that the kernel accepted. Returns 0 if the write would block, and on any error,
+    /// which the channel will then encounter and report.
     @inline(__always)
     func send(_ bytes: ByteBuffer) -> Int {
-        // The number of a closed socket may be another connection's already.
+        // A closed socket's descriptor may already have been reused by another connection.
         guard channel.isActive else { return 0 }
         return bytes.withUnsafeReadableBytes {
             max(0, Glibc.send(handle, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)))

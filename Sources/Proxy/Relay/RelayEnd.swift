@@ -2,17 +2,17 @@
 
 import NIOCore
 
-/// One of the two connections that a relay joins: how it writes, and when it reads.
+/// One of the two connections that a relay joins, with its write path and back-pressure.
 ///
-/// An end that cannot take more stops the reads of the other one (`peer`), which go on when it can again; so no more than
-/// a channel's high-water mark is ever kept for either. A client stops its own as well (`isClient`). Belongs to one event loop,
-/// and is the last handler of its channel.
+/// While an end is not writable, it pauses reads on the other end (`peer`), so neither buffers more than a channel's
+/// high-water mark. A client's end also pauses its own reads (`isClient`). Belongs to one event loop, and is the last
+/// handler of its channel.
 class RelayEnd: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     final private(set) var context: ChannelHandlerContext?
-    /// Where bytes go while the channel has none of its own to write; nil once there is TLS.
+    /// Used for writes while the channel's queue is empty; nil once TLS has started.
     final private var socket: DirectSocket?
     /// The channel may have bytes in its queue that later ones must not overtake.
     final private var isQueued = false
@@ -22,10 +22,10 @@ class RelayEnd: ChannelInboundHandler {
     /// The connection at the relay's other end, while there is one.
     var peer: RelayEnd? { nil }
 
-    /// Some of what a client asks is answered by the proxy itself: it is not read while it takes nothing.
+    /// The proxy answers some requests itself, so a client's reads are also paused while it is not writable.
     var isClient: Bool { false }
 
-    /// Whether the connection takes more now: what its channel said last.
+    /// The channel's last reported writability.
     final private(set) var isWritable = false
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -40,8 +40,8 @@ class RelayEnd: ChannelInboundHandler {
         isWritable = false
     }
 
-    // Named here, because a conformance takes only methods of the class that declares it: what a subclass adds under the
-    // name of a method with a default would never be called.
+    // Declared here because a conformance only uses methods of the class that declares it. A subclass's method would
+    // otherwise never be called in place of the protocol's default.
 
     func channelActive(context: ChannelHandlerContext) {}
 
@@ -53,7 +53,7 @@ class RelayEnd: ChannelInboundHandler {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 
-    /// Puts TLS under the connection: what is written from now on goes through it.
+    /// Inserts the TLS handler. All later writes go through it.
     final func addTLS(_ handler: some ChannelHandler) throws {
         guard let context else { throw ChannelError.ioOnClosedChannel }
         try context.pipeline.syncOperations.addHandler(handler, position: .first)
@@ -121,6 +121,6 @@ class RelayEnd: ChannelInboundHandler {
         readsResumed()
     }
 
-    /// Bytes that had come before the pause may be waiting.
+    /// Called when reads resume. Bytes received before the pause may still be pending.
     func readsResumed() {}
 }

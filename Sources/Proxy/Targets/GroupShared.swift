@@ -8,8 +8,7 @@ import PostgresWire
 import ProxyCore
 import Synchronization
 
-/// What a group's part of the configuration says, with what is derived from it once for all loops; replaced as a whole when
-/// the file is read again.
+/// A group's configuration and the values derived from it, computed once for all loops. Replaced as a whole on reload.
 struct GroupSettings: Sendable {
     let configuration: ProxyConfiguration.Group
     let authenticator: FileAuthenticator
@@ -21,7 +20,7 @@ struct GroupSettings: Sendable {
         targetTLS = try Self.targetTLS(of: configuration)
     }
 
-    /// With the authority's certificate read anew.
+    /// Builds the TLS context for the targets, rereading the CA certificate.
     static func targetTLS(of configuration: ProxyConfiguration.Group) throws -> NIOSSLContext? {
         guard configuration.targetTLS != .disable else { return nil }
         var tls = TLSConfiguration.makeClientConfiguration()
@@ -31,7 +30,7 @@ struct GroupSettings: Sendable {
             tls.certificateVerification =
                 configuration.targetTLS == .verifyFull ? .fullVerification : .noHostnameVerification
         } else {
-            // As libpq's sslmode=require: encrypted, the certificate not checked against a CA.
+            // Like libpq's sslmode=require: encrypted, but the certificate is not checked against a CA.
             tls.certificateVerification = .none
         }
         return try NIOSSLContext(configuration: tls)
@@ -45,7 +44,7 @@ final class GroupShared: Sendable {
     let budget = ConnectionBudget()
     /// What MySQL clients are greeted with; nil until a server has answered.
     private let knownGreeting = Mutex<MySQLGreeting?>(nil)
-    /// For MySQL clients that send a password without TLS; made when the first does.
+    /// For MySQL clients that send a password without TLS; generated on first use.
     private let knownKeyPair = Mutex<PasswordEncryption.KeyPair?>(nil)
     private let salted = Mutex<[SaltKey: [UInt8]]>([:])
 
@@ -68,7 +67,7 @@ final class GroupShared: Sendable {
         }
     }
 
-    /// Hi() of SCRAM costs milliseconds, and servers keep one salt for each role.
+    /// Cached, because SCRAM's Hi() costs milliseconds and servers keep one salt per role.
     func saltedPassword(_ credentials: BackendCredentials, salt: [UInt8], iterations: Int) -> [UInt8] {
         let key = SaltKey(credentials: credentials, salt: salt, iterations: iterations)
         if let known = salted.withLock({ $0[key] }) { return known }

@@ -12,7 +12,7 @@ struct Topology: Sendable, Equatable {
     var known = 0
     /// Targets that answered last time, in the configuration's order.
     var members: [Member] = []
-    /// Targets that were given up because they did not answer, though nothing says that they are gone.
+    /// Targets that timed out, although there is no proof that they are down.
     var silent: [ProxyConfiguration.Address] = []
 
     var writer: ProxyConfiguration.Address? { members.first { $0.isWriter }?.target }

@@ -4,29 +4,29 @@ import Logging
 import NIOCore
 import ProxyCore
 
-/// What the loop asks of a monitor, whatever its engine.
+/// The engine-independent interface of a monitor, for the loop.
 protocol TopologyWatch: AnyObject {
     func start()
     func stop()
     func alarm()
-    /// The group has other settings.
+    /// Applies the group's new settings.
     func configure()
 }
 
-/// Asks every target of a group what it is, over a connection kept for that.
+/// Polls every target of a group for its role, over a dedicated connection.
 ///
-/// The servers themselves tell writer from reader (`topologyQuestion`), so the proxy follows a failover even with the control plane down.
-/// A target is asked every `calm`; while there is no writer, or after a connection was lost, every `alarmed`. Two
-/// writers at once (a failed one that came back) resolve to the one with the higher timeline or transaction number, and to
-/// the one that answers if the other does not.
+/// The servers report their own roles (`topologyQuestion`), so the proxy follows a failover even with the control plane
+/// down. The polling interval is `calm`, or `alarmed` while there is no writer or after a connection was lost. If there
+/// are two writers (a failed one came back), the one with the higher timeline or transaction number wins, or the one
+/// that responds if the other does not.
 final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch {
     private let calm = TimeAmount.milliseconds(1000)
     private let alarmed = TimeAmount.milliseconds(50)
-    /// How long after an alarm targets that refuse are tried again without growing pauses, nanoseconds.
+    /// How long after an alarm targets that refuse connections are retried without backoff, in nanoseconds.
     private let urgent: Int64 = 60_000_000_000
-    /// A target that has not answered for so long, nanoseconds, is the writer only if no other says that it is.
+    /// A target that has not responded for this many nanoseconds is the writer only if no other claims to be.
     private let silence: Int64 = 1_000_000_000
-    /// After so long the connection is given up, and with it what the target said last.
+    /// Response timeout, after which the connection is closed and the target's last answer is discarded.
     private let patience: Int64 = 5_000_000_000
 
     private struct Probe {
@@ -35,18 +35,18 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         var connection: Backend?
         var isOpen = false
         var asked = false
-        /// When it was asked, or the connection was begun.
+        /// When the query was sent or the connection attempt began.
         var since: Int64 = 0
         var member: Topology.Member?
         var generation = 0
         var isEpoch = false
-        /// The probe of another writer that has been seen in a later epoch, while this one is as it was then.
+        /// The probe of another writer that was seen in a later epoch. Cleared if this target's role or epoch changes.
         var successor: Int?
         var failures = 0
-        /// How many log-ins it has refused: the next is tried as somebody else.
+        /// How many logins the target has refused. Each refusal makes the next attempt use the next credentials.
         var refusals = 0
         var retryAt: Int64 = 0
-        /// Given up for its silence, and not heard since.
+        /// The target timed out and has not responded since.
         var wasSilent = false
 
         /// How long an answer has been awaited.
@@ -73,7 +73,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
     }
 
     func configure() {
-        // The others may not be allowed to see all that there is.
+        // Reconnect probes that use fallback credentials, which may lack the privileges to see everything.
         for probe in probes where probe.refusals > 0 && probe.isOpen { probe.connection?.close() }
         file = group.configuration.targetsFile.map { TargetsFile(path: $0) }
         if file == nil { follow(group.configuration.targets) }
@@ -88,7 +88,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
 
     func start() { tick() }
 
-    /// Makes these the targets; those that stay keep their connections and what is known of them.
+    /// Replaces the list of targets. Those that remain keep their connections and state.
     private func follow(_ targets: [ProxyConfiguration.Address]) {
         for probe in probes where !targets.contains(probe.target) { probe.connection?.close() }
         probes = targets.map { target in
@@ -106,12 +106,12 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         for probe in probes { probe.connection?.close() }
     }
 
-    /// Something went wrong with a connection: look at once, and often for a while.
+    /// Called after a connection problem: polls immediately, and at the short interval for a while.
     func alarm() {
         alarmUntil = Clock.now() + 3_000_000_000
         for index in probes.indices { probes[index].retryAt = 0 }
         askAll()
-        // What was to come in a second comes soon; a further alarm puts nothing off.
+        // Bring the next tick forward, but do not let repeated alarms postpone it.
         if !isHurried { schedule() }
     }
 
@@ -132,7 +132,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         schedule()
     }
 
-    /// A host that is gone closes no connection.
+    /// Times out unresponsive targets, because a dead host does not close its connections.
     private func giveUpSilent() {
         let now = Clock.now()
         for index in probes.indices where probes[index].silent(now) > patience {
@@ -161,7 +161,8 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
 
     private func open(_ index: Int) {
         guard let health = group.healthCredentials else { return }
-        // One password that was changed behind the proxy's back would leave all users without a writer.
+        // Rotate credentials, or one password changed without the proxy's knowledge would leave all users without a
+        // writer.
         let all = [health] + group.authenticator.allCredentials
         let credentials = all[probes[index].refusals % all.count]
         let connection = Backend(
@@ -194,7 +195,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         probes[index].failures += 1
         if Backend.isLasting(error) { probes[index].refusals += 1 }
         let now = Clock.now()
-        // Whoever is to be the writer may be starting: for a while nobody waits longer than for an answer.
+        // The next writer may be starting up, so for a while retry at the polling interval, without backoff.
         let isUrgent = current.writer == nil && now < alarmUntil + urgent
         let wait = isUrgent ? 50 : min(1_000, 50 << min(probes[index].failures, 4))
         probes[index].retryAt = now + Int64(wait) * 1_000_000
@@ -219,11 +220,11 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         guard let index = index(connection) else { return }
         probes[index].asked = false
         guard let answer = connection.topologyAnswer else { return }
-        // Without a writer there is nothing that it lacks.
+        // Without a writer, a disconnected reader is not missing any writes.
         let lag = answer.isCutOff && current.writer == nil ? 0 : answer.lagSeconds
         probes[index].member = Topology.Member(target: connection.target, isWriter: answer.isWriter, lagSeconds: lag)
         if !answer.isWriter || answer.generation != probes[index].generation { probes[index].successor = nil }
-        // As a reader that somebody has promoted, and that is one again.
+        // The successor is no longer ahead: for example, a reader that was promoted and is now a reader again.
         for other in probes.indices
         where probes[other].successor == connection.id && answer.generation <= probes[other].generation {
             probes[other].successor = nil
@@ -234,7 +235,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         update()
     }
 
-    /// An older one is the past; of equals the first in the configuration is taken.
+    /// Older writers are stale. Ties go to the first in the configuration.
     private func newestWriter() -> Int? {
         let writers = probes.filter { probe in
             probe.member?.isWriter == true && !probes.contains { $0.id == probe.successor }

@@ -2,17 +2,17 @@
 
 public import PostgresWire
 
-/// Who an access key belongs to is somebody else's business; the proxy only needs what signs.
+/// Provides signing secrets. The proxy does not need to know who owns an access key.
 public protocol AccessKeyProvider: Sendable {
-    /// The secret of a lasting access key that may log in as `user`; nil when there is none.
+    /// The secret of a long-term access key that may log in as `user`; nil when there is none.
     func secretKey(id: String, user: String) async -> Secret?
 }
 
-/// The token that `aws rds generate-db-auth-token` makes: a presigned request for `rds-db:connect`, given as password.
+/// A token from `aws rds generate-db-auth-token`: a presigned request for `rds-db:connect`, sent as the password.
 ///
-/// `HOST:PORT/?Action=connect&DBUser=...&X-Amz-...&X-Amz-Signature=...`, signed by Signature Version 4 in its query form
-/// (<https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_sigv-create-signed-request.html>). It is good for fifteen
-/// minutes, at login only.
+/// `HOST:PORT/?Action=connect&DBUser=...&X-Amz-...&X-Amz-Signature=...`, signed by Signature Version 4 in its query
+/// form (<https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_sigv-create-signed-request.html>). It is valid for
+/// fifteen minutes and is checked only at login.
 public struct IAMToken: Sendable {
     public enum Refusal: Error, Equatable {
         case malformed
@@ -33,7 +33,7 @@ public struct IAMToken: Sendable {
     public let host: String
     public let user: String
     private let accessKeyID: String
-    /// Nil: a lasting key has signed it.
+    /// Nil if the token was signed with a long-term key.
     private let session: KeySession?
     public let signedAt: Int64
     public let region: String
@@ -43,7 +43,7 @@ public struct IAMToken: Sendable {
     private let canonicalQuery: String
     private let signature: String
 
-    /// The lasting key that has signed it, or that its temporary one is derived from.
+    /// The long-term key that signed the token, or from which the temporary signing key is derived.
     public var lastingKeyID: String { session?.parent ?? accessKeyID }
 
     /// Reads a token; its signature is not checked yet.
@@ -81,7 +81,7 @@ public struct IAMToken: Sendable {
         self.signedAt = signedAt
         self.expires = expires
         self.signature = signature
-        // The signer's own spelling is kept: what was signed is what came.
+        // Keep the signer's encoding: the signature covers the parameters as they were received.
         canonicalQuery = raw.filter { $0.name != "X-Amz-Signature" }.map { "\($0.name)=\($0.value)" }
             .sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }.joined(separator: "&")
     }
@@ -95,8 +95,8 @@ public struct IAMToken: Sendable {
         try check(signedWith: secret)
     }
 
-    /// Throws unless the token is meant for `user` at `now`, seconds since 1970. `region` nil takes any, and so does `hosts`, which
-    /// are as a signer is told them: `HOST:PORT`.
+    /// Throws unless the token is meant for `user` at `now`, in seconds since 1970. A nil `region` or `hosts` accepts
+    /// any. Hosts have the form given to the signer: `HOST:PORT`.
     public func check(user: String, region: String?, hosts: Set<String>?, now: Int64) throws(Refusal) {
         guard self.user == user, region == nil || region == self.region, hosts?.contains(host) ?? true else {
             throw .misdirected
@@ -106,7 +106,7 @@ public struct IAMToken: Sendable {
         else { throw .expired }
     }
 
-    /// Throws unless the key of `lastingKeyID` has signed it, or the temporary one of it that the token names.
+    /// Throws unless the token was signed with the key `lastingKeyID`, or with the derived temporary key that it names.
     public func check(signedWith lasting: Secret) throws(Refusal) {
         let secret = session?.secret(of: accessKeyID, from: lasting) ?? lasting
         guard PasswordDigests.equal(Array(signature.utf8), Array(sign(secret).utf8)) else { throw .badSignature }
@@ -139,7 +139,7 @@ public struct IAMToken: Sendable {
         return String(validating: bytes, as: UTF8.self)
     }
 
-    /// Seconds since 1970 of `20260102T030405Z`.
+    /// Converts a timestamp such as `20260102T030405Z` to seconds since 1970.
     static func seconds(_ text: String) -> Int64? {
         let bytes = Array(text.utf8)
         guard bytes.count == 16, bytes[8] == UInt8(ascii: "T"), bytes[15] == UInt8(ascii: "Z") else { return nil }

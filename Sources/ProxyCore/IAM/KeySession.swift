@@ -2,15 +2,15 @@
 
 public import PostgresWire
 
-/// What a session token says of its temporary access key: which lasting key that is derived from, and until when it is good.
+/// The part of a session token that describes its temporary access key: the long-term parent key and the expiry time.
 ///
-///     session token    PARENT.EXPIRES.REST      the rest is the issuer's own business
+///     session token    PARENT.EXPIRES.REST      REST matters only to the issuer
 ///     secret           the first 40 hexadecimal digits of HMAC-SHA-256(the parent's secret, "session/ID/EXPIRES")
 ///
-/// So whoever knows the lasting keys checks what temporary ones sign, without being told of each and without asking anybody. A token
-/// that is changed leads to another secret, which its holder does not have.
+/// A process that has the long-term keys can therefore verify signatures by temporary keys without storing or looking
+/// up those keys. A tampered token yields a different secret, which its holder does not have.
 public struct KeySession: Sendable {
-    /// The lasting key's ID, without a dot.
+    /// The long-term key's ID, which contains no dot.
     public let parent: String
     /// Seconds since 1970.
     public let expires: Int64
@@ -20,7 +20,7 @@ public struct KeySession: Sendable {
         self.expires = expires
     }
 
-    /// Nil: the token does not begin with one.
+    /// Nil if the token does not begin with `PARENT.EXPIRES.`.
     public init?(token: String) {
         let parts = token.split(separator: ".", maxSplits: 2, omittingEmptySubsequences: false)
         guard parts.count == 3, let expires = Int64(parts[1]) else { return nil }
@@ -30,7 +30,7 @@ public struct KeySession: Sendable {
     /// What a session token begins with.
     public var prefix: String { "\(parent).\(expires)." }
 
-    /// - Parameter id: the temporary key's
+    /// - Parameter id: the temporary key's ID
     public func secret(of id: String, from parentSecret: Secret) -> Secret {
         let digest = PasswordDigests.hmac(parentSecret.bytes, "session/\(id)/\(expires)".utf8)
         return Secret(String(PasswordDigests.hex(digest).prefix(40)))

@@ -6,14 +6,14 @@ internal import PostgresWire
 
 /// The proxy logging in to a MySQL or MariaDB server: from the server's greeting to OK.
 ///
-/// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_connection_phase.html>. Answers
-/// mysql_native_password, caching_sha2_password (short way, and in full over TLS or RSA), client_ed25519, and over TLS
-/// mysql_clear_password. A server that is to be verified gets the password itself over TLS only.
+/// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_connection_phase.html>. Supports
+/// mysql_native_password, caching_sha2_password (fast path, and full authentication over TLS or RSA), client_ed25519,
+/// and mysql_clear_password over TLS. If the server must be verified, the password itself is sent only over TLS.
 public struct MySQLBackendLogin {
     public enum Action {
         case more
         case send(ByteBuffer)
-        /// Send the bytes, put TLS under the connection, then call `encrypted`.
+        /// Send the bytes, start TLS, then call `encryptedNow`.
         case startTLS(ByteBuffer)
         case ready(MySQLBackendSession, MySQLHandshake)
         case fail(MySQLServerError)
@@ -63,7 +63,7 @@ public struct MySQLBackendLogin {
         switch state {
         case .greeting:
             let action = try greeted(payload)
-            // What is there before TLS could be anybody's, and would be taken for the answer to the log-in.
+            // Bytes received before TLS could be injected, and would be mistaken for the login response.
             if case .startTLS = action, buffer.readableBytes > 0 { throw .malformed }
             return action
         case .authenticating, .publicKey:
@@ -113,7 +113,7 @@ public struct MySQLBackendLogin {
 
     private mutating func response() throws(MySQLWireError) -> ByteBuffer {
         state = .authenticating
-        // A plugin the proxy lacks may be no more than the server's default: let it ask for the user's own.
+        // An unsupported plugin may just be the server's default: let the server switch to the user's plugin.
         let known = [MySQLScrambles.native, MySQLScrambles.cachingSHA2].contains(plugin)
         if !known { plugin = MySQLScrambles.native }
         let answer = try authentication()
@@ -159,7 +159,7 @@ public struct MySQLBackendLogin {
         case [3]: return .send(ByteBuffer())
         case [4]:
             if encrypted { return .send(packet { $0.writeBytes(password + [0]) }) }
-            // The RSA key could be anybody's.
+            // The server's RSA key is not authenticated.
             guard !verifiesServer else {
                 throw .authentication("the server asks for the password, and has no TLS to verify it by")
             }

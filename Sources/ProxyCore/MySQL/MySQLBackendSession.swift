@@ -3,12 +3,12 @@
 public import MySQLWire
 public import NIOCore
 
-/// The proxy's view of one authenticated MySQL backend connection: what it owes, what it holds, and how its bytes are cut.
+/// The proxy's view of one authenticated MySQL backend connection: outstanding responses, session state and framing.
 ///
-/// Bytes go in by `receive`; those for the client come out, usually as the same buffer. Answers to commands the proxy
-/// made itself are kept back. Response formats:
+/// `receive` takes the server's bytes and outputs those for the client, usually as the same buffer. Responses to the
+/// proxy's own commands are stripped. Response formats:
 /// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_command_phase.html>, without CLIENT_DEPRECATE_EOF,
-/// which the proxy never agrees on. A value of one event loop; not thread-safe.
+/// which the proxy never negotiates. Belongs to one event loop; not thread-safe.
 public final class MySQLBackendSession {
     public enum Outcome: Equatable {
         /// Bytes moved, nothing to decide.
@@ -19,13 +19,13 @@ public final class MySQLBackendSession {
         case internalDone
     }
 
-    /// What the answer to one command told.
+    /// A summary of the response to one command.
     public struct Report {
         public var error: MySQLServerError?
         public var insertID: UInt64 = 0
         public var warnings = 0
         public var track = MySQLSessionTrack()
-        /// An EOF said that the session changed; the next OK tells what.
+        /// An EOF flagged a session state change; the next OK carries the details.
         public var owesTrack = false
         public var cursorOpen = false
     }
@@ -45,7 +45,7 @@ public final class MySQLBackendSession {
 
         var kind: Kind
         var swallowed = false
-        /// Rows of a query of the proxy's own are kept.
+        /// Keep the rows of this internal query.
         var captures = false
         var statement: MySQLSharedStatement?
         /// The client's number for a statement it prepares.
@@ -54,7 +54,7 @@ public final class MySQLBackendSession {
 
     private enum Phase {
         case first
-        /// Column definitions and the EOF behind them: how many packets are left.
+        /// The number of packets left of the column definitions and the EOF after them.
         case columns(Int)
         case rows
         /// Packets of a prepared statement's description.
@@ -70,10 +70,10 @@ public final class MySQLBackendSession {
         var types: ByteBuffer?
     }
 
-    /// Longest packet that is held until it is whole; rows are never held.
+    /// Longest packet that is buffered until complete; rows are streamed.
     public static let heldPacketLimit = 16 << 20
     public static let preparedLimit = 500
-    /// Most rows of a query of the proxy's own that are kept.
+    /// Maximum number of rows kept from an internal query.
     static let capturedRowsMost = 10_000
     public static let setup =
         "SET SESSION session_track_system_variables='*', session_track_schema=ON, session_track_state_change=ON"
@@ -83,29 +83,29 @@ public final class MySQLBackendSession {
     public internal(set) var status: MySQLStatus
     public internal(set) var settings = MySQLSettings.none
     var queue = CircularBuffer<Expectation>(initialCapacity: 4)
-    /// Of the client's command being answered.
+    /// The report for the client's current command.
     public internal(set) var report = Report()
     public private(set) var internalError: MySQLServerError?
     public private(set) var internalRows: [[String?]] = []
     public private(set) var internalColumns: [String] = []
     /// The GTID this reader was last seen to have.
     var followed = ""
-    /// Transactions may not write: functions of a read that takes a detour must not.
+    /// Makes transactions read-only, so that functions called by a split read cannot write.
     public var isReadOnly = false
     /// The client whose last insert id the server has.
     var insertOwner: ObjectIdentifier?
     /// A client has set a role, which outlives a reset.
     public internal(set) var hasRole = false
     var client: MySQLClientSession?
-    /// Number of the packet the client got last, for an error in the middle of an answer.
+    /// Sequence number of the last packet sent to the client, for an error in the middle of a response.
     private(set) var lastSequence: UInt8 = 0
-    /// The client has got the beginning of its answer.
+    /// The client has received the start of its response.
     private(set) var answerStarted = false
     private var phase = Phase.first
     private var prepared: [ObjectIdentifier: Prepared] = [:]
     private var useCounter: UInt64 = 0
     private var carry = RelayCarry()
-    /// The packet before was of the largest size: the next one goes on with its payload.
+    /// The previous packet had the maximum size, so the next one continues its payload.
     private var continues = false
     private var internalFinished = false
     private var capturedAnswer: ByteBuffer?
@@ -137,7 +137,7 @@ public final class MySQLBackendSession {
         queue.append(Expectation(kind: kind, swallowed: true, captures: captures))
     }
 
-    /// A statement of the proxy's own, whose rows end up in `internalRows`.
+    /// Begins an internal statement, whose rows are stored in `internalRows`.
     public func beginStatement(_ text: String) -> ByteBuffer {
         begin(.query, captures: true)
         return MySQLBackendSession.command(.query) { $0.writeString(text) }
@@ -182,15 +182,15 @@ public final class MySQLBackendSession {
         return bytes
     }
 
-    /// The statement every connection starts with, and starts again with after a reset. A reset may have left a
-    /// default database behind: the settings say none, and whoever gets the connection sets one.
+    /// The setup for a new connection, repeated after a reset. A default database may survive the reset: the settings
+    /// record none, so the next client sets its own.
     public func beginSetup() -> ByteBuffer {
         let text =
             tracks ? MySQLBackendSession.setup + ", NAMES utf8mb4 COLLATE utf8mb4_general_ci" : "SET NAMES utf8mb4"
         return begin([.multiStatements(true), .query(text)] + readOnlyGuard)
     }
 
-    /// What has to follow whatever sets variables here: a client's own may be READ WRITE, and so may the default.
+    /// Must follow any step that sets variables: the client's settings or the defaults may be READ WRITE.
     var readOnlyGuard: [MySQLSettings.Step] { isReadOnly ? [.query("SET SESSION TRANSACTION READ ONLY")] : [] }
 
     func beginPreparation(_ statement: MySQLSharedStatement) -> ByteBuffer {
@@ -230,7 +230,7 @@ public final class MySQLBackendSession {
 
     func clearTrack() { report.track = MySQLSessionTrack() }
 
-    /// Whether an error could be put in the place of what is still to come.
+    /// Whether an error packet can be sent in place of the rest of the response.
     var isAtPacketBoundary: Bool { carry.bodyRemaining == 0 && !continues }
 
     /// COM_STMT_CLOSE, which has no answer, if `statement` is prepared here.
@@ -266,7 +266,7 @@ public final class MySQLBackendSession {
             let limit = index + MySQLPacket.headerLength + header.length
             let front = queue.first
             if streams(header, input, at: index) {
-                // Rows, and what goes on with one: there may be millions, and nothing about them matters.
+                // Fast path for rows and their continuation packets: there may be millions, and they need no parsing.
                 if limit > end, index + 5 > end { break }
                 let swallowed = front?.swallowed ?? true
                 if front?.captures == true {
@@ -310,7 +310,7 @@ public final class MySQLBackendSession {
         return finished && isQuiet ? .ready : .moved
     }
 
-    /// Whether the packet is a row, or continues one: passed on without being whole.
+    /// Whether the packet is a row or continues one. Such packets are forwarded before they are complete.
     @inline(__always)
     private func streams(_ header: (length: Int, sequence: UInt8), _ input: ByteBuffer, at index: Int) -> Bool {
         if continues { return true }
@@ -319,7 +319,7 @@ public final class MySQLBackendSession {
         return first != 0xff && (first != 0xfe || header.length >= 9)
     }
 
-    /// A server says why it hangs up by an error nobody asked for.
+    /// A server gives its reason for closing the connection in an unsolicited error.
     private func unexpected(_ input: ByteBuffer, _ index: Int, _ limit: Int) throws(MySQLWireError) {
         guard let payload = input.getSlice(at: index + 4, length: limit - index - 4),
             payload.getInteger(at: payload.readerIndex, as: UInt8.self) == 0xff
@@ -327,7 +327,7 @@ public final class MySQLBackendSession {
         parting = try MySQLServerError(reading: payload)
     }
 
-    /// What the server said when it closed the connection of its own accord.
+    /// The error that the server sent before it closed the connection.
     public private(set) var parting: MySQLServerError?
 
     /// Accounts for one whole packet; says whether the client gets it, or `replacement` instead of it.
@@ -374,7 +374,7 @@ public final class MySQLBackendSession {
         case .text: finish(front)
         case .prepare: try prepareAnswer(front, payload, input, index, &replacement)
         case .fetch, .fieldList:
-            // A first row, or a definition, is like any other; the end may come at once.
+            // The first row or definition needs no special handling, but the EOF may come immediately.
             if first == 0xfe, payload.readableBytes < 9 {
                 try endOfRows(front, payload)
             } else {
@@ -403,7 +403,7 @@ public final class MySQLBackendSession {
         var ok = try MySQLOK(reading: payload, track: &track, end: &end)
         status = ok.status
         status.remove([.sessionStateChanged, .moreResults])
-        // What an earlier answer owed comes with the proxy's own ping.
+        // Session changes flagged by an earlier response arrive with the response to the proxy's ping.
         report.track.variables += track.variables
         if let schema = track.schema { report.track.schema = schema }
         if track.stateChanged { report.track.stateChanged = true }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Reads a statement text of MySQL or MariaDB for what it does to its session.
+/// Determines how a MySQL or MariaDB statement text affects its session.
 ///
-/// It reads words, not grammar: what it takes for an effect by mistake costs a question to the server, and what words
-/// do not tell (procedures, triggers) is found by the server's session tracking.
+/// It matches keywords and does not parse. A false positive costs one query to the server. Effects that the text does
+/// not show (procedures, triggers) are found by the server's session tracking.
 public struct MySQLClassifier: Sendable {
     public init() {}
 
@@ -77,8 +77,8 @@ public struct MySQLClassifier: Sendable {
 
     private static let semicolon = MySQLScanner.Token.symbol(UInt8(ascii: ";"))
 
-    /// Reads the rest of a statement for words that matter wherever they stand. `returns`: what it returns goes to the
-    /// user variables in it.
+    /// Scans the rest of a statement for keywords that matter in any position. `returns`: the statement stores its
+    /// output in the user variables that it names.
     private func body(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects, returns: Bool = false) {
         var previousInto = false
         var sawVariable = false
@@ -124,7 +124,7 @@ public struct MySQLClassifier: Sendable {
         }
     }
 
-    /// With an argument LAST_INSERT_ID returns that, and will again.
+    /// LAST_INSERT_ID(expr) returns its argument and stores it for later calls.
     private func insertIDFunction(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
         effects.flags.insert(.readsInsertID)
         var probe = scanner
@@ -184,11 +184,11 @@ public struct MySQLClassifier: Sendable {
             if token == .word, scanner.isWord("table") || scanner.isWord("view") || scanner.isWord("index") { break }
         }
         guard routine else { return body(&scanner, &effects) }
-        // A routine's body is not executed now, and the semicolons in it divide nothing.
+        // A routine's body is not executed now, and its semicolons do not separate statements.
         while scanner.next() != .end {}
     }
 
-    /// A table's name behind IF [NOT] EXISTS, without its database.
+    /// The table name after IF [NOT] EXISTS, without its database.
     private func objectName(_ scanner: inout MySQLScanner) -> String? {
         var token = scanner.next()
         while token == .word, scanner.isWord("if") || scanner.isWord("not") || scanner.isWord("exists") {
@@ -292,7 +292,7 @@ public struct MySQLClassifier: Sendable {
         let after = probe.next()
         if token == .string, after == .end || after == MySQLClassifier.semicolon {
             effects.changes.append(.prepare(name, scanner.string(start..<end)))
-            // What the text inside does happens at EXECUTE.
+            // The prepared text takes effect only at EXECUTE.
             body(&scanner, &effects)
         } else {
             effects.pins.insert(.processState)
@@ -307,7 +307,7 @@ public struct MySQLClassifier: Sendable {
         if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
     }
 
-    /// `@@session.sql_mode`, `session.sql_mode` and the like without what stands before the name.
+    /// Strips the prefix from `@@session.sql_mode`, `session.sql_mode` and the like.
     private static func bareName(_ text: String) -> String {
         let lower = text.lowercased().drop { $0 == "@" }
         return String(lower.split(separator: ".").last ?? lower).filter { $0 != "`" }
@@ -322,7 +322,7 @@ extension MySQLClassifier {
         var isGlobal = false
         var name = ""
         var isUserVariable = false
-        /// The value when it is one token, or a signed number: repeatable.
+        /// The value, if it is one token or a signed number and can therefore be replayed.
         var constant: String?
         var tokens = 0
     }
@@ -345,7 +345,7 @@ extension MySQLClassifier {
                     return body(&scanner, &effects)
                 }
                 if scanner.isWord("role") {
-                    // What it was before cannot be set again where a role was the account's default.
+                    // The previous state cannot be restored if the account has a default role.
                     effects.pins.insert(.unknownSetting)
                     effects.flags.insert(.setsRole)
                     return body(&scanner, &effects)
@@ -367,7 +367,7 @@ extension MySQLClassifier {
                     }
                 }
                 if scanner.isWord("transaction") {
-                    // With a scope it is a variable the server reports; readers of the next word would mistake it.
+                    // With a scope, this sets a variable that the server reports. The code below would misparse it.
                     if !assignment.isGlobal { effects.flags.insert(.setsSystemVariable) }
                     return body(&scanner, &effects)
                 }

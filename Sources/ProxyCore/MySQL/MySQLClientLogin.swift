@@ -7,11 +7,11 @@ public import PostgresWire
 /// How a MySQL client proves who it is.
 public enum MySQLAuthenticationMethod: Sendable {
     case trust
-    /// The password is known: either challenge plugin will do, or only `plugin`.
+    /// The password is known. Either challenge plugin is accepted, or only `plugin` if it is given.
     case password(Secret, plugin: String?)
     /// SHA1(SHA1(password)) is known: `mysql_native_password` only.
     case nativeDigest([UInt8])
-    /// The password itself comes, over TLS or under the proxy's RSA key, and `check` says whether it is good.
+    /// The client sends the password itself, over TLS or encrypted with the proxy's RSA key, and `check` validates it.
     case check(@Sendable (Secret) async -> Bool)
     /// The user logs in with tokens, which are for TLS connections only.
     case needsTLS
@@ -35,12 +35,11 @@ public struct MySQLClientLogin {
     public enum Action {
         case more
         case reply(ByteBuffer)
-        /// Put TLS under the connection, then call `encrypted`. Clients do not wait: what is left in the buffer is
-        /// TLS already.
+        /// Start TLS, then call `encrypted`. Clients do not wait, so any bytes left in the buffer are already TLS.
         case startTLS
-        /// `response` names user and database; call `begin` with the method that is due.
+        /// `response` names the user and database; call `begin` with that user's method.
         case authenticate
-        /// Find out whether the password is good, then call `checked`.
+        /// Validate the password, then call `checked`.
         case check(Secret, @Sendable (Secret) async -> Bool)
         /// Send the bytes, which may be none; `ok` ends the exchange.
         case accepted(ByteBuffer)
@@ -57,7 +56,7 @@ public struct MySQLClientLogin {
         case finished
     }
 
-    /// Longest packet a client may send before it is known: an IAM token may be several kilobytes.
+    /// Longest packet accepted before authentication: an IAM token may be several kilobytes.
     public static let packetLimit = 64 << 10
 
     public private(set) var response: MySQLHandshakeResponse?
@@ -97,7 +96,7 @@ public struct MySQLClientLogin {
         return packet { handshake.write(to: &$0) }
     }
 
-    /// As if `response` had come: a client that is known asks to be somebody else. `sequence` is that of its packet.
+    /// Begins a change of user as if `response` had been received. `sequence` is the number of the client's packet.
     public mutating func change(to response: MySQLHandshakeResponse, sequence: UInt8, encrypted: Bool) -> Action {
         self.response = response
         self.sequence = sequence &+ 1
@@ -108,7 +107,7 @@ public struct MySQLClientLogin {
 
     public mutating func encrypted() { isEncrypted = true }
 
-    /// The packet that tells the client it is in.
+    /// The packet that confirms the login.
     public mutating func ok(status: MySQLStatus) -> ByteBuffer { packet { MySQLOK(status: status).write(to: &$0) } }
 
     public mutating func refusal(_ error: MySQLServerError) -> ByteBuffer { packet { error.write(to: &$0) } }

@@ -5,17 +5,17 @@ import NIOCore
 
 /// Reads outside transactions may run on a reader that has applied what this session wrote.
 ///
-/// MariaDB tells the GTID of each write along with its answer; a reader is asked to wait for it.
+/// MariaDB reports the GTID of each write in its response; a reader is asked to wait for that GTID.
 extension MySQLClientSession {
     public var isOnDetour: Bool { detour != nil }
 
-    /// The reader is given so long, in seconds, before the writer is asked.
+    /// How long a reader has to catch up, in seconds, before the read falls back to the writer.
     private static let patience = 0.03
 
-    /// Whether each statement commits by itself, as far as settings tell.
+    /// Whether autocommit is on, according to the settings.
     private var commitsByItself: Bool { localStatus.contains(.autocommit) }
 
-    /// Looks whether the command at the front, which has `effects`, may run on a reader, and prepares for it.
+    /// Begins a detour if the command at the front, which has `effects`, may run on a reader.
     func beginDetour(_ text: ByteBuffer, _ effects: MySQLEffects, packet length: Int) -> Bool {
         guard splitsReads, hasReaders, isMarked, !detourRefused, effects.isPlain, commitsByItself,
             let input = pending, let begun = Detour(input, length: length),
@@ -28,12 +28,12 @@ extension MySQLClientSession {
 
     var positionQuestion: String { "SELECT MASTER_GTID_WAIT('\(position)', \(MySQLClientSession.patience))" }
 
-    /// Takes what the reader sent into custody; what `out` holds afterwards is for the client.
+    /// Buffers the reader's response. Anything left in `out` afterwards goes to the client.
     public func withhold(_ out: inout RelayOutput, _ outcome: MySQLBackendSession.Outcome) {
         detour?.withhold(&out, isWhole: outcome != .moved)
     }
 
-    /// The read is over: what waited behind it is next.
+    /// Ends the detour and resumes with the bytes queued after the read.
     func endDetour(_ out: inout RelayOutput) {
         guard let ended = detour else { return }
         detour = nil
@@ -41,7 +41,7 @@ extension MySQLClientSession {
         if let rest = ended.rest { append(rest) }
     }
 
-    /// The reader is no good for this one: as if it had never been asked.
+    /// The reader cannot serve this read: makes the request pending again, as if it had never been sent.
     public func abandonDetour() {
         guard let ended = detour else { return }
         detour = nil
@@ -52,7 +52,7 @@ extension MySQLClientSession {
         if let rest = ended.rest { append(rest) }
     }
 
-    /// The reader's connection goes back, and with it whatever a function may have left in it.
+    /// Releases the reader's connection, with a reset if a function may have left state in it.
     func leaveReader() -> Step {
         let isDirty = needsAudit || isPinned || suspicious
         forgetHolds()
@@ -64,7 +64,7 @@ extension MySQLClientSession {
         return .reset
     }
 
-    /// The reader may go; the writer is to be asked.
+    /// Releases the reader and retries the read on the writer.
     func reroute() -> Step {
         abandonBackend()
         abandonDetour()

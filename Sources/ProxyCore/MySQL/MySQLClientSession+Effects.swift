@@ -7,9 +7,9 @@ import NIOCore
 extension MySQLClientSession {
     func apply(_ effects: MySQLEffects, _ report: MySQLBackendSession.Report, on backend: MySQLBackendSession) {
         let succeeded = report.error == nil
-        // A failed text may have got far enough: pins hold until the server or a drop says otherwise.
+        // A failed text may have run in part, so its pins hold until an audit or a DROP clears them.
         pin(effects.pins.subtracting(succeeded ? [] : .largeStatement))
-        // Never excused: what the next client sets would not be reported.
+        // Never subject to `excusedPins`: the next client's changes would not be reported.
         if effects.flags.contains(.changesTracking) { pin(.processState) }
         if effects.flags.contains(.setsSystemVariable), !backend.tracks { pin(.unknownSetting) }
         if effects.flags.contains(.truncated), report.track.stateChanged { pin(.largeStatement) }
@@ -19,7 +19,7 @@ extension MySQLClientSession {
         if effects.flags.contains(.setsTransaction), succeeded { pin(.nextTransaction) }
         if effects.flags.contains(.setsRole) {
             backend.hasRole = true
-            // Never excused either: the next client would have its rights.
+            // Always pins, regardless of `excusedPins`: the next client would inherit the role's privileges.
             if !pins.contains(.unknownSetting) { pin(.processState) }
         }
         if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables, .releasesLock]) { needsAudit = true }
@@ -43,7 +43,7 @@ extension MySQLClientSession {
             }
         }
         noteNamelessPins(effects)
-        // Elsewhere they would be prepared in the new database.
+        // On another backend, the prepared statements would be replayed in the new database.
         if !before.content.prepared.isEmpty, settings.content.database != before.content.database { pin(.processState) }
         let explained =
             !effects.changes.isEmpty || !effects.pins.isEmpty || settings != before
@@ -52,15 +52,15 @@ extension MySQLClientSession {
         let shown =
             !effects.changes.isEmpty || effects.flags.contains(.setsSystemVariable) || report.track.schema != nil
         if report.track.stateChanged, !shown {
-            // A procedure did something: variables can be asked for, temporary tables cannot.
+            // A procedure changed the session. Variables can be queried, but temporary tables cannot.
             needsAudit = true
             suspicious = !explained && !effects.flags.contains(.assignsVariables)
         }
-        // An error tells nothing of what came before it.
+        // An error does not report the state changes that preceded it.
         if effects.flags.contains(.calls), !succeeded || report.track.stateChanged {
             (needsAudit, hasCalled) = (true, true)
         }
-        // The server knows whether the lock was given.
+        // Only the server knows whether the lock was granted.
         if effects.pins.contains(.advisoryLock) { needsAudit = true }
     }
 
@@ -80,7 +80,7 @@ extension MySQLClientSession {
 
     private func note(_ change: MySQLEffects.Change) {
         switch change {
-        // They pin again, for what stands before them in the text may have ended the pin.
+        // Locks and temporary tables pin again, because an earlier statement in the text may have cleared the pin.
         case .lock(let name):
             lockNames.insert(name)
             pin(.advisoryLock)
@@ -164,7 +164,7 @@ extension MySQLClientSession {
                 WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0
                 """
         }
-        // Else the client's sql_select_limit holds.
+        // Otherwise the client's sql_select_limit would apply.
         return text + " LIMIT \(MySQLBackendSession.capturedRowsMost)"
     }
 
@@ -224,7 +224,7 @@ extension MySQLText {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// An expression that has the variable's value and type again; nil when there is none that is sure to.
+    /// An expression that reproduces the variable's value and type; nil if that cannot be guaranteed.
     static func literal(hex: String, type: String, characterSet: String) -> String? {
         guard let text = unhex(hex) else { return nil }
         let isNumber = !text.isEmpty && text.utf8.allSatisfy { "+-.0123456789eE".utf8.contains($0) }
@@ -232,8 +232,8 @@ extension MySQLText {
         case "INT", "INT UNSIGNED", "DECIMAL": return isNumber ? text : nil
         case "DOUBLE": return isNumber ? (text.lowercased().contains("e") ? text : text + "e0") : nil
         default:
-            // The table shows text as three-byte UTF-8, a question mark for what that cannot hold, and no more than
-            // 2048 characters.
+            // The table shows text as three-byte UTF-8, replaces other characters with a question mark, and truncates
+            // at 2048 characters.
             let name = characterSet.lowercased()
             guard name != "binary", !name.isEmpty, !text.contains("?"), text.unicodeScalars.count < 2048 else {
                 return nil

@@ -3,16 +3,16 @@
 public import MySQLWire
 import NIOCore
 
-/// The client's commands, one after the other: answered here, or on their way to the backend.
+/// Processes the client's commands in order: each is answered locally or forwarded to the backend.
 extension MySQLClientSession {
     /// The command at the front of `pending`.
     private struct Front {
         var command: UInt8
-        /// Where its payload begins, and how long the first packet of it is.
+        /// The start of the payload, and the payload length of the first packet.
         var start: Int
         var length: Int
         var sequence: UInt8
-        /// Bytes of that packet's payload that are there.
+        /// Bytes of that packet's payload received so far.
         var available: Int
         var isWhole: Bool { available == length && length < MySQLPacket.largestPayload }
     }
@@ -40,7 +40,7 @@ extension MySQLClientSession {
         }
     }
 
-    /// The rest of a command that is being passed on, or dropped; false when more has to come.
+    /// Forwards or drops the rest of a command; false if more bytes are needed.
     private func passBody(_ out: inout RelayOutput) -> Bool {
         while bodyRemaining > 0 || bodyContinues {
             guard var input = pending else { return false }
@@ -75,7 +75,7 @@ extension MySQLClientSession {
         return true
     }
 
-    /// One packet of a file that nobody takes any more; false when it has not come yet.
+    /// Drops one packet of a file whose backend was lost; false if the packet has not arrived yet.
     private func dropFile(_ error: MySQLServerError, _ out: inout RelayOutput) -> Bool {
         guard var input = pending, let header = MySQLPacket.header(input, at: input.readerIndex) else { return false }
         input.moveReaderIndex(forwardBy: MySQLPacket.headerLength)
@@ -158,7 +158,7 @@ extension MySQLClientSession {
         return nil
     }
 
-    // MARK: Answers of the proxy's own
+    // MARK: Local responses
 
     private func drop(_ front: Front) {
         frontEffects = nil
@@ -218,7 +218,7 @@ extension MySQLClientSession {
         }
     }
 
-    /// The number is not one of the proxy's: the server may know it.
+    /// Forwards the KILL, because its ID is not one of the proxy's and the server may know it.
     public func passKill() { killPassed = true }
 
     // MARK: Statements
@@ -234,7 +234,7 @@ extension MySQLClientSession {
         send(front, &out)
     }
 
-    /// Moves what is there of the front packet to `out`; the rest follows by `passBody`.
+    /// Moves the received part of the front packet to `out`; `passBody` forwards the rest.
     private func send(_ front: Front, _ out: inout RelayOutput) {
         guard var input = pending else { return }
         let begin = input.readerIndex
@@ -265,7 +265,7 @@ extension MySQLClientSession {
             let mayPin = !effects.isPlain || front.command != MySQLCommand.query.rawValue
             return (effects, mayPin ? Fingerprint.ofMySQL(text) : "")
         }
-        // What pins without words that show it is a procedure.
+        // If a statement pins although its text shows no reason, a procedure is the cause.
         frontFingerprint = fingerprint.isEmpty ? "CALL or other statement with effects of its own" : fingerprint
         frontEffects = effects
         return effects
@@ -293,7 +293,7 @@ extension MySQLClientSession {
         return nil
     }
 
-    /// What needs no server: there is no transaction to end, and the setting is made when there is a backend.
+    /// Handles statements that need no server: there is no transaction to end, and settings are applied on linking.
     private func takeShortcut(_ shortcut: MySQLEffects.Shortcut, _ effects: MySQLEffects) -> Bool {
         switch shortcut {
         case .commit, .rollback: return true
@@ -313,7 +313,7 @@ extension MySQLClientSession {
         }
     }
 
-    /// What has to be done on the backend before a statement; true when something was sent and its answer is awaited.
+    /// Sets the backend's last insert id if the statement needs it. True if a command was sent and must be awaited.
     private func prepareSession(
         _ effects: MySQLEffects, _ backend: MySQLBackendSession, _ out: inout RelayOutput
     ) -> Bool {
@@ -363,7 +363,7 @@ extension MySQLClientSession {
         let effects = classify(front)
         var shared = registry.add(text, under: settings, effects: effects)
         if isInUse(shared) { shared = shared.copy() }
-        // The server gives it another number, and keeps what is not closed.
+        // The server assigns a new number, and would keep the old statement unless it is closed.
         toBackend.append(backend.close(shared))
         toBackend.append(backend.closeOldest())
         forward(front, .prepare, MySQLEffects(), &toBackend, statement: shared, number: number)
@@ -371,13 +371,13 @@ extension MySQLClientSession {
         return nil
     }
 
-    /// Whether a statement of this client, other than `own`, has a cursor or long data in it.
+    /// Whether a statement of this client, other than `own`, has a cursor or long data on `shared`.
     private func isInUse(_ shared: MySQLSharedStatement, besides own: UInt32? = nil) -> Bool {
         if openCursors.isEmpty, longData.isEmpty { return false }
         return openCursors.union(longData).contains { $0 != own && statements[$0]?.shared === shared }
     }
 
-    /// The client has a statement more, with the number that it was told.
+    /// Registers a statement under the number that the client was given.
     func add(_ shared: MySQLSharedStatement) {
         statements[nextStatement] = MySQLClientStatement(id: nextStatement, shared: shared)
         preparedBytes += shared.text.readableBytes
@@ -398,7 +398,7 @@ extension MySQLClientSession {
         front.available >= 5 ? pending?.getInteger(at: front.start + 1, endianness: .little, as: UInt32.self) : nil
     }
 
-    /// The backend's number for a statement; nil while it is being prepared there, which has been begun.
+    /// The backend's number for a statement. If the backend lacks it, starts preparing it and returns nil.
     private func serverNumber(
         _ statement: MySQLClientStatement, _ backend: MySQLBackendSession, _ out: inout RelayOutput
     ) -> UInt32? {
@@ -458,7 +458,7 @@ extension MySQLClientSession {
         return nil
     }
 
-    /// Parameter types are sent once and remembered by the server, which may be another one now: put them back.
+    /// Reinserts the parameter types if needed: the client sends them once, but the backend may have changed since.
     private func bindTypes(
         _ statement: MySQLClientStatement, _ backend: MySQLBackendSession, _ front: inout Front
     ) throws(MySQLWireError) {
@@ -472,7 +472,7 @@ extension MySQLClientSession {
             guard flag + 1 + 2 * count <= front.start + front.available,
                 let types = input.getSlice(at: flag + 1, length: 2 * count)
             else { throw .malformed }
-            // A copy of its own: the slice would keep the whole read alive.
+            // Copy, because a slice would keep the whole read buffer alive.
             let kept = ByteBuffer(bytes: types.readableBytesView)
             statement.types = kept
             backend.setTypes(kept, of: statement.shared)
@@ -511,7 +511,7 @@ extension MySQLClientSession {
     private func sendLongData(_ front: Front, _ toBackend: inout RelayOutput) throws(MySQLWireError) -> Need? {
         guard let id = statementNumber(front) else { throw .malformed }
         guard let statement = statements[id], statement.dataError == nil else {
-            // It has no answer, not even an error.
+            // COM_STMT_SEND_LONG_DATA has no response, not even an error.
             drop(front)
             return nil
         }
@@ -529,7 +529,7 @@ extension MySQLClientSession {
         let hadData = longData.remove(id) != nil
         if let statement = statements.removeValue(forKey: id) {
             preparedBytes -= statement.shared.text.readableBytes
-            // The statement stays prepared for others, without what this client left in it.
+            // Statements normally stay prepared for other clients, but not with this client's cursor or long data.
             if hadCursor || hadData, let backend { toBackend.append(backend.close(statement.shared)) }
         }
         drop(front)

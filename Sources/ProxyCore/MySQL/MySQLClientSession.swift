@@ -7,7 +7,7 @@ public import NIOCore
 ///
 /// The driver appends what the client sends (`append`), asks what is needed (`advanceFront`), and, once a backend is
 /// lent, calls `link` and performs the returned `Step`s. All protocol decisions are here and in `MySQLBackendSession`;
-/// there is no I/O. A value of one event loop; not thread-safe.
+/// there is no I/O. Belongs to one event loop; not thread-safe.
 ///
 /// A command is sent when the one before it is answered. Between two commands the backend goes back to the pool
 /// (`afterCommand`) unless the server's status flags show a transaction, or something holds it (`isHeld`, `pins`). How
@@ -17,16 +17,16 @@ public final class MySQLClientSession {
     public enum Need: Equatable {
         /// More bytes from the client, or an answer to what has been sent.
         case bytes
-        /// A backend connection; with `last`, the one it had before, if that can be.
+        /// A backend connection; with `last`, preferably the one that the client used last.
         case backend(last: Bool)
-        /// One to a reader will do: `isOnDetour` now.
+        /// A connection to a reader; `isOnDetour` is now true.
         case reader
         case termination
         /// KILL: answer with `answerKill`, or let it go to the server with `passKill`.
         case kill(queryOnly: Bool, id: UInt64)
         /// COM_CHANGE_USER with this payload; the backend, if there is one, has to be reset.
         case changeUser(ByteBuffer)
-        /// The backend is unlinked and has to be reset before anyone gets it.
+        /// The backend is unlinked and must be reset before it is reused.
         case releaseForReset
     }
 
@@ -37,11 +37,11 @@ public final class MySQLClientSession {
         case sendInternal(ByteBuffer)
         /// Give the backend back to the pool; it is already unlinked.
         case release
-        /// As `release`, and what the reader was asked has to be asked of the writer: it is pending again.
+        /// Like `release`, but the read is pending again and must be retried on the writer.
         case reroute
-        /// The backend is unlinked and has to be reset before anyone gets it.
+        /// The backend is unlinked and must be reset before it is reused.
         case reset
-        /// Keep the backend for a moment: the next command may ask what this one left.
+        /// Keep the backend briefly: the next command may read this one's diagnostics.
         case linger
         /// The backend cannot be brought into the client's state.
         indirect case discard(MySQLServerError)
@@ -52,37 +52,37 @@ public final class MySQLClientSession {
         /// The backend gets this client's settings; its commands wait.
         case synchronising
         case active
-        /// A command of the proxy's own runs before the client's: a preparation, the last insert id.
+        /// An internal command runs before the client's, to prepare a statement or set the last insert id.
         case preparing
-        /// The server is asked for its status flags and what it has not told yet.
+        /// The server is asked for its status flags and any unreported session changes.
         case settling
         case auditing
         /// The server is asked for the last insert id.
         case askingInsertID
-        /// A reader is given a moment to have what this session wrote.
+        /// Waiting briefly for a reader to apply this session's writes.
         case following
     }
 
     /// Longest statement text that is read as a whole before it is passed on, and longest other command.
     public static let heldTextLimit = 256 << 10
-    /// Most prepared statements of one client, as of a server unless it is told otherwise, and bytes of their texts.
+    /// Per-client limits on the number of prepared statements (a server's default) and the bytes of their texts.
     public static let preparedMost = 16_382
     static let preparedBytesMost = 32 << 20
-    /// With more bytes than this the first command can go on, so that the client may be kept from sending others.
+    /// With more pending bytes than this, the first command can always proceed, so the client's reads may be paused.
     public static let readAhead = heldTextLimit + MySQLPacket.headerLength
 
-    /// The client's command that the backend has, and what there is to note once it is answered.
+    /// The client's command in flight, and the state to record once it is answered.
     struct Command {
         var effects = MySQLEffects()
-        /// Of COM_INIT_DB, for servers that do not track.
+        /// The argument of COM_INIT_DB, for servers without session tracking.
         var database: String?
-        /// The one that is executed, fetched from or reset.
+        /// The statement being executed, fetched from or reset.
         var statement: MySQLClientStatement?
-        /// Of COM_STMT_PREPARE.
+        /// The statement being prepared by COM_STMT_PREPARE.
         var preparation: MySQLSharedStatement?
     }
 
-    // MARK: The session, whichever backend it has
+    // MARK: Backend-independent session state
 
     public internal(set) var settings: MySQLSettings
     /// What COM_RESET_CONNECTION returns to.
@@ -95,60 +95,60 @@ public final class MySQLClientSession {
     /// Bytes of the texts in `statements`.
     var preparedBytes = 0
     public internal(set) var lastInsertID: UInt64 = 0
-    /// The backend that has it.
+    /// The backend that has `lastInsertID`.
     var insertHome: ObjectIdentifier?
     /// Set by a statement that may have made cached knowledge about databases wrong.
     public var droppedDatabase = false
 
-    // MARK: What keeps the backend when there is no transaction
+    // MARK: State that holds the backend outside a transaction
 
     public internal(set) var pins: PinReasons = []
     /// The statement that pinned first, without its constants.
     public internal(set) var pinnedBy = ""
-    /// Reasons that somebody wants no backend to be kept for, though another client may then see what this one left.
+    /// Reasons that are configured not to pin, even though another client may then see this one's state.
     public var excusedPins: PinReasons = []
-    /// State the server has and no replay brings back, which passes by itself.
+    /// Transient server state that cannot be replayed.
     var oneShot = false
     var openCursors: Set<UInt32> = []
     var longData: Set<UInt32> = []
     var lockNames: Set<String> = []
     var temporaryTables: Set<String> = []
-    /// There may be others, whose names no text has shown.
+    /// There may be more locks or temporary tables, whose names did not appear in any statement text.
     var unknownLock = false
     var unknownTemporary = false
     /// The server is to be asked for variables and locks.
     var needsAudit = false
-    /// Something has changed the session that no text shows: it pins unless the audit finds a variable.
+    /// The session changed in a way that no statement text explains. This pins unless the audit finds a variable.
     var suspicious = false
     /// A procedure may have made a temporary table: the audit asks whether any was made on this connection.
     var hasCalled = false
-    /// The linked backend may have another last insert id than `lastInsertID`.
+    /// The linked backend's last insert id may differ from `lastInsertID`.
     var needsInsertID = false
 
-    // MARK: Commands on their way
+    // MARK: Commands in flight
 
     var phase = Phase.unlinked
     public internal(set) var backend: MySQLBackendSession?
     public internal(set) var pending: ByteBuffer?
     var current = Command()
-    /// What the text at the front of `pending` does, read once.
+    /// The cached classification of the text at the front of `pending`.
     var frontEffects: MySQLEffects?
     var frontFingerprint = ""
     /// The KILL at the front is for the server.
     var killPassed = false
-    /// Where the backend goes to prepare the statement at the front: its database, which is not the client's.
+    /// The database that the backend switched to in order to prepare the front statement, if not the client's.
     var visited: String?
-    /// The number behind that of the client's last packet, which an answer begins with.
+    /// The first sequence number of a response: one more than that of the client's last packet.
     var answerSequence: UInt8 = 1
-    /// Bytes of the packet being passed on that have not come yet.
+    /// Bytes still to arrive of the packet being forwarded.
     var bodyRemaining = 0
-    /// The next packet goes on with its payload.
+    /// The next packet continues this one's payload.
     var bodyContinues = false
-    /// Nobody takes it.
+    /// The rest of the command is discarded.
     var bodyDropped = false
     /// The client has sent the end of the file that the server asked for.
     var fileEnded = false
-    /// What has become of the backend that the client is sending a file to: the answer to the file's end.
+    /// Set if the backend was lost while the client was sending a file; returned once the file ends.
     var fileError: MySQLServerError?
 
     // MARK: Reads on readers
@@ -158,11 +158,11 @@ public final class MySQLClientSession {
     /// There are readers now.
     public var hasReaders = true
     var detour: Detour?
-    /// A reader could not serve the command at the front: it is the writer's.
+    /// A reader could not serve the command at the front, so it goes to the writer.
     var detourRefused = false
     /// The GTID of this session's last write; empty when there was none.
     public internal(set) var position = ""
-    /// Whether `position` is behind all that this session may have written.
+    /// Whether `position` covers everything that this session may have written.
     var isMarked = true
 
     public init(
@@ -178,7 +178,7 @@ public final class MySQLClientSession {
     public var isLinked: Bool { backend != nil }
     public var isInTransaction: Bool { backend?.isInTransaction ?? false }
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
-    /// Held without a transaction and without a pin.
+    /// Whether the backend is held for a reason other than a transaction or a pin.
     var isHeld: Bool { hasPassingState || bodyRemaining > 0 || bodyContinues }
     private var hasPassingState: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty }
 
@@ -245,7 +245,7 @@ public final class MySQLClientSession {
         forgetHolds()
     }
 
-    /// The backend has nothing of this session's any more, or is gone with it.
+    /// Forgets the session's server-side state, when the backend is reset or lost.
     func forgetHolds() {
         pins = []
         pinnedBy = ""
@@ -262,7 +262,7 @@ public final class MySQLClientSession {
         needsInsertID = false
     }
 
-    /// Unlinks a backend that is gone, has the settings that it had before, or is to be reset.
+    /// Unlinks without recording settings on the backend, which is lost, unchanged or about to be reset.
     public func abandonBackend() {
         backend?.client = nil
         backend = nil
@@ -272,7 +272,7 @@ public final class MySQLClientSession {
     // MARK: Loss
 
     public enum Loss: Equatable {
-        /// It had nothing under way: its next command simply gets another backend.
+        /// Nothing was in flight: the client's next command gets another backend.
         case unnoticed
         /// One command was under way, outside a transaction; the error has been written.
         case answered
@@ -296,7 +296,7 @@ public final class MySQLClientSession {
         let cut = owed && !backend.isAtPacketBoundary
         if owed || backend.isInTransaction { isMarked = false }
         if backend.takesFile, !fileEnded {
-            // The client sends all of it before it reads an answer.
+            // The client sends the whole file before it reads a response.
             fileError = error
         } else if owed, !cut {
             if backend.answerStarted, !backend.takesFile { answerSequence = backend.lastSequence &+ 1 }
@@ -330,7 +330,7 @@ public final class MySQLClientSession {
         case (.preparing, .internalDone):
             phase = .active
             guard let error = backend.internalError else { return .pump }
-            // It may have stayed in the statement's database: whoever has it next says which one it is to be in.
+            // The backend may still be in the statement's database, so make the next link select one.
             if visited != nil { backend.settings = settings.changed { $0.database = nil } }
             if detour != nil { return reroute() }
             refuse(error, toClient: &out)
@@ -385,7 +385,7 @@ public final class MySQLClientSession {
         }
         current = Command()
         if report.error != nil || report.owesTrack {
-            // An error says nothing about the transaction, and a result set nothing about what changed.
+            // An error carries no transaction status, and a result set no details of session changes.
             phase = .settling
             return .sendInternal(backend.beginPing())
         }
@@ -423,13 +423,13 @@ public final class MySQLClientSession {
         return .release
     }
 
-    /// The backend is there, and nothing under way or left in it needs it.
+    /// A backend is linked, but no command in flight or session state needs it.
     public var isIdlyLinked: Bool {
         guard let backend, case .active = phase else { return false }
         return backend.isQuiet && !backend.isInTransaction && !isHeld && !isPinned
     }
 
-    /// Nothing of a half-sent command is on the backend's wire.
+    /// No command has been partially sent to the backend.
     public var canBeReset: Bool { bodyRemaining == 0 && !bodyContinues && !(backend?.takesFile ?? false) }
 
     public func takePending() -> ByteBuffer? {
@@ -437,16 +437,16 @@ public final class MySQLClientSession {
         return pending
     }
 
-    /// The default database is gone, or closed to this user.
+    /// Called when the default database has been dropped or is inaccessible to this user.
     public func forgetDatabase() { settings = settings.changed { $0.database = nil } }
 
-    /// Gives up what SQL's PREPARE has made. Returns whether there was any.
+    /// Forgets the statements created by SQL PREPARE. Returns whether there were any.
     public func forgetPrepared() -> Bool {
         defer { settings = settings.changed { $0.prepared = [:] } }
         return !settings.content.prepared.isEmpty
     }
 
-    /// Nothing more has come while the backend was kept: true when it is unlinked now and may go back.
+    /// Ends the linger period. Returns true if the backend is now unlinked and may be released.
     public func endLinger() -> Bool {
         guard isIdlyLinked else { return false }
         unlink()

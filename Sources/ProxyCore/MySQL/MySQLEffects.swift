@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a MySQL statement text does to the session that executes it, as far as its words tell.
+/// How a MySQL statement affects its session, as far as its text shows.
 public struct MySQLEffects: Sendable, Equatable {
     /// A change that takes effect if the text succeeds.
     public enum Change: Sendable, Equatable {
-        /// `SET NAMES` or `SET CHARACTER SET`, in words that can be repeated.
+        /// `SET NAMES` or `SET CHARACTER SET`, as text that can be replayed.
         case names(String)
         /// A user variable and the constant it gets.
         case userVariable(String, String)
@@ -24,30 +24,30 @@ public struct MySQLEffects: Sendable, Equatable {
         public let rawValue: UInt32
         public init(rawValue: UInt32) { self.rawValue = rawValue }
 
-        /// User variables may have got values that the text does not show.
+        /// User variables may have been assigned values that the text does not show.
         public static let assignsVariables = Flags(rawValue: 1)
         /// A lock may have been released.
         public static let releasesLock = Flags(rawValue: 2)
         public static let readsInsertID = Flags(rawValue: 4)
-        /// It reads what the statement before it left: warnings, row counts.
+        /// Reads the previous statement's diagnostics: warnings, row counts.
         public static let readsDiagnostics = Flags(rawValue: 8)
-        /// The statement after it may read what it leaves.
+        /// The next statement may read this one's diagnostics.
         public static let leavesDiagnostics = Flags(rawValue: 16)
-        /// Holds for the next statement only.
+        /// Sets state that applies to the next statement only.
         public static let oneShot = Flags(rawValue: 32)
         public static let definition = Flags(rawValue: 64)
         public static let unlocksTables = Flags(rawValue: 128)
         public static let setsSystemVariable = Flags(rawValue: 256)
-        /// More text than was read.
+        /// Only the start of the text was scanned.
         public static let truncated = Flags(rawValue: 512)
         public static let endsXA = Flags(rawValue: 1024)
         public static let changesTracking = Flags(rawValue: 2048)
         public static let dropsDatabase = Flags(rawValue: 4096)
-        /// The last insert id may become one that the answer does not tell.
+        /// The last insert id may change to a value that the response does not report.
         public static let changesInsertID = Flags(rawValue: 8192)
-        /// User variables may have got values, of which the server says nothing.
+        /// User variables may have been assigned without the server reporting it.
         public static let returnsVariables = Flags(rawValue: 16384)
-        /// Holds until a transaction ends.
+        /// Sets state that applies until a transaction ends.
         public static let setsTransaction = Flags(rawValue: 32768)
         public static let setsRole = Flags(rawValue: 65536)
         public static let calls = Flags(rawValue: 131_072)
@@ -57,7 +57,7 @@ public struct MySQLEffects: Sendable, Equatable {
     public enum Shortcut: Sendable, Equatable {
         case commit, rollback
         case autocommit(Bool)
-        /// SET NAMES alone, whose words are the text's only change.
+        /// A lone SET NAMES, which is the only entry in `changes`.
         case names
         case kill(queryOnly: Bool, id: UInt64)
     }
@@ -69,12 +69,12 @@ public struct MySQLEffects: Sendable, Equatable {
 
     public init() {}
 
-    /// It outranks an UNLOCK TABLES before it in the text.
+    /// Overrides an earlier UNLOCK TABLES in the same text.
     mutating func lockTables() {
         pins.insert(.tableLock)
         flags.remove(.unlocksTables)
     }
 
-    /// Nothing to remember or to find out when it is done.
+    /// There is nothing to record or query after the statement.
     public var isPlain: Bool { flags.isEmpty && pins.isEmpty && changes.isEmpty }
 }

@@ -2,8 +2,8 @@
 
 /// A lexer for the SQL of MySQL and MariaDB that knows just enough to find statements and the words in them.
 ///
-/// It follows <https://dev.mysql.com/doc/refman/8.0/en/language-structure.html>. What stands in an executable comment
-/// (`/*! ... */`, `/*M! ... */`) is read as if there were no comment. It never fails: an unterminated construct runs to
+/// It follows <https://dev.mysql.com/doc/refman/8.0/en/language-structure.html>. The content of an executable comment
+/// (`/*! ... */`, `/*M! ... */`) is scanned as ordinary SQL. The lexer never fails: an unterminated construct runs to
 /// the end of the text, as the server will then refuse the text anyway.
 public struct MySQLScanner: ScannedText {
     public enum Token: Equatable, Sendable {
@@ -145,7 +145,7 @@ public struct MySQLScanner: ScannedText {
     @inline(__always)
     public func isWord(_ word: StaticString) -> Bool { spells(tokenStart..<index, word) }
 
-    /// An identifier without its quotes, in lower case: names of tables differ in case only on some servers.
+    /// An identifier without its quotes, in lower case: table names are case-sensitive only on some servers.
     public func name(_ range: Range<Int>) -> String {
         let raw = string(range)
         guard let quote = raw.utf8.first, quote == UInt8(ascii: "`") || quote == UInt8(ascii: "\"") else {

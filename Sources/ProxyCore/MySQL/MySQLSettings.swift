@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What makes a MySQL session differ from a fresh connection, as far as it can be replayed; immutable, shared by identity.
+/// The replayable differences between a MySQL session and a fresh connection; immutable, shared by identity.
 ///
-/// A backend records which settings it runs under, a client which it wants. Equal objects mean nothing to do;
-/// otherwise `steps(from:)` turn one into the other.
+/// A backend records the settings it has, and a client those it wants. If they differ, `steps(from:)` converts one into
+/// the other.
 public final class MySQLSettings: Sendable, Equatable {
     public struct Content: Sendable, Hashable {
         public var database: String?
         /// The client may put several statements into one text.
         public var multiStatements = false
-        /// `NAMES utf8mb4 COLLATE ...` as it was said; nil is the proxy's own choice at login, utf8mb4_general_ci.
+        /// `NAMES utf8mb4 COLLATE ...` verbatim; nil means the proxy's choice at login, utf8mb4_general_ci.
         public var names: String?
         /// System variables, and user variables with `@` before them, and the expression that sets each.
         public var variables: [String: String] = [:]
@@ -63,14 +63,14 @@ public final class MySQLSettings: Sendable, Equatable {
         "\(content.database ?? "")\u{0}\(content.names ?? "")\u{0}\(content.variables["sql_mode"] ?? "")"
     }
 
-    /// Whether `steps(from:)` take back a variable or a prepared statement. NAMES are always the client's own.
+    /// Whether `steps(from:)` resets a variable or deallocates a statement. NAMES always comes from the client.
     public func resetsAny(of applied: MySQLSettings) -> Bool {
         applied.content.variables.keys.contains { content.variables[$0] == nil }
             || applied.content.prepared.keys.contains { content.prepared[$0] == nil }
     }
 
-    /// Commands that bring a connection with `applied` to these settings. Nobody can give up a default database, so
-    /// connections with one are not lent to clients without (`BackendPool` sees to that).
+    /// Commands that bring a connection with `applied` to these settings. A default database cannot be unset, so
+    /// `BackendPool` does not lend connections that have one to clients that have none.
     public func steps(from applied: MySQLSettings) -> [Step] {
         var steps: [Step] = []
         let (old, new) = (applied.content, content)
@@ -97,7 +97,7 @@ public final class MySQLSettings: Sendable, Equatable {
         for name in old.prepared.keys.sorted() where new.prepared[name] != old.prepared[name] {
             steps.append(.query("DEALLOCATE PREPARE \(MySQLText.identifier(name))"))
         }
-        // The same text is another statement in another database.
+        // The same text means a different statement in a different database.
         for name in new.prepared.keys.sorted()
         where new.prepared[name] != old.prepared[name] || new.database != old.database {
             if let text = new.prepared[name] { steps.append(.query(text)) }
@@ -118,7 +118,7 @@ public final class MySQLSettings: Sendable, Equatable {
     }
 }
 
-/// Quoting for SQL text the proxy makes.
+/// Quoting for SQL that the proxy generates.
 public enum MySQLText {
     public static func identifier(_ name: String) -> String {
         "`" + name.split(separator: "`", omittingEmptySubsequences: false).joined(separator: "``") + "`"

@@ -6,21 +6,21 @@ public import NIOCore
 /// One statement text prepared through the binary protocol, shared by every client of a pool that prepared it
 /// under the same settings.
 ///
-/// Each backend has a number of its own for it, each client another; both are mapped when packets pass. Backends know
-/// it by its identity: a client that chooses its first database moves to another pool, and takes its statements along.
+/// Each backend and each client has its own number for it, and the proxy translates them in packets. Backends track it
+/// by `identity`, because a client that selects its first database takes its statements to another pool.
 public final class MySQLSharedStatement {
-    /// What backends keep of a statement, so that no other can get its identity.
+    /// Retained by backends, so that no other statement can reuse the object identifier.
     final class Identity {}
 
     let identity = Identity()
     public let text: ByteBuffer
-    /// The default database it was prepared in, where it finds its tables whatever the client has chosen since.
+    /// The default database at preparation. Table names resolve there even if the client has switched since.
     let database: String?
     public let effects: MySQLEffects
     /// Known once a server has accepted it.
     public internal(set) var parameterCount = 0
-    /// The server's answer to its preparation, packet by packet, so that it can be given again; the number in it is
-    /// replaced. Nil until there was one, or when it is too long to keep.
+    /// The packets of the server's prepare response, replayed with the statement number replaced. Nil until the first
+    /// response, or if it is too long to keep.
     var answer: ByteBuffer?
 
     init(text: ByteBuffer, database: String?, effects: MySQLEffects) {
@@ -29,18 +29,18 @@ public final class MySQLSharedStatement {
         self.effects = effects
     }
 
-    /// The same for a second number on one server, which has one cursor and one lot of long data for each number.
+    /// A copy that gets its own number on the server, which keeps one cursor and one set of long data per number.
     func copy() -> MySQLSharedStatement { MySQLSharedStatement(text: text, database: database, effects: effects) }
 
-    /// Where the statement's number stands in `answer`: behind the packet's header and the OK byte.
+    /// The offset of the statement number in `answer`: after the packet header and the OK byte.
     static let numberOffset = 5
     static let longestAnswer = 16 << 10
 }
 
-/// All statements of one pool, found by their text and by the settings that give it its meaning.
+/// All statements of one pool, keyed by their text and the settings that affect its meaning.
 public final class MySQLStatementRegistry {
     public static let capacity = 10_000
-    /// Most bytes of their texts.
+    /// Maximum total bytes of statement text.
     static let bytesMost = 64 << 20
 
     private struct Key: Hashable {
@@ -51,7 +51,7 @@ public final class MySQLStatementRegistry {
     private var known: [Key: MySQLSharedStatement] = [:]
     private var bytes = 0
 
-    /// SET NAMES texts that a server has accepted: said again, they need none.
+    /// SET NAMES texts that a server has accepted, so the proxy can answer repeats locally.
     private var acceptedNames: Set<String> = []
 
     public init() {}
@@ -71,7 +71,7 @@ public final class MySQLStatementRegistry {
     func add(_ text: ByteBuffer, under settings: MySQLSettings, effects: MySQLEffects) -> MySQLSharedStatement {
         if let known = find(text, under: settings) { return known }
         if known.count >= MySQLStatementRegistry.capacity || bytes >= MySQLStatementRegistry.bytesMost { forgetAll() }
-        // A copy of its own, so that a whole network read is not kept alive by it.
+        // Copy, because a slice would keep the whole read buffer alive.
         let copy = ByteBuffer(bytes: text.readableBytesView)
         let made = MySQLSharedStatement(text: copy, database: settings.content.database, effects: effects)
         known[Key(settings: settings.parsingKey, text: copy)] = made
@@ -79,7 +79,7 @@ public final class MySQLStatementRegistry {
         return made
     }
 
-    /// A table has changed: what servers said about columns may be wrong now. Clients keep the statements they have.
+    /// After a schema change, cached column definitions may be stale. Clients keep the statements they have.
     func forgetAll() {
         known.removeAll(keepingCapacity: true)
         bytes = 0
@@ -92,7 +92,7 @@ final class MySQLClientStatement {
     var shared: MySQLSharedStatement
     /// The parameter types the client bound last; it repeats them only when they change.
     var types: ByteBuffer?
-    /// Why long data did not get through: the answer to the next execution, as long data has none.
+    /// Why long data was not delivered. Returned by the next execution, as long data has no response.
     var dataError: MySQLServerError?
 
     init(id: UInt32, shared: MySQLSharedStatement) {

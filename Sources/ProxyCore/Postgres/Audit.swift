@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Asking the server what state a session has, where the client's words do not tell.
+/// Queries the server for session state that the client's SQL does not reveal.
 ///
 /// After a DO block, a CALL, `set_config`, a rollback to a savepoint and the like the proxy runs `script` between two
 /// of the client's transactions. The answer replaces guesses: it gives the settings to replay elsewhere, and ends pins

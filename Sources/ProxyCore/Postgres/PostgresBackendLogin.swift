@@ -5,19 +5,19 @@ public import PostgresWire
 
 /// The proxy logging in to a PostgreSQL server: from the first byte to ReadyForQuery.
 ///
-/// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>. Cleartext, md5 and
-/// SCRAM-SHA-256 are answered; a server that is to be verified, and has no TLS, gets an answer to SCRAM-SHA-256 only.
+/// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>. Supports cleartext, md5 and
+/// SCRAM-SHA-256. If the server must be verified and has no TLS, only SCRAM-SHA-256 is allowed.
 public struct PostgresBackendLogin {
     public enum TLSMode: String, Sendable, Codable, CaseIterable {
         case disable, prefer, require
-        /// The certificate has to name the host or the address that was connected to as well.
+        /// The certificate must also match the host name or the address that was connected to.
         case verifyFull = "verify-full"
     }
 
     public enum Action {
         case more
         case send(ByteBuffer)
-        /// Put TLS under the connection, then call `encrypted`.
+        /// Start TLS, then call `encrypted`.
         case startTLS
         /// Done; the connection is idle.
         case ready(PostgresBackendSession)
@@ -40,7 +40,7 @@ public struct PostgresBackendLogin {
     private let database: String
     private let tls: TLSMode
     private let clientNonce: String
-    /// The server is to be verified, and TLS has not done it.
+    /// The server must be verified, and has not been verified by TLS.
     private var isUnverified: Bool
     private var reported: [String: String] = [:]
     private var processID: UInt32 = 0
@@ -163,7 +163,7 @@ public struct PostgresBackendLogin {
         }
     }
 
-    /// Whether the message belongs to SCRAM, or lets the proxy in after it.
+    /// Whether the message is part of the SCRAM exchange, or the AuthenticationOk that follows it.
     private func isSCRAM(_ code: UInt32) -> Bool {
         if case .scramProved = state { return code == 0 }
         return (10...12).contains(code)

@@ -3,27 +3,27 @@
 public import NIOCore
 public import PostgresWire
 
-/// The proxy's view of one authenticated backend connection: what it owes, what it holds, and how its bytes are cut.
+/// The proxy's view of one authenticated backend connection: outstanding responses, session state and framing.
 ///
-/// Bytes go in by `receive`; those for the client come out, usually as the same buffer. Answers to requests the proxy
-/// made itself are kept back. A value of one event loop; not thread-safe.
+/// `receive` takes the server's bytes and outputs those for the client, usually as the same buffer. Responses to the
+/// proxy's own requests are stripped. Belongs to one event loop; not thread-safe.
 ///
 /// Invariants: `queue` lists unanswered requests in the order sent; the connection may be given to another client only
 /// when `isQuiet` and `status == .idle`.
 public final class PostgresBackendSession {
-    /// What a turn of `receive` brought about.
+    /// The result of one call to `receive`.
     public enum Outcome: Equatable {
         /// Bytes moved, nothing to decide.
         case moved
-        /// ReadyForQuery has come, with nothing behind it, and nothing is owed any more.
+        /// ReadyForQuery has arrived with nothing after it, and no response is outstanding.
         case ready
         /// The proxy's own query is done.
         case internalDone
     }
 
-    /// Longest message that is held until it is whole (errors, row descriptions); data is never held.
+    /// Longest message that is buffered until complete (errors, row descriptions); data is streamed.
     public static let heldMessageLimit = 64 << 20
-    /// Most statements kept prepared on one backend; the least recently used is closed.
+    /// Maximum number of statements kept prepared on one backend; the least recently used is closed.
     public static let preparedLimit = 500
 
     public internal(set) var queue = CircularBuffer<Expectation>(initialCapacity: 8)
@@ -36,18 +36,18 @@ public final class PostgresBackendSession {
     /// Requests answered and not yet counted.
     private var answered = 0
 
-    /// By a RESET of a client's own: parameters may have the server's values in place of those the pool's initial query
-    /// had set.
+    /// A client ran RESET, so parameters may have the server's defaults instead of the values set by the pool's initial
+    /// query.
     public internal(set) var isInitialQueryUndone = false
 
-    /// How far the reader's replay was when it was asked last; bytes of the writer's log.
+    /// The reader's replay position when it was last queried, as a byte offset in the writer's log.
     var replayed: UInt64 = 0
 
-    /// The client it works for; nil while it is in the pool.
+    /// The linked client; nil while the connection is in the pool.
     var client: PostgresClientSession?
     /// After an error the server ignores everything up to the next Sync, and so do we.
     var skipsUntilSync = false
-    /// The server takes COPY data.
+    /// The server is receiving COPY data.
     var copyIn = false
     /// The server has carried out part of a batch, and commits it with the Sync that is still to come.
     private(set) var isBatchOpen = false
@@ -65,7 +65,7 @@ public final class PostgresBackendSession {
         self.secret = secret
     }
 
-    /// Nothing is owed and no message is half received.
+    /// No response is outstanding and no message is partially received.
     public var isQuiet: Bool { queue.isEmpty && carry.isEmpty }
 
     /// The client has been sent the beginning of a message.
@@ -78,7 +78,7 @@ public final class PostgresBackendSession {
 
     // MARK: Requests
 
-    /// How many of the client's requests have been answered since this was asked last.
+    /// How many of the client's requests have been answered since the last call.
     public func takeAnswered() -> Int {
         defer { answered = 0 }
         return answered
@@ -120,14 +120,14 @@ public final class PostgresBackendSession {
         expect(Expectation(.close, swallowed: true, detail: detail))
     }
 
-    /// A statement of the proxy's own, whose rows end up in `internalRows` if it is `capturing`.
+    /// Begins an internal statement. With `capturing`, its rows are stored in `internalRows`.
     public func beginStatement(_ text: String, capturing: Bool = true) -> ByteBuffer {
         var bytes = ByteBuffer()
         bytes.writePostgresQuery(text)
         let detail = ExpectationDetail()
         if capturing { detail.rows = [] }
         expect(Expectation(.query, swallowed: true, detail: detail))
-        // Every simple query ends the unnamed statement.
+        // Every simple query destroys the unnamed statement.
         unnamedSerial = nil
         return bytes
     }
@@ -138,7 +138,7 @@ public final class PostgresBackendSession {
         self.settings = settings
     }
 
-    /// Bytes that bring a connection a pinned client leaves back to its initial state.
+    /// Bytes that restore the connection's initial state after a pinned client leaves.
     public func beginReset() -> ByteBuffer {
         forgetPrepared()
         settings = .none
@@ -163,7 +163,7 @@ public final class PostgresBackendSession {
         while index < end {
             guard let header = try input.postgresHeader(at: index) else { break }
             let limit = index + header.total
-            // Rows first: there may be millions, and nothing about them matters.
+            // Fast path for rows: there may be millions, and they need no parsing.
             if header.kind == BackendMessage.dataRow || header.kind == BackendMessage.copyData,
                 let front = queue.first, !front.swallowed
             {
@@ -183,7 +183,7 @@ public final class PostgresBackendSession {
             if header.kind == BackendMessage.ready {
                 sawReady = true
             } else if queue.count != before {
-                // It belongs to a later batch, in whose transaction the server is until the Sync that is yet to come.
+                // This message belongs to a later batch, whose transaction stays open until its Sync.
                 sawReady = false
             }
             if !forwarded {
@@ -209,7 +209,7 @@ public final class PostgresBackendSession {
         return sawReady && isQuiet ? .ready : .moved
     }
 
-    /// Messages that end a request, or have to be read, are looked at only when whole.
+    /// Messages that end a request or must be parsed are buffered until complete.
     @inline(__always)
     private static func isHeldWhole(_ kind: UInt8) -> Bool {
         switch kind {
@@ -220,7 +220,7 @@ public final class PostgresBackendSession {
         }
     }
 
-    /// Sends what was waiting for its place in the order of answers.
+    /// Emits the proxy-generated responses that have reached the front of the queue.
     func settle(_ out: inout RelayOutput) {
         while let front = queue.first, front.kind == .emit || front.kind == .copyEnd {
             if let bytes = front.detail?.bytes { out.append(bytes) }
@@ -254,7 +254,7 @@ public final class PostgresBackendSession {
         case BackendMessage.error: return try errorResponse(header, input, index, limit, &out, &run)
         case BackendMessage.parameterStatus: return try parameterStatus(header, input, index, limit)
         case BackendMessage.notice: return client != nil && forwarded
-        // Nobody's answer: it comes with whichever is next, also that to a question of the proxy's own.
+        // Notifications are asynchronous and can arrive with any response, even one to an internal query.
         case BackendMessage.notification: return client != nil
         case BackendMessage.copyIn:
             enterCopyIn()
@@ -277,7 +277,7 @@ public final class PostgresBackendSession {
 
     private func commandComplete(_ header: MessageHeader, _ input: ByteBuffer, _ index: Int, _ limit: Int) -> Bool {
         guard let front = queue.first else { return client != nil }
-        // A statement whose portal is suspended has run as well: asyncpg asks for one row so.
+        // A statement whose portal is suspended has also run. This is how asyncpg fetches a single row.
         if let detail = front.detail, detail.completed < detail.effects.count, header.kind != BackendMessage.emptyQuery
         {
             let effect = detail.effects[detail.completed]
@@ -342,22 +342,22 @@ public final class PostgresBackendSession {
         // Extended protocol: everything up to the next Sync is answered by this error.
         let skipped = Array(queue.prefix { $0.kind != .sync })
         queue.removeFirst(skipped.count)
-        // Last first: a statement may have been closed and prepared again.
+        // In reverse order: a statement may have been closed and prepared again.
         for detail in skipped.reversed().compactMap(\.detail) {
             if let statement = detail.statement { forget(statement) }
             if let evicted = detail.evicted { prepared[evicted] = 0 }
             client?.failed(detail)
         }
-        // The server has it: the batch that was to close it has failed.
+        // The server still has the statement: the batch that should have closed it failed.
         if error.code == "42P05", let statement = front.detail?.statement { remember(statement) }
-        // "cached plan must not change result type": somebody else has changed a table. Whoever prepares the text again
-        // is to get another statement.
+        // "cached plan must not change result type": another session has changed a table. Preparing the text again must
+        // create a new statement.
         if error.code == "0A000", front.kind == .bind || front.kind == .describe { client?.registry.schemaChanged() }
         if queue.isEmpty { skipsUntilSync = true }
         return replaced(front.detail, input, index, &out, &run)
     }
 
-    /// Puts the proxy's own wording in the place of an error that would show a server-side statement name.
+    /// Substitutes the proxy's wording for an error that would expose a server-side statement name.
     private func replaced(
         _ detail: ExpectationDetail?, _ input: ByteBuffer, _ index: Int, _ out: inout RelayOutput, _ run: inout Int
     ) -> Bool {

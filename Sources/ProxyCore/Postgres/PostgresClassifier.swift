@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What one SQL statement does to its session, as far as its text tells.
+/// How one SQL statement affects its session, as far as its text shows.
 public struct StatementEffect: Equatable, Sendable {
     public enum Kind: Equatable, Sendable {
         case plain
@@ -10,7 +10,7 @@ public struct StatementEffect: Equatable, Sendable {
         case rollback
         /// ROLLBACK TO: settings made since the savepoint are gone.
         case rollbackToSavepoint
-        /// `assignment` is the statement's text from the parameter's name on; it is replayed behind `SET`.
+        /// `assignment` is the statement's text starting at the parameter name; it is replayed with `SET` in front.
         case set(name: String, assignment: String)
         case reset(name: String)
         case resetAll
@@ -41,12 +41,11 @@ public struct StatementEffect: Equatable, Sendable {
     public var pins: PinReasons = []
     /// The statement may have changed settings in ways its text does not show, or may have ended a pin.
     public var needsAudit = false
-    /// What is parsed behind it may have another meaning than before.
+    /// Statements parsed after this one may have a different meaning.
     public var changesParsing: Bool
-    /// Parameters with a dot in their name that `set_config` is given; the server lists them nowhere, so that an
-    /// audit has to ask for them by name.
+    /// Dotted parameter names passed to `set_config`. No catalog lists them, so an audit must query them by name.
     public var customNames: [String] = []
-    /// The text it is in, without constants, if it pins: for when that has happened, and the text is gone.
+    /// If the statement pins, its query text without constants. The text itself is gone by the time the pin is set.
     public var fingerprint = ""
 
     public init(_ kind: Kind, pins: PinReasons = [], needsAudit: Bool = false, changesParsing: Bool = false) {
@@ -56,7 +55,7 @@ public struct StatementEffect: Equatable, Sendable {
         self.changesParsing = changesParsing || kind.changesParsing
     }
 
-    /// Adds what the statement does that this one executes.
+    /// Adds the effects of a statement that this one executes.
     mutating func include(_ other: StatementEffect) {
         if pins.isEmpty { fingerprint = other.fingerprint }
         pins.formUnion(other.pins)
@@ -67,10 +66,10 @@ public struct StatementEffect: Equatable, Sendable {
 
     var isPlain: Bool { kind == .plain && pins.isEmpty && !needsAudit && !changesParsing }
 
-    /// The server has no prepared statements behind it.
+    /// The statement deallocates all prepared statements on the server.
     var forgetsStatements: Bool { kind == .discardAll || kind == .deallocateAll }
 
-    /// There is the name of a SQL-level prepared statement in it.
+    /// The statement contains the name of a SQL-level prepared statement.
     var namesStatement: Bool {
         switch kind {
         case .prepare, .execute, .deallocate: true
@@ -80,7 +79,7 @@ public struct StatementEffect: Equatable, Sendable {
         }
     }
 
-    /// Parameters have the server's own values behind it.
+    /// The statement resets parameters to the server's defaults.
     var resetsParameters: Bool {
         if case .reset = kind { return true }
         return kind == .resetAll
@@ -99,7 +98,7 @@ public enum ScriptEffects: Equatable, Sendable {
         return nil
     }
 
-    /// With the fingerprint of `text` on all that pins.
+    /// Returns the effects with the fingerprint of `text` set on each one that pins.
     func marked(with text: UnsafeRawBufferPointer) -> ScriptEffects {
         guard case .statements(var effects) = self, effects.contains(where: { !$0.pins.isEmpty }) else { return self }
         let fingerprint = Fingerprint.of(text)
@@ -208,7 +207,7 @@ public struct PostgresClassifier {
         return StatementEffect(kind, pins: pins, needsAudit: needsAudit)
     }
 
-    /// Reads the rest of a statement, adding what words in it do.
+    /// Scans the rest of a statement and adds the effects of its keywords.
     private func body(_ scanner: inout PostgresScanner, _ start: StatementEffect) -> StatementEffect {
         var effect = start
         while true {
@@ -227,7 +226,7 @@ public struct PostgresClassifier {
 
     @inline(__always)
     private static func interesting(_ lower: UInt8) -> Bool {
-        // c: currval; d: dblink_connect; i: into; l: lastval; n: nextval; p: pg_...; s: set_config, setval; t: temp
+        // c: currval; d: dblink_connect; l: lastval; n: nextval; p: pg_...; s: set_config, setval; t: temp
         switch lower {
         case 0x63, 0x64, 0x6c, 0x6e, 0x70, 0x73, 0x74: true
         default: false
@@ -313,7 +312,7 @@ public struct PostgresClassifier {
         return assignment(&scanner, from: start, name: name)
     }
 
-    /// Adds the parts of a parameter's name that follow dots. Returns the token behind it.
+    /// Appends the remaining dot-separated parts of a parameter name. Returns the token after the name.
     private func complete(_ name: inout String, _ scanner: inout PostgresScanner) -> PostgresScanner.Token {
         while true {
             let token = scanner.next()
@@ -323,7 +322,7 @@ public struct PostgresClassifier {
         }
     }
 
-    /// Gone with the transaction, so that there is nothing to replay.
+    /// SET LOCAL ends with the transaction, so there is nothing to replay.
     private func setLocal(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
@@ -389,7 +388,7 @@ public struct PostgresClassifier {
             guard token == .word else { continue }
             words += 1
             let word = scanner.tokenStart..<scanner.index
-            // The schema comes behind as much as CREATE UNLOGGED TABLE IF NOT EXISTS.
+            // The longest prefix before the schema name is CREATE UNLOGGED TABLE IF NOT EXISTS.
             if words <= 4 && (scanner.spells(word, "temp") || scanner.spells(word, "temporary"))
                 || words <= 6 && scanner.spells(word, "pg_temp")
             {
@@ -481,7 +480,7 @@ public struct PostgresClassifier {
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
         let range = scanner.tokenStart..<scanner.index
         if scanner.spells(range, "transaction") { return finish(&scanner, .commit) }
-        // What the body does happens at EXECUTE; remembering it there is the session's business.
+        // The body takes effect at EXECUTE; the session keeps its effects until then.
         return body(&scanner, StatementEffect(.prepare(name: scanner.name(range), at: range)))
     }
 

@@ -5,16 +5,17 @@ public import PostgresWire
 
 /// How one client proves who it is.
 public enum AuthenticationMethod: Sendable {
-    /// No proof; for tests and for sockets only the same machine reaches.
+    /// No authentication; for tests and for sockets that are only reachable locally.
     case trust
     case scram(SCRAMVerifier)
     /// The digest `pg_authid` holds, without its `md5` prefix.
     case md5(stored: String)
-    /// The password comes in clear text, hence only over TLS, and `check` says whether it is good: LDAP, IAM tokens.
+    /// The password is sent in clear text, which requires TLS if the listener offers it. `check` validates the
+    /// password: LDAP, IAM tokens.
     case cleartext(check: @Sendable (Secret) async -> Bool)
     /// The user logs in with tokens, which are for TLS connections only.
     case needsTLS
-    /// There is no such user, or not from there: the exchange runs to its end and then fails.
+    /// The user is unknown or not allowed from this address. The exchange runs to its end and then fails.
     case refuse
 }
 
@@ -38,14 +39,14 @@ public struct PostgresClientLogin {
         /// Wait for more bytes.
         case more
         case reply(ByteBuffer)
-        /// Send `reply`, then put TLS under the connection.
+        /// Send the bytes, then start TLS.
         case startTLS(ByteBuffer)
         case cancel(processID: UInt32, secret: [UInt8])
         /// Choose a method and call `begin`.
         case authenticate(StartupParameters)
         /// Have the password checked, then call `checked`.
         case check(Secret, @Sendable (Secret) async -> Bool)
-        /// Proved; `reply` ends with AuthenticationOk.
+        /// Authenticated; the bytes end with AuthenticationOk.
         case accepted(ByteBuffer)
         case fail(ServerError)
     }
@@ -77,7 +78,7 @@ public struct PostgresClientLogin {
     private var tls = false
     private var refused = false
     private var user = ""
-    /// Largest message of a client that has not proved who it is.
+    /// Largest message accepted before authentication.
     private static let largestPassword = 65_536
 
     public init(policy: Policy) { self.policy = policy }

@@ -7,7 +7,7 @@ import PostgresWire
 extension PostgresClientSession {
     public var isOnDetour: Bool { detour != nil }
 
-    /// Looks whether the front of `pending` is a read, and if so prepares for it to run on a reader, alone.
+    /// If the front of `pending` is a read, begins a detour that runs only that read on a reader.
     func beginDetour() -> Bool {
         guard splitsReads, hasReaders, isMarked, !detourRefused, let input = pending, bodyRemaining == 0,
             !dropsUntilSync, let (length, names) = readLength(input),
@@ -18,8 +18,8 @@ extension PostgresClientSession {
         return true
     }
 
-    /// The length of the read at the front of `input`: one Query, or messages up to a Sync. Nil when it is none, or not
-    /// whole.
+    /// The length of the read at the front of `input`: one Query, or messages up to a Sync. Nil if the request is
+    /// incomplete or not a read.
     private func readLength(_ input: ByteBuffer) -> (Int, [[UInt8]])? {
         var index = input.readerIndex
         var parsed: [[UInt8]: Bool] = [:]
@@ -80,23 +80,23 @@ extension PostgresClientSession {
         return isRead(tail, from: tail.readerIndex, to: end)
     }
 
-    // MARK: How far the reader is
+    // MARK: Replay position
 
     /// Whether `backend` is known to have replayed what this session wrote.
     func isCaughtUp(_ backend: PostgresBackendSession) -> Bool { backend.replayed >= position }
 
-    /// The question that brings `isCaughtUp` up to date; the second time and later it gives the reader a moment first.
+    /// The query that updates `isCaughtUp`. Retries sleep briefly first, to let the reader catch up.
     func positionQuestion(_ backend: PostgresBackendSession) -> ByteBuffer {
         let pause = (detour?.asked ?? 0) > 0 ? ", pg_catalog.pg_sleep(\(Detour.pauseSeconds))" : ""
         detour?.asked += 1
-        // The sleep's column comes first in evaluation, the position is read behind it.
+        // The sleep is evaluated first, and the position is read after it.
         let text =
             "SELECT (SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn FROM (SELECT 1\(pause)) pause)"
         return backend.beginStatement(text)
     }
 
-    /// Where the last record ends. The insert position alone may be behind the header of a page that has no record yet,
-    /// where no replay ever gets.
+    /// Queries the end of the last WAL record. The raw insert position may point just past the header of an empty page,
+    /// a position that replay never reaches.
     static let writerPositionQuestion = """
         SELECT lsn - '0/0'::pg_catalog.pg_lsn - CASE WHEN o = 40 THEN 40 WHEN o % 8192 = 24 THEN 24 ELSE 0 END FROM \
         (SELECT lsn, (pg_catalog.pg_walfile_name_offset(lsn)).file_offset AS o \
@@ -110,12 +110,12 @@ extension PostgresClientSession {
 
     // MARK: The answer
 
-    /// Takes what the reader sent into custody; what `out` holds afterwards is for the client.
+    /// Buffers the reader's response. Anything left in `out` afterwards goes to the client.
     public func withhold(_ out: inout RelayOutput, _ outcome: PostgresBackendSession.Outcome) {
         detour?.withhold(&out, isWhole: outcome != .moved)
     }
 
-    /// The read is over, or has been shown in part: what waited behind it is next.
+    /// Ends the detour once the response is complete or partly delivered, and resumes with the bytes queued after it.
     func endDetour(_ out: inout RelayOutput) {
         guard let ended = detour else { return }
         detour = nil
@@ -123,7 +123,7 @@ extension PostgresClientSession {
         if let rest = ended.rest { append(rest) }
     }
 
-    /// The reader is no good for this one: as if it had never been asked.
+    /// The reader cannot serve this read: makes the request pending again, as if it had never been sent.
     public func abandonDetour() {
         guard let ended = detour else { return }
         detour = nil
@@ -142,7 +142,7 @@ extension PostgresClientSession {
         return .release
     }
 
-    /// The reader may go; the writer is to be asked.
+    /// Releases the reader and retries the read on the writer.
     func reroute() -> Step {
         abandonBackend()
         abandonDetour()

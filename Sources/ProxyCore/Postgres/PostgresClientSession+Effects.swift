@@ -5,7 +5,7 @@ import PostgresWire
 
 /// What completed statements leave in the session: settings to replay, and reasons to keep the backend.
 extension PostgresClientSession {
-    /// A statement of the client's has completed.
+    /// A client statement has completed.
     func completed(_ effect: StatementEffect, rolledBack: Bool, on backend: PostgresBackendSession) {
         if !effect.pins.isEmpty { pin(effect.pins, by: effect.fingerprint) }
         if effect.needsAudit {
@@ -68,7 +68,7 @@ extension PostgresClientSession {
     func failed() {
         detour?.failed = true
         if !uncommitted.isEmpty {
-            // Those from before a savepoint may outlive the error.
+            // Settings made before a savepoint may survive the error.
             customNames.formUnion(uncommitted.assignments.map(\.name).filter { $0.contains(".") })
             uncommitted = SettingChanges()
             needsAudit = true
@@ -76,10 +76,10 @@ extension PostgresClientSession {
         backend?.unnamedSerial = nil
     }
 
-    /// A request with something to undo was not carried out.
+    /// Undoes the bookkeeping of a request that was not carried out.
     func failed(_ detail: ExpectationDetail) {
         if detail.replacementError == nil, let name = detail.clientName { statements.remove(name) }
-        // A lock that it has got before it failed stays, and so does what a procedure has committed.
+        // A lock acquired before the statement failed stays held, and a procedure's committed changes persist.
         if let effect = detail.effects.dropFirst(detail.completed).first, effect.needsAudit || !effect.pins.isEmpty {
             needsAudit = true
             customNames.formUnion(effect.customNames)
@@ -92,16 +92,16 @@ extension PostgresClientSession {
 
     // MARK: Settings
 
-    /// Whether the server tells of the parameter (in lower case), so that its statement need not be remembered.
+    /// Whether the server reports the parameter (`name` is in lower case), so that its SET need not be recorded.
     private func isReported(_ name: String, _ backend: PostgresBackendSession) -> Bool {
         switch name {
-        // Since PostgreSQL 14 and 18.
+        // Reported since PostgreSQL 14 and 18, respectively.
         case "default_transaction_read_only", "search_path": backend.reported[name] != nil
         default: PostgresClientSession.isSettable(name)
         }
     }
 
-    /// What the texts that are sent now are parsed under.
+    /// The settings under which statements sent now are parsed.
     var parsingKey: ParsingKey {
         isChangingParsing ? .transaction(transactions) : .settings(settings.parsingKey)
     }
@@ -112,8 +112,8 @@ extension PostgresClientSession {
         if SessionSettings.affectsParsing(name) { isChangingParsing = true }
     }
 
-    /// Takes what was committed into the client's settings and the backend's. They differ by the startup parameters
-    /// that a RESET took from the server.
+    /// Applies committed changes to the client's and the backend's settings. The two then differ by the startup
+    /// parameters that a RESET cleared on the server.
     func applyChanges(_ backend: PostgresBackendSession) {
         var values = settings.values
         var lost: Set<String> = []
@@ -152,7 +152,7 @@ extension PostgresClientSession {
         }
     }
 
-    /// Startup parameters as the server spells their values, so that later reports compare equal.
+    /// Normalizes startup parameter values to the server's spelling, so that later reports compare equal.
     func canonicalise() {
         var values = settings.values
         for (name, value) in reported where PostgresClientSession.isSettable(name) {
@@ -179,7 +179,7 @@ extension PostgresClientSession {
     func finishAudit(_ backend: PostgresBackendSession) {
         if let error = backend.internalError {
             pin(.unknownState, by: "audit: \(error.message)")
-            // The next transaction's end is another chance.
+            // Retry at the end of the next transaction.
             needsAudit = true
             return
         }
@@ -200,7 +200,7 @@ extension PostgresClientSession {
         }
         let known = backend.settings.values
         backend.settings = SessionSettings(values)
-        // Startup parameters that the server has no more have been reset. One with a dot in its name is empty then.
+        // Startup parameters that the server no longer has were reset. A reset leaves a dotted parameter empty.
         for (name, value) in base.values {
             let isEmptied = known[name] == nil && values[name] == .value("")
             if values[name] == nil || isEmptied { values[name] = value }

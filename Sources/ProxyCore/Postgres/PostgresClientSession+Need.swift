@@ -83,7 +83,7 @@ extension PostgresClientSession {
         if bodyRemaining == 0 { bodyDropped = false }
     }
 
-    /// The client asks to cancel what still waits for a backend: possible for a simple query, of which nothing has run.
+    /// Cancels a request that is still waiting for a backend. Only possible for a simple query, none of which has run.
     public func cancelWaiting(_ out: inout RelayOutput) -> Bool {
         guard !isLinked, let input = pending,
             let header = try? input.postgresHeader(at: input.readerIndex),
@@ -113,7 +113,7 @@ extension PostgresClientSession {
         }
     }
 
-    /// A named statement that a server has accepted before needs no server to be prepared once more.
+    /// Answers a Parse locally if it is for a named statement that a server has already accepted.
     private func prepareLocally(_ input: ByteBuffer, from start: Int, limit: Int) -> Bool {
         guard !statements.isFull, let nameEnd = input.indexOfZero(from: start, limit: limit), nameEnd > start,
             let tail = input.getSlice(at: nameEnd + 1, length: limit - nameEnd - 1),
@@ -132,7 +132,7 @@ extension PostgresClientSession {
         if name.isEmpty { unnamedParse = nil } else { statements.remove(name) }
     }
 
-    /// The server has another unnamed statement from now on, or none, so that a long one is no reason to stay any more.
+    /// Clears the pin of a large unnamed statement when the server replaces or drops that statement.
     @inline(__always)
     func replaceUnnamed() {
         guard pins.contains(.largeUnnamed) else { return }
@@ -140,7 +140,8 @@ extension PostgresClientSession {
         if pins.isEmpty { pinnedBy = "" }
     }
 
-    /// Reset statements of drivers and pools, outside any transaction: all of the state they clear is ours.
+    /// Answers the reset statements of drivers and pools outside a transaction. They clear only state held by the
+    /// proxy.
     private func answerLocally(_ effects: ScriptEffects, _ out: inout RelayOutput) -> Bool {
         guard let effect = effects.single, effect.pins.isEmpty else { return false }
         switch effect.kind {

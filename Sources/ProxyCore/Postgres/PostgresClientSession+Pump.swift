@@ -5,7 +5,7 @@ public import PostgresWire
 
 /// Requests on their way to the linked backend.
 ///
-/// Messages nothing in which changes are passed on as slices of what was read.
+/// Unmodified messages are forwarded as slices of the read buffer.
 extension PostgresClientSession {
     /// State of one turn: bytes in `run ..< index` go out unchanged.
     struct Turn {
@@ -23,7 +23,7 @@ extension PostgresClientSession {
         }
     }
 
-    /// Passes on as many of the pending bytes as possible. Ends early when the client says goodbye (`terminated`).
+    /// Forwards as many pending bytes as possible. Stops early if the client sends Terminate (`terminated`).
     public func pump(
         toBackend: inout RelayOutput, toClient: inout RelayOutput
     ) throws(PostgresWireError) {
@@ -38,7 +38,7 @@ extension PostgresClientSession {
             if bodyDropped { turn.run = turn.index }
             if bodyRemaining == 0 { bodyDropped = false }
         }
-        // The data of a COPY in the same text belongs to that.
+        // COPY data is exempt from `holdsBehindForget`: it belongs to the query that is already running.
         while turn.index < turn.end, !terminated, !holdsBehindForget || backend.copyIn {
             guard let header = try input.postgresHeader(at: turn.index) else { break }
             guard try accept(header, &turn, backend) else { break }
@@ -48,7 +48,7 @@ extension PostgresClientSession {
         } else {
             turn.out.append(input, from: turn.run, to: turn.index)
         }
-        // What is left is copied: a slice would keep the whole read alive, and grow with each append.
+        // Keep only the unprocessed bytes. The slice shares storage with the read buffer.
         pending = turn.index < turn.end ? input.getSlice(at: turn.index, length: turn.end - turn.index) : nil
         toBackend = turn.out
         backend.settle(&toClient)
@@ -119,7 +119,7 @@ extension PostgresClientSession {
         effects.contains { $0.forgetsStatements || ($0.resetsParameters && !base.values.isEmpty) }
     }
 
-    /// Messages of a name or two; a longer one would hold the backend for nothing.
+    /// Messages that contain only a name or two. Waiting for an oversized one would hold the backend needlessly.
     private static func isShort(_ kind: UInt8) -> Bool {
         kind == FrontendMessage.execute || kind == FrontendMessage.describe || kind == FrontendMessage.close
     }
@@ -299,12 +299,12 @@ extension PostgresClientSession {
         if pins.contains(.largeStatement), limit - start > 1,
             statements.find(turn.input, from: start, to: limit - 1) == nil
         {
-            // It may be one that went by unread, which the server has under the client's own name.
+            // The statement may have been forwarded untracked, in which case the server has it under the client's name.
             backend.expect(Expectation(.close))
             turn.index = limit
             return true
         }
-        // The statement stays prepared for others; the client hears what it would hear from the server.
+        // The statement stays prepared for other clients; the proxy sends CloseComplete in the server's place.
         closeStatement(turn.input, from: turn.index + 6, limit: limit)
         turn.cut(to: limit)
         let detail = ExpectationDetail()
@@ -317,7 +317,7 @@ extension PostgresClientSession {
 }
 
 extension ByteBuffer {
-    /// Copies `source[start ..< end]` behind what is here.
+    /// Appends a copy of `source[start ..< end]`.
     @inline(__always)
     fileprivate mutating func appendView(of source: ByteBuffer, from start: Int, to end: Int) {
         guard end > start, let slice = source.getSlice(at: start, length: end - start) else { return }

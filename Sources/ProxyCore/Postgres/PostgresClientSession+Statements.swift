@@ -3,9 +3,9 @@
 import NIOCore
 import PostgresWire
 
-/// Prepared statements on their way to the linked backend, which has them under the pool's own names.
+/// Forwards prepared statements to the linked backend, which knows them by the pool's names.
 ///
-/// One that the backend lacks is prepared first, in the same write.
+/// A statement that the backend lacks is prepared first, in the same write.
 extension PostgresClientSession {
     /// The text of a query with SQL-level names of prepared statements replaced; nil when it stays as it is.
     func rewritten(
@@ -79,8 +79,8 @@ extension PostgresClientSession {
         return String(decoding: result, as: UTF8.self)
     }
 
-    /// The statement that the client's `statement` is under its present settings: they are what a backend that lacks it
-    /// would parse it under, for all who share it.
+    /// The variant of `statement` for the client's current settings. A backend that lacks the statement parses it under
+    /// those settings, which affects every client that shares it.
     func current(_ statement: SharedStatement, _ name: @autoclosure () -> [UInt8]?) -> SharedStatement {
         let key = parsingKey
         if statement.parsingKey == key { return statement }
@@ -175,8 +175,8 @@ extension PostgresClientSession {
         return true
     }
 
-    /// A text with names of SQL-level statements in it, which are other ones for other clients and need not be on other
-    /// backends: it is prepared for this client alone, which stays.
+    /// Prepares a text that names SQL-level statements. Those differ between clients and may be missing on other
+    /// backends, so the text is prepared for this client alone, and the client is pinned.
     private func parseNaming(
         _ list: [StatementEffect], _ name: [UInt8], _ textStart: Int, _ textEnd: Int, _ limit: Int,
         _ turn: inout Turn, _ backend: PostgresBackendSession
@@ -184,7 +184,7 @@ extension PostgresClientSession {
         let input = turn.input
         var text = input.getString(at: textStart, length: textEnd - textStart) ?? ""
         pin(.processState, by: text.withUTF8 { Fingerprint.of(UnsafeRawBufferPointer($0)) })
-        // What a PREPARE makes is made again by each execution, and has the client's own name on this backend.
+        // Each execution of a PREPARE creates its statement again, under the client's own name on this backend.
         let isNew = if case .prepare(let made, _)? = list.first?.kind { statements.find(made) == nil } else { false }
         let names = ExpectationDetail()
         names.effects = list
@@ -210,14 +210,14 @@ extension PostgresClientSession {
         backend.remember(statement)
     }
 
-    /// Too long to keep, or one too many: it stays on this backend under the client's own name.
+    /// The statement is too long or the table is full, so it stays on this backend under the client's own name.
     private func parseLarge(_ header: MessageHeader, isUnnamed: Bool, _ backend: PostgresBackendSession) {
         pin(isUnnamed ? .largeUnnamed : .largeStatement, by: "Parse of \(header.total) bytes")
         if isUnnamed {
             unnamedParse = nil
-            // It does nothing to the session before it runs.
+            // The statement does not affect the session until it runs.
             unnamedEffects = .statements([StatementEffect(.plain, needsAudit: true, changesParsing: true)])
-            // Whoever had one here before has it no more.
+            // This replaces the backend's previous unnamed statement.
             backend.unnamedSerial = nil
         } else {
             needsAudit = true
@@ -226,7 +226,7 @@ extension PostgresClientSession {
         backend.expect(Expectation(.parse))
     }
 
-    /// The server must refuse the batch; it does when asked for a name it has, and the client reads its own name.
+    /// Makes the server fail the batch by preparing a name that it already has. The error shows the client's name.
     private func refuseDuplicate(
         _ name: [UInt8], _ existing: SharedStatement, _ limit: Int, _ turn: inout Turn,
         _ backend: PostgresBackendSession
@@ -249,7 +249,7 @@ extension PostgresClientSession {
         let effects = classify(turn.input, from: textStart, to: textEnd)
         unnamedEffects = effects
         unnamedSerial = registry.takeUnnamedSerial()
-        // Last, as a statement the text names may have to be prepared first, by a simple query.
+        // Set last, because a statement that the text names may first have to be prepared by a simple query.
         defer { backend.unnamedSerial = unnamedSerial }
         if case .statements(let list) = effects {
             let detail = ExpectationDetail()
@@ -270,14 +270,14 @@ extension PostgresClientSession {
                 return
             }
         }
-        // A copy of its own, so that the whole read is not kept alive by it.
+        // Copy, because a slice would keep the whole read buffer alive.
         unnamedParse = turn.input.getSlice(at: turn.index, length: limit - turn.index)
             .map { ByteBuffer(bytes: $0.readableBytesView) }
         backend.expect(Expectation(.parse))
         turn.index = limit
     }
 
-    /// Repeats the client's unnamed Parse if another one, or none, is on this backend.
+    /// Replays the client's unnamed Parse if this backend has a different unnamed statement, or none.
     func ensureUnnamed(_ turn: inout Turn, _ backend: PostgresBackendSession) {
         if backend.unnamedSerial == unnamedSerial { return }
         guard let message = unnamedParse else { return closeUnnamed(&turn, backend) }
@@ -289,7 +289,7 @@ extension PostgresClientSession {
 
     /// The client has no unnamed statement, and must not find another client's.
     private func closeUnnamed(_ turn: inout Turn, _ backend: PostgresBackendSession) {
-        // That one was passed on unread, and is here.
+        // A large unnamed statement was forwarded untracked and is on this backend.
         if pins.contains(.largeUnnamed) { return }
         turn.cut(to: turn.index)
         turn.out.write {

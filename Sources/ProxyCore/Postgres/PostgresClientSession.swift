@@ -6,13 +6,13 @@ public import PostgresWire
 /// An authenticated PostgreSQL client: its session state, and its requests on their way to a backend.
 ///
 /// The driver appends what the client sends (`append`), asks what is needed (`need`), and, once a backend is lent,
-/// calls `link` and performs the returned `Step`s. All protocol decisions are here and in `PostgresBackendSession`; there is no
-/// I/O. A value of one event loop; not thread-safe.
+/// calls `link` and performs the returned `Step`s. All protocol decisions are here and in `PostgresBackendSession`;
+/// there is no I/O. Belongs to one event loop; not thread-safe.
 ///
-/// Session state is kept here and replayed, so that a client may get another backend for each transaction: parameters
-/// (`settings`), prepared statements (`statements`), the unnamed statement. `pins` says what cannot be replayed. How
-/// statements change them is in `PostgresClientSession+Effects`. When a transaction is over, the backend goes back unless there
-/// is a pin: `transactionEnded`, and what it calls.
+/// Session state is kept here and replayed, so that a client may get a different backend for each transaction:
+/// parameters (`settings`), prepared statements (`statements`) and the unnamed statement. `pins` records state that
+/// cannot be replayed. `PostgresClientSession+Effects` applies the changes that statements make. At the end of a
+/// transaction, the backend is released unless the session is pinned (see `transactionEnded`).
 public final class PostgresClientSession {
     /// What the first unprocessed bytes ask for while no backend is linked.
     public enum Need: Equatable {
@@ -20,9 +20,9 @@ public final class PostgresClientSession {
         case bytes
         /// A backend connection.
         case backend
-        /// One to a reader will do: `isOnDetour` now.
+        /// A connection to a reader; `isOnDetour` is now true.
         case reader
-        /// The client said goodbye.
+        /// The client sent Terminate.
         case termination
     }
 
@@ -35,7 +35,7 @@ public final class PostgresClientSession {
         case sendInternal(ByteBuffer)
         /// Give the backend back to the pool; it is already unlinked.
         case release
-        /// As `release`, and what the reader was asked has to be asked of the writer: it is pending again.
+        /// Like `release`, but the read is pending again and must be retried on the writer.
         case reroute
         /// The backend cannot be brought into the client's state.
         indirect case fail(ServerError)
@@ -50,18 +50,18 @@ public final class PostgresClientSession {
         case active
         /// The server is asked what state the session is in.
         case auditing
-        /// As synchronising, at login: an error is the login's.
+        /// Like `synchronising`, but at login: an error fails the login.
         case welcoming
-        /// A reader is asked whether it has what this session wrote.
+        /// A reader is asked whether it has replayed this session's writes.
         case following
-        /// The writer is asked how far its log is, now that this session may have written.
+        /// The writer is asked for its log position, because this session may have written.
         case marking
     }
 
     /// Longest statement text that is read as a whole before it is passed on.
     public static let heldTextLimit = 256 << 10
 
-    // MARK: The session, whichever backend it has
+    // MARK: Backend-independent session state
 
     public internal(set) var settings: SessionSettings
     /// What RESET returns to: the client's startup parameters.
@@ -69,7 +69,7 @@ public final class PostgresClientSession {
     public internal(set) var reported: [String: String]
     /// Pool-wide values of parameters that the server reports and a fresh connection has.
     public var defaults: [String: String]
-    /// Parameters this session may have set that the server lists nowhere.
+    /// Parameters that this session may have set and that no catalog lists.
     var customNames: Set<String> = []
     let registry: StatementRegistry
     let classifier: PostgresClassifier
@@ -79,15 +79,15 @@ public final class PostgresClientSession {
     var unnamedEffects = ScriptEffects.plain
     var unnamedSerial: UInt64 = 0
 
-    // MARK: What keeps the backend when a transaction is over
+    // MARK: State that holds the backend outside a transaction
 
     public internal(set) var pins: PinReasons = []
     /// The statement that pinned first, without its constants.
     public internal(set) var pinnedBy = ""
-    /// The server is to be asked first what state the session is in.
+    /// The session's state must be queried before the backend is released.
     var needsAudit = false
 
-    // MARK: The transaction under way
+    // MARK: The current transaction
 
     /// Changes the current transaction made, to be kept when it commits.
     var uncommitted = SettingChanges()
@@ -95,14 +95,14 @@ public final class PostgresClientSession {
     var committed = SettingChanges()
     /// Parameters the server itself reported as changed.
     var observed: [String: String] = [:]
-    /// Since the last transaction ended something was sent that may change what texts mean to the parser.
+    /// A statement that may affect parsing has been sent since the last transaction ended.
     var isChangingParsing = false
     /// How many transactions have ended.
     var transactions: UInt64 = 0
     var portalEffects: ScriptEffects = .plain
     var namedPortalEffects: [String: ScriptEffects] = [:]
 
-    // MARK: Requests on their way
+    // MARK: Requests in flight
 
     var phase = Phase.unlinked
     public private(set) var backend: PostgresBackendSession?
@@ -111,23 +111,23 @@ public final class PostgresClientSession {
     public internal(set) var terminated = false
     /// Classification of the Query at the front of `pending`, done once.
     var frontEffects: ScriptEffects?
-    /// Bytes of the message being passed on that have not come yet.
+    /// Bytes still to arrive of the message being forwarded.
     var bodyRemaining = 0
     /// The server would ignore the rest of the message being received.
     var bodyDropped = false
-    /// A COPY has failed while the client was sending a message of its data. The server reads that to its end, and says
-    /// nothing to it.
+    /// A COPY failed while the client was in the middle of a data message. The server reads the rest of that message
+    /// and does not respond to it.
     private var isFreeBehindBody = false
-    /// A statement that makes the server forget prepared statements or startup parameters is under way. What it has is
-    /// known only behind it, so that what comes behind it waits.
+    /// A statement that clears prepared statements or startup parameters is in flight. Later requests wait, because the
+    /// server's state is unknown until it completes.
     var holdsBehindForget = false
-    /// The same of the batch being passed on, whose Sync is still to come.
+    /// The batch being forwarded contains such a statement, and its Sync has yet to arrive.
     var forgetsInBatch = false
-    /// After a loss in the middle of a batch: what the client sends is ignored up to its Sync.
+    /// The backend was lost in the middle of a batch, so the client's messages are dropped up to its Sync.
     var dropsUntilSync = false
-    /// The settings are replayed for a second time, as the first was cancelled.
+    /// The settings are being replayed again because the first attempt was cancelled.
     private var wasInterrupted = false
-    /// What came of `linkForWelcome`, once `advance` has returned `.release`; nil when all is well.
+    /// The result of `linkForWelcome`, once `advance` has returned `.release`; nil on success.
     public private(set) var welcomeError: ServerError?
 
     // MARK: Reads on readers
@@ -137,11 +137,11 @@ public final class PostgresClientSession {
     /// There are readers now.
     public var hasReaders = true
     var detour: Detour?
-    /// A reader could not serve the request at the front: it is the writer's.
+    /// A reader could not serve the request at the front, so it goes to the writer.
     var detourRefused = false
-    /// The writer's log position behind this session's last writes; 0 when there were none.
+    /// The writer's log position after this session's last writes; 0 if there were none.
     public internal(set) var position: UInt64 = 0
-    /// Whether `position` is behind all that this session may have written.
+    /// Whether `position` covers everything that this session may have written.
     var isMarked = true
 
     public init(
@@ -157,7 +157,7 @@ public final class PostgresClientSession {
     }
 
     public var isPinned: Bool { !pins.isEmpty }
-    /// Whether its backend may have more than `settings` after a rollback.
+    /// Whether the backend may hold state beyond `settings` after a rollback.
     public var leavesState: Bool { isPinned || needsAudit || !committed.isEmpty || !observed.isEmpty }
     public var isLinked: Bool { backend != nil }
     public var isInTransaction: Bool { backend.map { $0.status != .idle } ?? false }
@@ -198,8 +198,8 @@ public final class PostgresClientSession {
         return .pump
     }
 
-    /// As `link`, at login: finds out whether the client's startup parameters are good, and what the server makes of
-    /// them. `welcomeError` tells the result.
+    /// Like `link`, but at login: has the server validate and normalize the client's startup parameters. The result is
+    /// in `welcomeError`.
     public func linkForWelcome(_ backend: PostgresBackendSession) -> Step {
         self.backend = backend
         backend.client = self
@@ -208,15 +208,15 @@ public final class PostgresClientSession {
         return .sendInternal(backend.beginStatement(script.isEmpty ? ";" : script, capturing: false))
     }
 
-    /// What is to become of a client whose backend is gone.
+    /// How the loss of a backend affects its client.
     public enum Loss: Equatable {
-        /// It had nothing under way: its next request simply gets another backend.
+        /// Nothing was in flight: the client's next request gets another backend.
         case unnoticed
         /// One request was under way, outside a transaction block; the error has been written.
         case answered
         /// A transaction, or state that cannot be replayed, is lost with the backend.
         case fatal
-        /// The client has got the beginning of a message: nothing can be said to it any more.
+        /// The client has received a partial message, so nothing more can be sent to it.
         case cut
     }
 
@@ -236,7 +236,7 @@ public final class PostgresClientSession {
         endDetour(&nothing)
         let wasPinned = isPinned
         let wasInTransaction = backend.status != .idle
-        // Last first: a statement may have been closed and prepared again.
+        // In reverse order: a statement may have been closed and prepared again.
         for detail in owed.reversed().compactMap(\.detail) { failed(detail) }
         abandonBackend()
         uncommitted = SettingChanges()
@@ -257,7 +257,7 @@ public final class PostgresClientSession {
             }
         }
         if isInBatch {
-            // An error that the server skips behind has been told.
+            // If the server was skipping to the next Sync, the client already has an error.
             if !backend.skipsUntilSync { out.write { error.write(to: &$0) } }
             dropsUntilSync = true
         }
@@ -272,7 +272,7 @@ public final class PostgresClientSession {
         namedPortalEffects = [:]
     }
 
-    /// Unlinks a backend that is gone, or has the settings that it had before.
+    /// Unlinks without recording settings on the backend, which is lost or unchanged.
     func abandonBackend() {
         backend?.client = nil
         backend = nil
@@ -293,7 +293,7 @@ public final class PostgresClientSession {
         case (.synchronising, .internalDone):
             if let error = backend.internalError {
                 if detour != nil { return reroute() }
-                // A cancel request meant a statement of the client's: the one before, or the one that waits.
+                // The cancel request was meant for the client's previous or waiting statement.
                 if error.code == "57014", !wasInterrupted {
                     wasInterrupted = true
                     return synchronise(backend)
@@ -305,9 +305,9 @@ public final class PostgresClientSession {
             }
             wasInterrupted = false
             backend.settings = settings
-            // A reader says that it is one; to the client it is a detail.
+            // A reader's parameters show that it is a standby, which the client need not know.
             if detour == nil { reconcileReported(backend, &out) }
-            // Nothing waits when it was a RESET that had to be made up for.
+            // Nothing is pending if this only restored startup parameters after a RESET.
             return pending == nil ? afterTransaction(backend, &out) : linked(backend)
         case (.following, .internalDone):
             if let replayed = PostgresClientSession.position(backend) { backend.replayed = replayed }
@@ -328,8 +328,8 @@ public final class PostgresClientSession {
                 canonicalise()
                 unlink()
             } else {
-                // The script is one transaction, so that no parameter is set. To undo one that the server does not
-                // know would fail.
+                // The script is one transaction, so no parameter was set. Recording them would make the next client
+                // reset a parameter unknown to the server, which fails.
                 abandonBackend()
             }
             return .release
@@ -340,23 +340,24 @@ public final class PostgresClientSession {
         }
     }
 
-    /// Whether what was passed on last has made the backend free, which no answer tells: go on as if one had.
+    /// Whether the bytes just forwarded freed the backend without a response. If so, proceed as after ReadyForQuery.
     public func takeSilentEnd() -> Bool {
         guard isFreeBehindBody, bodyRemaining == 0, pending == nil else { return false }
         isFreeBehindBody = false
         return backend?.isQuiet == true
     }
 
-    /// Outside a transaction block, with nothing owed: settings are final, and the backend may go.
+    /// Called outside a transaction block with no response outstanding. Settings are final; the backend may be
+    /// released.
     private func transactionEnded(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
-        // A later batch has begun: the server would not read a question of the proxy's own before the end of that.
+        // A later batch has begun, and the server would not read an internal query until it ends.
         if backend.isMidBatch || bodyRemaining > 0 {
             isFreeBehindBody = !backend.isMidBatch
             return .pump
         }
         if !committed.isEmpty || !observed.isEmpty { applyChanges(backend) }
         transactions &+= 1
-        // The question would end a long unnamed statement, which cannot be repeated.
+        // The audit query would destroy a large unnamed statement, which cannot be replayed.
         if needsAudit, !pins.contains(.largeUnnamed) {
             needsAudit = false
             phase = .auditing
@@ -366,7 +367,7 @@ public final class PostgresClientSession {
         return mark(backend, &out)
     }
 
-    /// With readers in use, notes how far the writer is now that this session's transaction is over.
+    /// If reads are split, records the writer's log position at the end of this session's transaction.
     private func mark(_ backend: PostgresBackendSession, _ out: inout RelayOutput) -> Step {
         detourRefused = false
         guard splitsReads, !isPinned, bodyRemaining == 0, !backend.skipsUntilSync else {

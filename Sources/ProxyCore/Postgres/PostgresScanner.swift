@@ -134,7 +134,7 @@ public struct PostgresScanner: ScannedText {
         byte >= 0x80 || (byte < 64 ? dollarAndDigits : letters) &>> UInt64(byte & 63) & 1 == 1
     }
 
-    /// Of ASCII's halves, a bit for each byte that may continue a word: `$` and digits; letters and `_`.
+    /// Bitmaps of the bytes that may continue a word, one per half of ASCII: `$` and digits; letters and `_`.
     private static let dollarAndDigits: UInt64 = 0x03ff_0010_0000_0000
     private static let letters: UInt64 = 0x07ff_fffe_87ff_fffe
 

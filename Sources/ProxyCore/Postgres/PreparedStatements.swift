@@ -5,10 +5,10 @@ import PostgresWire
 
 /// The settings a statement's text is parsed under, on which its meaning depends.
 enum ParsingKey: Equatable {
-    /// `SessionSettings.parsingKey`: whoever has the same shares the statement.
+    /// `SessionSettings.parsingKey`: clients with the same key share the statement.
     case settings(String)
-    /// Those of a transaction that was changing them, by its number among one client's: the statement is good for that
-    /// transaction only.
+    /// The client's number for a transaction that was changing settings. The statement is valid in that transaction
+    /// only.
     case transaction(UInt64)
 }
 
@@ -18,7 +18,7 @@ enum ParsingKey: Equatable {
 /// On backends it is called `serverName`; the names clients gave it exist only in their own `StatementTable`.
 public final class SharedStatement {
     public enum Origin {
-        /// The body of a Parse message behind the name: query text, zero, parameter types.
+        /// The body of a Parse message after the name: query text, zero, parameter types.
         case parse(ByteBuffer)
         /// The text of a SQL `PREPARE` with the server name already in place.
         case sql(String)
@@ -62,10 +62,10 @@ public final class SharedStatement {
     }
 }
 
-/// All statements of one pool, found by their text and by the settings that give it its meaning.
+/// All statements of one pool, keyed by their text and the settings that affect its meaning.
 ///
-/// At most `capacity` texts are remembered, of `bytesMost` together; beyond that the table starts anew, which costs a
-/// second preparation but breaks nothing, as clients hold on to the statements they use.
+/// Holds at most `capacity` texts and `bytesMost` bytes. Beyond that the table is cleared, which costs a second
+/// preparation but breaks nothing, as clients retain the statements they use.
 public final class StatementRegistry {
     public static let capacity = 20_000
     static let bytesMost = 64 << 20
@@ -84,20 +84,20 @@ public final class StatementRegistry {
 
     public var count: Int { known.count }
 
-    /// A statement that a server has accepted, so that preparing it again needs none.
+    /// A statement that a server has accepted, so the proxy can answer another Parse of it locally.
     func accepted(parseTail: ByteBuffer, under parsingKey: String) -> SharedStatement? {
         guard let same = known[Key(settings: parsingKey, text: parseTail)], same.isAccepted else { return nil }
         return same
     }
 
-    /// The statement of a transaction that is changing settings is a new one, and nobody else gets it.
+    /// Finds or creates a statement. A transaction that is changing settings always gets a new, unshared one.
     func statement(
         parseTail: ByteBuffer, under parsingKey: ParsingKey, effects: @autoclosure () -> ScriptEffects
     ) -> SharedStatement {
         if case .settings(let settings) = parsingKey, let same = known[Key(settings: settings, text: parseTail)] {
             return same
         }
-        // A copy of its own, so that a whole network read is not kept alive by it.
+        // Copy, because a slice would keep the whole read buffer alive.
         let copy = ByteBuffer(bytes: parseTail.readableBytesView)
         let statement = SharedStatement(
             id: takeID(), origin: .parse(copy), effects: effects(), parsingKey: parsingKey)
@@ -115,7 +115,7 @@ public final class StatementRegistry {
         return SharedStatement(id: id, origin: .sql(makeText("bp\(id)")), effects: .statements([effect]))
     }
 
-    /// One that a client has on a single backend, and that no other backend is ever given.
+    /// A statement that belongs to one client on one backend and is never prepared on another.
     func unsharedStatement(_ effects: ScriptEffects) -> SharedStatement {
         SharedStatement(id: takeID(), origin: .sql(""), effects: effects)
     }
@@ -128,7 +128,7 @@ public final class StatementRegistry {
         bytes = 0
     }
 
-    /// Tells one unnamed statement from all others of the pool's clients.
+    /// A number that identifies an unnamed statement among all the pool's clients.
     func takeUnnamedSerial() -> UInt64 {
         unnamedCount += 1
         return unnamedCount
@@ -144,8 +144,8 @@ public final class StatementRegistry {
 ///
 /// Looked up once per Bind with the name still in the network buffer, hence the hash over raw bytes.
 public struct StatementTable {
-    /// Of a client that has more, or texts of `bytesMost` together, no further ones are kept: the server has them, and
-    /// the client that server.
+    /// Beyond this many statements, or `bytesMost` of text, further ones are not tracked: they exist only on the
+    /// backend, and the client is pinned to it.
     public static let capacity = 10_000
     static let bytesMost = 32 << 20
 
@@ -161,7 +161,7 @@ public struct StatementTable {
         }
     }
 
-    /// Another one in each process, as the standard library's hashes are, so that names cannot be chosen to collide.
+    /// Differs per process, like the standard library's hash seed, so that names cannot be chosen to collide.
     private static let seed = UInt64(bitPattern: Int64(Hasher().finalize()))
 
     private var entries: [UInt64: Entry] = [:]

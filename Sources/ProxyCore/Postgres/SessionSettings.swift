@@ -2,20 +2,19 @@
 
 /// Session parameters that differ from what a fresh backend connection has; an immutable value, shared by identity.
 ///
-/// A backend records which settings it runs under, a client which it wants. Equal objects mean nothing to do;
-/// otherwise `script(from:)` is the SQL that turns one into the other
-/// (<https://www.postgresql.org/docs/current/sql-set.html>).
+/// A backend records the settings it has, and a client those it wants. If they differ, `script(from:)` is the SQL that
+/// converts one into the other (<https://www.postgresql.org/docs/current/sql-set.html>).
 public final class SessionSettings: Sendable, Equatable {
     /// How a parameter got its value, and so how it is set again.
     public enum Assignment: Hashable, Sendable {
-        /// The client's own words from the parameter's name on, for `SET`.
+        /// The client's text starting at the parameter name, for `SET`.
         case text(String)
         /// The value itself, as the server reports it, for `set_config`.
         case value(String)
     }
 
     public let values: [String: Assignment]
-    /// What a prepared statement's meaning depends on besides its text: the values of all that `affectsParsing`.
+    /// The values of the parameters that can change a prepared statement's meaning (see `affectsParsing`).
     public let parsingKey: String
     private let digest: Int
 
@@ -23,7 +22,7 @@ public final class SessionSettings: Sendable, Equatable {
 
     public init(_ values: [String: Assignment]) {
         self.values = values
-        // Exclusive or does not depend on the dictionary's order.
+        // XOR makes the digest independent of the dictionary's order.
         var digest = values.count
         for (name, assignment) in values {
             var hasher = Hasher()
@@ -42,8 +41,8 @@ public final class SessionSettings: Sendable, Equatable {
             .sorted().joined(separator: "\u{0}")
     }
 
-    /// Constants are read, and names looked up, when a text is parsed. Time limits, the application's name and parameters
-    /// with a dot in theirs play no part in that.
+    /// Parsing interprets constants and resolves names. Timeouts, `application_name` and dotted parameters affect
+    /// neither.
     static func affectsParsing(_ name: String) -> Bool {
         name != "application_name" && !name.hasSuffix("_timeout") && !name.contains(".")
     }
@@ -65,7 +64,7 @@ public final class SessionSettings: Sendable, Equatable {
 
     /// SQL that brings a connection with `applied` to these settings; empty when there is nothing to do.
     ///
-    /// `role` comes last and is given up first, as it may take away the right to set the others.
+    /// `role` is set last and reset first, as it may remove the privilege to set the other parameters.
     public func script(from applied: SessionSettings) -> String {
         var statements: [String] = []
         func order(_ name: String) -> Int { name == "role" ? 2 : name == "session_authorization" ? 1 : 0 }
@@ -118,7 +117,7 @@ struct SettingChanges {
     }
 }
 
-/// Quoting for SQL text the proxy makes.
+/// Quoting for SQL that the proxy generates.
 public enum SQLText {
     /// A string constant; the E'' form is used where a backslash would mean different things.
     public static func literal(_ text: String) -> String {
@@ -144,7 +143,7 @@ public enum SQLText {
         return quoted + "\""
     }
 
-    /// A parameter's name, whose parts a dot divides.
+    /// Quotes each dot-separated part of a parameter name.
     static func parameter(_ name: String) -> String {
         name.split(separator: ".", omittingEmptySubsequences: false).map { identifier(String($0)) }.joined(
             separator: ".")

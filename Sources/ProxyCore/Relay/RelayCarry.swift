@@ -2,18 +2,18 @@
 
 import NIOCore
 
-/// What a relay keeps of one read for the next: the beginning of a message, or how much of one is still to come.
+/// State carried from one read to the next: the start of a partial message, or the number of bytes still to come.
 struct RelayCarry {
     private var held: ByteBuffer?
-    /// Bytes to come of a message whose beginning has been passed on, or has been kept from the client.
+    /// Remaining bytes of a message whose start has been forwarded or swallowed.
     var bodyRemaining = 0
     var bodySwallowed = false
 
     /// No message is half received.
     var isEmpty: Bool { held == nil && bodyRemaining == 0 }
 
-    /// Puts `bytes` behind what was held. Returns all of it, the index of the first message that begins in it, and that
-    /// of the first byte to be passed on.
+    /// Appends `bytes` to the held bytes. Returns the combined buffer, the index of the first message that begins in
+    /// it, and the index of the first byte to forward.
     @inline(__always)
     mutating func take(_ bytes: ByteBuffer) -> (input: ByteBuffer, index: Int, run: Int) {
         var input = bytes
@@ -29,7 +29,7 @@ struct RelayCarry {
         return (input, start + count, bodySwallowed ? start + count : start)
     }
 
-    /// Passes on what is left of the run that ends at `index`, and holds what has not been looked at.
+    /// Forwards the rest of the run that ends at `index`, and holds the unprocessed bytes.
     @inline(__always)
     mutating func keep(_ input: ByteBuffer, from index: Int, run: Int, _ out: inout RelayOutput) {
         let end = input.writerIndex

@@ -4,8 +4,8 @@ public import NIOCore
 
 /// Bytes collected for one peer during one turn of a relay.
 ///
-/// The first slice is kept as it is, without a copy, so that a read nothing in which had to be changed goes out as the
-/// very buffer it came in. Whatever follows is appended to it.
+/// The first slice is not copied, so an unmodified read goes out in the buffer that it arrived in. Later slices are
+/// appended to it.
 public struct RelayOutput {
     public private(set) var buffer: ByteBuffer?
 
@@ -30,7 +30,7 @@ public struct RelayOutput {
         append(slice)
     }
 
-    /// Lets `body` write to the end; the capacity hint serves a first use.
+    /// Lets `body` append to the buffer.
     @inline(__always)
     public mutating func write(_ body: (inout ByteBuffer) -> Void) {
         if buffer == nil { buffer = ByteBuffer() }

@@ -2,7 +2,7 @@
 
 import NIOCore
 
-/// One answer a backend still owes, in the order the requests were sent.
+/// One outstanding response from a backend, queued in request order.
 ///
 /// The rules for which message ends which request are those of
 /// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-EXT-QUERY>.
@@ -11,16 +11,16 @@ public struct Expectation {
         case parse, bind, describe, execute, close, sync, query, functionCall
         /// The client ended its COPY data; produces no answer, but tells which Syncs the server ignored.
         case copyEnd
-        /// Nothing comes from the backend: `detail.bytes` go to the client at this place.
+        /// The backend sends nothing: `detail.bytes` go to the client at this point in the response order.
         case emit
     }
 
     public var kind: Kind
-    /// The proxy asked for itself; the client sees nothing of the answer, except an error where noted.
+    /// An internal request: the client sees none of the response, except an error where noted.
     public var swallowed: Bool
     public var detail: ExpectationDetail?
 
-    /// ReadyForQuery is the end of its answer.
+    /// The response ends with ReadyForQuery.
     var endsBatch: Bool { kind == .sync || kind == .query || kind == .functionCall }
 
     @inline(__always)
@@ -36,16 +36,16 @@ public final class ExpectationDetail {
     /// Effects of the statements in the request, and how many of them have completed.
     var effects: [StatementEffect] = []
     var completed = 0
-    /// A shared statement being prepared, and the client's name for it, if it asked for it.
+    /// A shared statement being prepared, and the client's name for it if the client requested the preparation.
     var statement: SharedStatement?
     var clientName: [UInt8]?
-    /// The statement that a Close of the proxy's own takes away to make room.
+    /// The statement that an internal Close evicts.
     var evicted: UInt32?
     /// Sent in place of the backend's error.
     var replacementError: ByteBuffer?
     /// For `emit`.
     var bytes: ByteBuffer?
-    /// Rows of a query the proxy asked for itself are kept here.
+    /// The captured rows of an internal query.
     var rows: [[String?]]?
     var error: Bool = false
 

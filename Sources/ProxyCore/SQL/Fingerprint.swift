@@ -29,7 +29,7 @@ public enum Fingerprint {
         return result
     }
 
-    /// The same for MySQL's language, where double quotes hold data.
+    /// The same for MySQL's dialect, where double quotes delimit strings.
     public static func ofMySQL(_ text: UnsafeRawBufferPointer) -> String {
         var scanner = MySQLScanner(text)
         var result = ""

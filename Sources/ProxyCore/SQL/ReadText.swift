@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Whether a statement may run on a reader, as far as its words tell.
+/// Whether a statement may run on a reader, as far as its text shows.
 ///
-/// Wrong in one direction only: what is taken for a read and writes nevertheless, by a function, is refused by the
-/// reader, and runs on the writer then. What would act on the server it happens to be on (signals, locks, sequences'
-/// session values) must not be taken for one.
+/// One kind of mistake is safe: an apparent read that writes through a function is refused by the reader and retried on
+/// the writer. Statements that act on the particular server they run on (signals, locks, sequences' session values)
+/// must never be classified as reads.
 enum ReadText {
     private static let verbs: [StaticString] = ["select", "values", "with", "table"]
     private static let writingWords: [StaticString] = ["into", "update", "share", "insert", "delete", "merge", "lock"]

@@ -6,7 +6,7 @@ public protocol ScannedText {
 }
 
 extension ScannedText {
-    /// The byte there; 0 behind the end.
+    /// The byte at that index; 0 past the end.
     @inline(__always)
     func byte(_ at: Int) -> UInt8 { at < text.count ? text[at] : 0 }
 
@@ -15,8 +15,8 @@ extension ScannedText {
         text[index] == first && byte(index + 1) == second
     }
 
-    /// The index behind the closing quote of what opens at `start`; a doubled quote, or one behind a backslash where
-    /// those escape, does not close it.
+    /// The index just past the quoted token that opens at `start`. A doubled quote does not close it, nor does a
+    /// backslash-escaped one if `backslashes` is set.
     func endOfQuoted(from start: Int, backslashes: Bool) -> Int {
         let quote = text[start]
         var index = start + 1
@@ -35,7 +35,7 @@ extension ScannedText {
         return text.count
     }
 
-    /// The index behind the end of the comment that opens at `start`.
+    /// The index just past the comment that opens at `start`.
     func endOfComment(from start: Int, nests: Bool) -> Int {
         var depth = 1
         var index = start + 2
