@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Whose region it is.
+/// The AWS account id and region name of this deployment.
 package struct Account: Sendable, Equatable {
     package var id: String
     package var region: String
@@ -10,12 +10,12 @@ package struct Account: Sendable, Equatable {
         self.region = region
     }
 
-    /// A global cluster is in no region.
+    /// A global cluster's ARN has no region.
     func arn(_ type: String, _ name: String) -> String {
         "arn:aws:rds:\(type == "global-cluster" ? "" : region):\(id):\(type):\(name)"
     }
 
-    /// The name of a zone that the data plane has a letter for.
+    /// The availability zone name for one of the data plane's zone letters.
     func zone(_ letter: String) -> String? { zones.first { !letter.isEmpty && $0 == region + letter } }
 
     func letter(ofZone name: String) -> String? { zones.contains(name) ? name.last.map(String.init) : nil }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A problem that an operator can do something about: one line, with what to do.
+/// A problem that an operator can fix, described in one line together with its remedy.
 package struct ControlError: Error, CustomStringConvertible, Equatable {
     package var problem: String
     package var remedy: String

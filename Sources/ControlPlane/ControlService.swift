@@ -14,23 +14,23 @@ package struct ControlService: Sendable {
     private let scaler: ReaderScaler
     /// The API, without HTTP.
     package let endpoint: APIEndpoint
-    /// With HTTP: for this machine, for others if they reach it, and at VPC endpoints.
+    /// The HTTP listeners: for this machine, for other machines if there is a network, and for VPC endpoints.
     private let local: HTTPEndpoint
     private let remote: HTTPEndpoint?
     private let vpcEndpoints: VPCEndpointListener
 
     /// - Parameters:
     ///   - host: a loopback address
-    ///   - network: where other machines reach the API, at the same port; nil: they do not
-    ///   - offers: the engines that are installed
-    ///   - authorityFile: the certificate that engines' own ones are from
+    ///   - network: where other machines reach the API, on the same port; nil for local access only
+    ///   - offers: the installed engines
+    ///   - authorityFile: the certificate of the CA that issues the engines' certificates
     ///   - instances: the directory of this machine's instances
-    ///   - audit: gets a record of every call
-    ///   - metrics: gets a sample of each metric a minute
-    ///   - streams: gets what clusters' clients do, where that is wanted
-    ///   - insights: the file of Performance Insights; nil: that is kept in memory
-    ///   - exportedLogs: the same of CloudWatch Logs
-    ///   - peers: the file of the regions that this one knows
+    ///   - audit: receives a record of every call
+    ///   - metrics: receives one sample of each metric per minute
+    ///   - streams: receives the client activity of clusters that have an activity stream
+    ///   - insights: the Performance Insights file; nil keeps the data in memory
+    ///   - exportedLogs: likewise for CloudWatch Logs
+    ///   - peers: the file of known regions
     package init(
         store: any StateStore, plane: any DataPlane, offers: [EngineOffer], keyFile: AccessKeyFile,
         authority: CertificateFacts, authorityFile: String, topics: TopicFile, instances: String, audit: AuditTrail,

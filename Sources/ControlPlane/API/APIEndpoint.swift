@@ -3,7 +3,7 @@
 package import AWSProtocol
 internal import Logging
 
-/// Answers requests: who signed it, which service, which operation, its input, whether he may, its answer.
+/// Handles a request: verifies the signature, decodes the operation and its input, authorizes it and runs it.
 package struct APIEndpoint: Sendable {
     /// Longer bodies are refused. The Data API's are the longest.
     static let bodyBytesMax = 4 << 20
@@ -31,12 +31,12 @@ package struct APIEndpoint: Sendable {
 
     package func answer(_ request: HTTPRequestMessage, from origin: CallOrigin) async -> HTTPResponseMessage {
         if let answer = await confirmSubscription(request, from: origin) { return answer }
-        // Before the signature is right, only the answer's shape depends on what the client says.
+        // Until the signature is verified, the service that the client claims determines only the response format.
         var model = claimedModel(request)
         var record = AuditRecord(request, from: origin, to: model, in: account)
         do throws(AWSError) {
             let signer = try signatures.verify(request, now: .now)
-            // A key that has just been taken away is nobody's.
+            // A key that has just been revoked has no principal.
             if let principal = callers.principal(of: signer) {
                 record.identify(principal, accessKey: signer.accessKey, in: account)
             }
@@ -51,7 +51,7 @@ package struct APIEndpoint: Sendable {
         }
     }
 
-    /// The one call that nobody has to sign: a receiver visits its `SubscribeURL`. Nil: it is another.
+    /// Handles the only unsigned call: a subscriber visiting its `SubscribeURL`. Returns nil for any other request.
     private func confirmSubscription(
         _ request: HTTPRequestMessage, from origin: CallOrigin
     ) async -> HTTPResponseMessage? {
@@ -86,7 +86,7 @@ package struct APIEndpoint: Sendable {
         return WireCodec.error(error, model: model, requestID: record.requestID)
     }
 
-    /// - Parameter model: the service's, in the request's protocol
+    /// - Parameter model: the service's model for the request's protocol
     private func perform(
         _ request: HTTPRequestMessage, _ service: any AWSService, _ model: ServiceModel, _ signer: SignatureV4.Signer,
         _ origin: CallOrigin, _ record: inout AuditRecord

@@ -2,14 +2,14 @@
 
 internal import AWSProtocol
 
-/// A service of the endpoint: a table of shapes and what to do for its operations.
+/// A service behind the API endpoint: a table of shapes and the implementation of its operations.
 protocol AWSService: Sendable {
     var model: ServiceModel { get }
-    /// Throws `AWSError` for what the client is told; anything else is an internal failure.
+    /// An `AWSError` is returned to the client. Any other error becomes an internal failure.
     func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue
-    /// What a call is about, for whoever decides whether it is allowed; none: nothing in particular.
+    /// The resources that a call is authorized against; empty if it has no specific resource.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource]
-    /// The same where that depends on the caller.
+    /// The variant for resources that depend on the caller.
     func resources(of operation: String, _ input: Input, by signer: SignatureV4.Signer) async throws -> [CallResource]
 }
 
@@ -26,13 +26,13 @@ extension AWSService {
     func fault(_ shape: String, _ message: String) -> AWSError { AWSError(model, shape, message) }
 }
 
-/// A service that has a handler for each of its operations, whoever calls.
+/// A service with one handler per operation. The handlers do not depend on the caller.
 protocol HandlerService: AWSService {
     typealias Handler = @Sendable (Self, Input) async throws -> AWSValue
 
-    /// By the names of their operations.
+    /// The handlers by operation name.
     static var handlers: [String: Handler] { get }
-    /// Its one code for parameters that are missing or wrong; nil: it has RDS's three.
+    /// The service's single error code for missing or invalid parameters; nil to use RDS's three codes.
     static var badInput: String? { get }
 }
 
@@ -63,7 +63,7 @@ extension AWSError {
         ["MissingParameter", "InvalidParameterValue", "InvalidParameterCombination"].contains(code)
     }
 
-    /// Of an operation that AWS has and a region does not.
+    /// The error for an AWS operation that is not implemented here.
     static func unavailable(_ operation: String) -> AWSError {
         .notImplemented("The operation \(operation) is not available in this region yet.")
     }

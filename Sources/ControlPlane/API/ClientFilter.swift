@@ -9,7 +9,7 @@ final class ClientFilter: ChannelInboundHandler, RemovableChannelHandler {
     private let admits: @Sendable (String?) -> Bool
     private var isAdmitted = false
 
-    /// - Parameter admits: decides by the client's IP address, which is nil if he has gone again
+    /// - Parameter admits: decides by the client's IP address, which is nil if the client has already disconnected
     init(admits: @escaping @Sendable (String?) -> Bool) { self.admits = admits }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -17,7 +17,7 @@ final class ClientFilter: ChannelInboundHandler, RemovableChannelHandler {
         if isAdmitted { context.fireChannelActive() } else { context.close(promise: nil) }
     }
 
-    /// To close a connection with TLS may take a while, in which a request could still come.
+    /// Closing a TLS connection can take a while, during which a request could still arrive.
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         if isAdmitted { context.fireChannelRead(data) }
     }

@@ -26,13 +26,13 @@ private struct CallContext: RequestContext {
 
 /// The HTTP side of the API: turns requests into messages and back, and decides nothing.
 struct HTTPEndpoint: Sendable {
-    /// What it serves besides the calls of AWS's clients, and to whom.
+    /// Which clients the listener serves, and what it serves besides AWS calls.
     enum Role: Sendable {
-        /// This machine's, with metrics: monitoring signs nothing.
+        /// Serves this machine, and also metrics, which monitoring tools request unsigned.
         case local(any DataPlane)
-        /// Other machines', with what other regions say.
+        /// Serves other machines, and also messages from other regions.
         case network(RegionLink)
-        /// The VPC endpoint with an identifier: nothing else, and to those whom its security groups let in.
+        /// Serves the VPC endpoint with this id: only AWS calls, from clients that its security groups admit.
         case vpcEndpoint(String, StateKeeper)
     }
 
@@ -40,7 +40,7 @@ struct HTTPEndpoint: Sendable {
     var role: Role
     let host: String
     var port: Int
-    /// What has the certificate; nil: in the clear, for this machine alone.
+    /// Provides the TLS certificate; nil for plain HTTP, on this machine only.
     var place: NetworkPlace?
     let logger: Logger
 
@@ -56,9 +56,9 @@ struct HTTPEndpoint: Sendable {
         ).run()
     }
 
-    /// The same whenever the address can be had, which an administrator may have to see to.
+    /// Like `run`, but retries while the address is unavailable, which an administrator may have to fix.
     ///
-    /// - Parameter report: gets nil when it begins to listen, and the reason when it cannot
+    /// - Parameter report: called with nil when listening starts, and with the reason when it fails
     func keepRunning(report: @escaping @Sendable (String?) -> Void = { _ in }) async {
         let address = "\(host):\(port)"
         var last = ""
@@ -93,7 +93,7 @@ struct HTTPEndpoint: Sendable {
 
     private func respond(to request: Request, from source: String) async throws -> Response {
         var origin = CallOrigin(address: source)
-        // No operation of AWS's has one of these paths.
+        // No AWS operation uses these paths.
         switch role {
         case .local(let plane) where request.method == .get && request.head.path == "/metrics":
             return await Self.metrics(of: plane, endpoint.audit)
@@ -133,7 +133,7 @@ struct HTTPEndpoint: Sendable {
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: answer)))
     }
 
-    /// A failure on the way ends the connection before the body's end, by which the client knows.
+    /// A failure in mid-stream closes the connection before the end of the body, so the client can detect it.
     private func volume(of regions: RegionLink, _ request: Request) async -> Response {
         do {
             guard let pieces = try await regions.volume(request.headers[.authorization] ?? "") else {

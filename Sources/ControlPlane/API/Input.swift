@@ -18,12 +18,12 @@ struct Input: Sendable {
     func strings(_ name: String) -> [String]? { value[name]?.list?.compactMap(\.string) }
     func structures(_ name: String) -> [Input]? { value[name]?.list?.map(Input.init) }
     func structure(_ name: String) -> Input? { value[name].map(Input.init) }
-    /// A map's entries; none if it is not there.
+    /// A map's entries; empty if the member is absent.
     func texts(_ name: String) -> [String: String] { value[name]?.structure?.compactMapValues(\.string) ?? [:] }
-    /// As it is, for whoever takes it apart himself.
+    /// The raw value, for callers that parse it themselves.
     func raw(_ name: String) -> AWSValue? { value[name] }
     func has(_ name: String) -> Bool { value[name] != nil }
-    /// The same with another member.
+    /// A copy with one member added or replaced.
     func with(_ name: String, _ member: AWSValue) -> Input {
         Input(.structure((value.structure ?? [:]).merging([name: member]) { $1 }))
     }
@@ -34,11 +34,11 @@ struct Input: Sendable {
         return found
     }
 
-    /// Refuses texts that have more characters than they may, by their members' names.
+    /// Enforces a maximum length in characters for each named string member.
     func limit(_ lengths: KeyValuePairs<String, Int>) throws(AWSError) {
         for (name, lengthMax) in lengths {
             let texts = strings(name) ?? [string(name) ?? ""]
-            // One `Character` may have any length.
+            // Count scalars: a single `Character` can be arbitrarily long.
             guard texts.allSatisfy({ $0.unicodeScalars.count <= lengthMax }) else {
                 throw .invalidValue("\(name) has at most \(lengthMax) characters.")
             }
@@ -74,7 +74,7 @@ struct Input: Sendable {
         return number
     }
 
-    /// A time of day, `hh24:mi-hh24:mi`, with days in front for a weekly one.
+    /// A time window, `hh24:mi-hh24:mi`. In a weekly window each time is prefixed with a day.
     func window(_ name: String, isWeekly: Bool) throws(AWSError) -> TimeWindow? {
         guard let text = string(name)?.lowercased() else { return nil }
         guard let window = TimeWindow(text), window.isWeekly == isWeekly else {
@@ -110,20 +110,20 @@ struct Input: Sendable {
         return tags
     }
 
-    /// The same where a service has them as a map.
+    /// Like `tags()`, for services that pass tags as a map.
     func tags(inMap name: String) throws(AWSError) -> [Tag] {
         let tags = texts(name).sorted { $0.key < $1.key }.map { Tag(key: $0.key, value: $0.value) }
         return try Input(["Tags": AWSValue(tags: tags)]).tags()
     }
 
-    /// Refuses what AWS offers and this region does not, so that nobody believes to have it.
+    /// Rejects AWS options that are unsupported here, so that clients do not assume they took effect.
     func refuse(_ names: [String]) throws(AWSError) {
         for name in names where has(name) && boolean(name) != false && string(name) != "" && integer(name) != 0 {
             throw .invalidCombination("\(name) is not supported by this region.")
         }
     }
 
-    /// The same of a member that has one value here.
+    /// Rejects any value of a member except the only supported one.
     func refuse(_ name: String, otherThan only: String) throws(AWSError) {
         guard let text = string(name), text.lowercased() != only.lowercased() else { return }
         throw .invalidCombination("\(name) \(text.prefix(100)) is not supported by this region: it has \(only).")

@@ -6,11 +6,11 @@ internal import Foundation
 
 /// Calls the API of the region on this machine with its first key, for the commands of `borealis`.
 package struct LocalClient: Sendable {
-    /// One that speaks JSON.
+    /// A service that uses the JSON protocol.
     package struct Service: Sendable {
         let target: String
         let signingName: String
-        /// For a call that is refused.
+        /// The remedy shown when a call is refused.
         let remedy: String
 
         package static let accessKeys = Service(

@@ -3,7 +3,7 @@
 internal import NIOSSL
 package import NetworkModel
 
-/// Where other machines reach the API, through TLS: passwords and secrets are in what they say.
+/// Where other machines reach the API. It uses TLS because calls carry passwords and secrets.
 package struct NetworkPlace: Sendable {
     /// All addresses of the region's network.
     package var range: AddressRange
@@ -19,7 +19,7 @@ package struct NetworkPlace: Sendable {
         self.key = key
     }
 
-    /// Reads the files. TLS 1.2 is the least.
+    /// Reads the files. Requires TLS 1.2 or later.
     func tls() throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeServerConfiguration(
             certificateChain: try NIOSSLCertificate.fromPEMFile(certificate).map { .certificate($0) },

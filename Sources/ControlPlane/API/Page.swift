@@ -3,20 +3,20 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// The page of a list that a call asks for. A marker names the last item that was seen, so items that come and go move nothing.
+/// The requested page of a list. The marker names the last item seen, so insertions and deletions do not shift pages.
 struct Page {
-    /// What a service calls the members that its lists have in common, and their errors. As it is, it is RDS's.
+    /// A service's member names and error codes for pagination. The defaults are those of RDS.
     struct Style: Sendable {
-        /// The input's member that has the page's size.
+        /// The input member that holds the page size.
         var size = "MaxRecords"
         var sizes = 20...100
-        /// Without that member.
+        /// The default page size.
         var usualSize = 100
-        /// The input's member that says where the page before has ended.
+        /// The input member that marks the end of the previous page.
         var marker = "Marker"
-        /// The answer's that says where this one does, if it has another name.
+        /// The response member that marks the end of this page, if its name differs from `marker`.
         var nextMarker: String?
-        /// The answer's that says whether there is more, if it has one.
+        /// The response member, if any, that indicates whether more items follow.
         var truncation: String?
         var sizeError = "InvalidParameterValue"
         var markerError = "InvalidParameterValue"
@@ -46,9 +46,9 @@ struct Page {
     }
 
     /// - Parameters:
-    ///   - items: in the order of their keys
-    ///   - name: of the answer's member that holds the list
-    ///   - isDescending: whether that order is from the greatest key to the least
+    ///   - items: sorted by key
+    ///   - name: the response member that holds the list
+    ///   - isDescending: whether the items are in descending order
     func answer<Item>(
         _ items: [Item], as name: String, isDescending: Bool = false, key: (Item) -> String,
         _ value: (Item) throws -> AWSValue

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The most there can be of everything in a region: what operations refuse by, and what `DescribeAccountAttributes` says.
+/// A region's resource limits, enforced by operations and reported by `DescribeAccountAttributes`.
 ///
-/// Numbers that belong to Aurora's shape are Aurora's; those that AWS raises on request are for one machine.
+/// Limits inherent in Aurora's design match Aurora's. Those that AWS raises on request are sized for one machine.
 enum Quota {
     static let clusters = 100
     static let globalClusters = 40
@@ -16,13 +16,13 @@ enum Quota {
     static let subnetsPerVPC = 200
     static let vpcEndpoints = 50
     static let securityGroups = 500
-    /// Those for what comes in, and as many for what goes out.
+    /// Applies separately to inbound and outbound rules.
     static let rulesPerSecurityGroup = 60
     static let subscriptions = 20
     static let topics = 100
     static let subscribersPerTopic = 20
     static let alarms = 500
-    /// Those that RDS makes for its exports count, and are never refused.
+    /// Groups that RDS creates for log exports count toward the limit, but are never refused.
     static let logGroups = 1000
     static let keysPerUser = 2
     static let groupsPerUser = 10

@@ -7,14 +7,15 @@ package struct Tag: Codable, Equatable, Sendable {
     package var value: String
 }
 
-/// What a client asks of a resource's tags.
+/// A requested change to a resource's tags.
 package struct TagChange: Codable, Sendable {
     static let tooMany = "A resource has at most \(Quota.tagsPerResource) tags."
 
     var added: [Tag] = []
     var removed: Set<String> = []
 
-    /// Nil: they would be too many. Removing is never refused: a snapshot may have inherited more than the quota.
+    /// Returns nil if the result exceeds the quota. Removal always succeeds, since a snapshot may have inherited more
+    /// tags than the quota allows.
     func applied(to old: [Tag]) -> [Tag]? {
         let tags = old.filter { !removed.contains($0.key) }.merging(added)
         return added.isEmpty || tags.count <= Quota.tagsPerResource ? tags : nil
@@ -22,7 +23,7 @@ package struct TagChange: Codable, Sendable {
 }
 
 extension [Tag] {
-    /// A key that both have gets its new value.
+    /// For a key in both lists, the new value wins.
     func merging(_ new: [Tag]) -> [Tag] { filter { tag in !new.contains { $0.key == tag.key } } + new }
 }
 

@@ -7,13 +7,13 @@ internal import Foundation
 internal import Keyring
 internal import Logging
 
-/// Brings what clusters' clients did from their instances into the clusters' streams, sealed under the key that each stream has.
+/// Moves client activity from each cluster's instances into its stream, sealed under the stream's key.
 ///
-/// An instance keeps a batch until it is told that the stream has it. So none is lost when somebody dies in between, and one may be
-/// there twice. While a key cannot be used, the batches stay with the instances.
+/// An instance keeps a batch until its delivery is acknowledged, so a crash in between may duplicate a batch but cannot
+/// lose it. While the key is unusable, batches stay on the instances.
 actor ActivityDelivery {
     private static let interval: Duration = .seconds(1)
-    /// Without a stream there is nothing to look for.
+    /// The polling interval while no cluster has a stream.
     private static let idleInterval: Duration = .seconds(60)
 
     private let keeper: StateKeeper
@@ -21,7 +21,7 @@ actor ActivityDelivery {
     private let store: StreamStore
     private let account: Account
     private let logger: Logger
-    /// By cluster.
+    /// Keyed by cluster.
     private var receivers = Receivers()
 
     init(keeper: StateKeeper, plane: any DataPlane, store: StreamStore, account: Account, logger: Logger) {
@@ -32,7 +32,7 @@ actor ActivityDelivery {
         self.logger = logger
     }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
             while !Task.isCancelled {
@@ -83,7 +83,7 @@ actor ActivityDelivery {
         }
     }
 
-    /// Seals a data key as readers open it: with KMS, in the context that names the cluster.
+    /// Seals a data key as consumers expect: with KMS, under an encryption context that names the cluster.
     private func seal(_ key: Data, for stream: ActivityStream, of cluster: ClusterRecord) async throws -> Data {
         do {
             let context = ActivityRecord.context(of: cluster.resourceID)
@@ -97,7 +97,7 @@ actor ActivityDelivery {
         }
     }
 
-    /// Notes why a stream gets nothing, or that it does again.
+    /// Records why delivery to a stream is blocked or, given nil, that it has resumed.
     private func note(_ obstacle: String?, of cluster: ClusterRecord) async throws {
         guard keeper.state.clusters[cluster.id]?.activity?.obstacle != obstacle else { return }
         let account = account

@@ -3,7 +3,7 @@
 internal import Engines
 package import Foundation
 
-/// A record of an activity stream: what clients did, gzipped and sealed, and the key to that, sealed by KMS.
+/// A record of an activity stream: client activity, gzipped and sealed, and its data key, sealed by KMS.
 ///
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/DBActivityStreams.AuditLog.html>
 package struct ActivityRecord: Codable, Sendable {
@@ -15,7 +15,7 @@ package struct ActivityRecord: Codable, Sendable {
     /// - Parameters:
     ///   - batch: gzipped
     ///   - plainKey: 32 bytes
-    ///   - sealedKey: the same as KMS has sealed it, in the stream's context
+    ///   - sealedKey: `plainKey` as sealed by KMS under the stream's encryption context
     init(_ batch: Data, of engine: EngineKind, under plainKey: Data, sealed sealedKey: Data) throws {
         version = engine == .postgres ? "1.1" : "1.2"
         databaseActivityEvents = try EncryptedMessage.seal(batch, under: plainKey)

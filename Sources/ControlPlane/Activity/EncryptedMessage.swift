@@ -3,19 +3,20 @@
 internal import Crypto
 package import Foundation
 
-/// A message of the AWS Encryption SDK, version 1, in one frame, sealed under a raw AES key: what readers of activity streams open.
+/// A single-frame AWS Encryption SDK message, version 1, sealed under a raw AES key. Consumers of activity streams
+/// expect this format.
 ///
 /// <https://docs.aws.amazon.com/encryption-sdk/latest/developer-guide/message-format.html>. All numbers are big-endian.
 ///
-///     header  01 80, algorithm (2 bytes), message id (16), length of the encryption context (2): none,
-///             1 (2): the data key's provider, what that has to know, and the sealed data key, each after its length (2);
-///             02 (framed), 0 (4), 12: length of a nonce, length of a frame (4)
-///             nonce (12), tag (16): of the header under the derived key
-///     frame   ff ff ff ff: the last one, its number (4), nonce (12), length (4), content, tag (16)
+///     header  01 80, algorithm (2 bytes), message id (16), encryption context length (2): zero,
+///             key count (2): 1; key provider, provider info and sealed data key, each preceded by its length (2);
+///             02 (framed), 0 (4), 12 (nonce length), frame length (4)
+///             nonce (12) and tag (16) that authenticate the header under the derived key
+///     frame   ff ff ff ff (final frame), sequence number (4), nonce (12), length (4), content, tag (16)
 package enum EncryptedMessage {
     /// AES-256-GCM under a key that HKDF with SHA-256 derives from the data key.
     private static let algorithm: [UInt8] = [0x01, 0x78]
-    /// As Aurora's have it: Bouncy Castle.
+    /// Bouncy Castle, as in Aurora's messages.
     private static let provider = "BC"
     private static let keyName = "DataKey"
     private static let (tagBits, nonceBytes) = (128, 12)
@@ -44,10 +45,10 @@ package enum EncryptedMessage {
         return message + frame.ciphertext + frame.tag
     }
 
-    /// Opens what `seal` has made; messages of other algorithms, or with several keys, are refused.
+    /// Decrypts the output of `seal`. Rejects messages with other algorithms or with several keys.
     package static func open(_ message: Data, under wrappingKey: Data) throws -> Data {
         let bytes = Array(message)
-        // Every field but the content has one length.
+        // Every field except the content has a fixed length.
         guard bytes.count > 185, bytes.starts(with: [0x01, 0x80] + algorithm), bytes[20..<24] == [0, 0, 0, 1],
             bytes[145..<153].elementsEqual([0xFF, 0xFF, 0xFF, 0xFF] + number(1, 4)),
             bytes[165..<169].elementsEqual(number(bytes.count - 185, 4))
@@ -68,12 +69,12 @@ package enum EncryptedMessage {
         return try unseal(153, content, key, frameContext(id, content.count))
     }
 
-    /// What is authenticated with the one frame.
+    /// The frame's additional authenticated data.
     private static func frameContext(_ id: some Sequence<UInt8>, _ length: Int) -> Data {
         Data(Array(id) + Array("AWSKMSEncryptionClient Final Frame".utf8)) + number(1, 4) + number(length, 8)
     }
 
-    /// The key is for this message alone, so counting is enough.
+    /// The key is unique to this message, so a counter is a safe nonce.
     private static func nonce(_ value: Int) throws -> AES.GCM.Nonce {
         try AES.GCM.Nonce(data: number(value, nonceBytes))
     }

@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// As much of Kinesis as readers of activity streams need: each cluster that has one has a stream, with one shard.
+/// The subset of Kinesis that consumers of activity streams need. Each activity stream has a single shard.
 ///
 /// <https://docs.aws.amazon.com/kinesis/latest/APIReference/API_Operations.html>
 struct KinesisService: AWSService {
@@ -40,7 +40,7 @@ struct KinesisService: AWSService {
 
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard operation != "ListStreams" else { return [] }
-        // Who has an iterator need not say whose it is.
+        // A request with a shard iterator need not name the stream.
         let name = input.string("ShardIterator").flatMap { Iterator($0)?.stream } ?? streamName(input) ?? "*"
         return [CallResource(arn: arn(name), tags: keeper.state.cluster(ofStream: name)?.tags ?? [])]
     }
@@ -110,7 +110,7 @@ struct KinesisService: AWSService {
 
     // MARK: - Records
 
-    /// Where somebody goes on reading, and until when he may.
+    /// A read position in a stream, and its expiry time.
     private struct Iterator {
         var stream: String
         var number: Int
@@ -122,7 +122,7 @@ struct KinesisService: AWSService {
             end = Timestamp.now.seconds + KinesisService.iteratorSeconds
         }
 
-        /// Reads what `text` gives.
+        /// Parses the format of `text`.
         init?(_ text: String) {
             let parts =
                 Data(base64Encoded: text).map { String(decoding: $0, as: UTF8.self).split(separator: " ") } ?? []
@@ -154,7 +154,7 @@ struct KinesisService: AWSService {
             else {
                 throw fault("InvalidArgumentException", "StartingSequenceNumber is not of this stream.")
             }
-            // One that is gone already needs no skipping.
+            // A record that has already been trimmed need not be skipped.
             let isAfter =
                 input.string("ShardIteratorType") == "AFTER_SEQUENCE_NUMBER" && given >= range.lowerBound
             number = isAfter ? try await Blocking.run { try store.read(name, from: given, count: 1).next } : given

@@ -4,7 +4,7 @@ internal import AWSProtocol
 internal import Engines
 internal import Keyring
 
-/// Database activity streams: who did what in a cluster, for Kinesis' readers (`KinesisService`).
+/// Database activity streams: a record of who did what in a cluster, read through `KinesisService`.
 extension RDSService {
     static let activityHandlers: [String: Handler] = [
         "StartActivityStream": { try await $0.startActivityStream($1) },
@@ -28,7 +28,7 @@ extension RDSService {
         }
         try input.refuse(["EngineNativeAuditFieldsIncluded"])
         guard let key = try await masterKey(input) else { throw AWSError.missingParameter("KmsKeyId") }
-        // Nobody but the region may open what is sealed under its own.
+        // Only the region may decrypt data that is sealed under the region's own key.
         guard try await keys.answer(.describe(key)).keys.first?.terms != nil else {
             throw fault("KMSKeyNotAccessibleFault", "An activity stream needs a key of its customer's.")
         }
@@ -88,7 +88,7 @@ extension RDSService {
         ]
     }
 
-    /// What `DescribeDBClusters` tells of it.
+    /// The activity stream fields of `DescribeDBClusters`.
     func activity(of cluster: ClusterRecord) -> [String: AWSValue] {
         guard let stream = cluster.activity else { return ["ActivityStreamStatus": "stopped"] }
         return [

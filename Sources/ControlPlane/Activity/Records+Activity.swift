@@ -3,35 +3,36 @@
 package import AWSProtocol
 internal import Engines
 
-/// The stream of what a cluster's clients do, as somebody asked for it.
+/// A cluster's activity stream, as requested.
 package struct ActivityStream: Codable, Equatable, Sendable {
     /// The id of the key that its records are sealed under.
     package var masterKey: String
-    /// What the client has called that key. He is told the same, or Terraform would make the stream anew each time; nil: the id.
+    /// The key as the client named it; nil means the id. Responses echo it, or Terraform would recreate the stream on
+    /// every run.
     package var keyAsNamed: String?
     package var created: Timestamp
-    /// False: it is to end.
+    /// False once a stop has been requested.
     package var isWanted = true
-    /// Whether instances are restarted for that at once, or each in its maintenance window.
+    /// Whether instances restart immediately to apply the change, rather than in their maintenance windows.
     package var isUrgent: Bool
-    /// Whether all instances have told what their clients do.
+    /// Whether all instances have started reporting client activity.
     package var isStarted = false
-    /// Why its records wait where they are made; nil: they do not.
+    /// Why records are held back on the instances; nil if delivery is not blocked.
     package var obstacle: String?
 
-    /// What Kinesis calls the stream of the cluster with this resource id.
+    /// The Kinesis stream name for the cluster with this resource id.
     package static func name(ofCluster resource: String) -> String { "aws-rds-das-\(resource)" }
 
     var keyName: String { keyAsNamed ?? masterKey }
 
-    /// As clients read it.
+    /// The status that the API reports.
     var status: String { isWanted ? isStarted ? "started" : "starting" : "stopping" }
 }
 
 extension ClusterRecord {
     var streamName: String { ActivityStream.name(ofCluster: resourceID) }
 
-    /// What an instance's engine is to be started with, so that it tells; nil: nothing.
+    /// The startup setting that makes an instance's engine report activity; nil if no stream is wanted.
     func activity(of instance: InstanceRecord) -> String? {
         guard activity?.isWanted == true else { return nil }
         return ActivityIdentity(cluster: resourceID, instance: instance.resourceID).text
@@ -39,12 +40,12 @@ extension ClusterRecord {
 }
 
 extension InstanceRecord {
-    /// What its engine was started with.
+    /// The activity setting that the engine was started with.
     var activity: String? { applied?.settings[ActivityIdentity.setting] }
 }
 
 extension DesiredState {
-    /// The cluster whose clients a stream of Kinesis tells of.
+    /// The cluster that a Kinesis stream belongs to.
     func cluster(ofStream name: String) -> ClusterRecord? {
         clusters.values.first { $0.activity != nil && $0.streamName == name }
     }

@@ -6,11 +6,12 @@ internal import Glibc
 package import Logging
 internal import Synchronization
 
-/// Records of streams, as Kinesis keeps them: each stream has one shard, a directory here, and what came in the last 24 hours.
+/// Stores stream records as Kinesis does. Each stream has one shard, a directory that holds the last 24 hours.
 ///
-/// A record is a line: when it came (milliseconds since 1970), its partition key, and its data, which have no line break. Its sequence
-/// number says at which byte of all that the stream ever had it begins; a file is named by the number of its first one. Streams begin
-/// at the time of their making, microseconds since 1970: one that takes the place of another has higher numbers.
+/// A record is one line: arrival time (milliseconds since 1970), partition key and data, which contains no newline. Its
+/// sequence number is its byte position in the stream, and a file is named after its first record's number. Numbering
+/// starts at the stream's creation time in microseconds since 1970, so a stream that replaces another has higher
+/// numbers.
 package final class StreamStore: Sendable {
     package struct Record: Sendable, Equatable {
         package var number: Int
@@ -23,7 +24,7 @@ package final class StreamStore: Sendable {
         package var records: [Record] = []
         /// Where the next page begins.
         package var next: Int
-        /// How much older the last record is than the stream's newest, milliseconds; 0: there is nothing more.
+        /// Milliseconds by which the page's last record trails the stream's newest; 0 at the end of the stream.
         package var lag: Int64 = 0
     }
 
@@ -37,7 +38,7 @@ package final class StreamStore: Sendable {
     }
 
     static let hoursKept = 24
-    /// Of one answer of `GetRecords`. No record is as long.
+    /// The limit for one `GetRecords` response. Every record is shorter.
     private static let pageBytesMax = 4 << 20
     private static let hour: Duration = .seconds(3600)
 
@@ -45,10 +46,10 @@ package final class StreamStore: Sendable {
     private let fileBytesMax: Int
     private let bytesMax: Int?
     private let logger: Logger
-    /// The files that this process appends to, by stream, and since when.
+    /// For each stream, the file that this process appends to and when it started that file.
     private let current = Mutex<[String: (path: String, since: ContinuousClock.Instant)]>([:])
 
-    /// - Parameter bytesMax: of all streams together; nil: a tenth of their disk
+    /// - Parameter bytesMax: the limit for all streams together; nil means a tenth of the disk
     package init(directory: String, fileBytesMax: Int = 16 << 20, bytesMax: Int? = nil, logger: Logger) {
         self.directory = directory
         self.fileBytesMax = fileBytesMax
@@ -81,21 +82,21 @@ package final class StreamStore: Sendable {
                 try file.write(contentsOf: lines)
                 try file.synchronize()
             } catch {
-                // All of them are written again later.
+                // The whole batch is retried later.
                 try? file.truncate(atOffset: end)
                 throw error
             }
         }
     }
 
-    /// Makes a stream's next file. The last one may end within a record, if a crash has left it so.
+    /// Creates a stream's next file. After a crash, the previous file may end in a partial record.
     private func begin(_ stream: String, after last: Part?) throws -> String {
         let folder = "\(directory)/\(stream)"
         try FileManager.default.createDirectory(
             atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
         let start = last?.end ?? Int(Timestamp.now.milliseconds) * 1000
         let path = "\(folder)/\(start)"
-        // An empty one is its own successor.
+        // An empty last file is reused.
         guard last?.path != path else { return path }
         guard FileManager.default.createFile(atPath: path, contents: nil, attributes: [.posixPermissions: 0o600]) else {
             throw ControlError(
@@ -123,7 +124,7 @@ package final class StreamStore: Sendable {
         }
     }
 
-    /// Removes all streams but these.
+    /// Removes all streams except the named ones.
     package func keep(_ names: Set<String>) {
         current.withLock { current in
             for stream in streams where !names.contains(stream) {
@@ -142,7 +143,7 @@ package final class StreamStore: Sendable {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
         return names.compactMap { Int($0) }.sorted().compactMap { start in
             let path = "\(folder)/\(start)"
-            // One of them may just have gone.
+            // The file may have been removed since the listing.
             guard let facts = try? FileManager.default.attributesOfItem(atPath: path) else { return nil }
             return Part(
                 path: path, start: start, bytes: facts[.size] as? Int ?? 0,
@@ -150,13 +151,13 @@ package final class StreamStore: Sendable {
         }
     }
 
-    /// The number of the oldest record that there is, and the one that the next will have.
+    /// The sequence numbers from the oldest stored record up to the next one to be written.
     package func range(of stream: String) -> Range<Int> {
         let parts = parts(of: stream)
         return (parts.first?.start ?? 0)..<(parts.last?.end ?? 0)
     }
 
-    /// The records from a number on, or from the oldest if that is higher.
+    /// Reads records starting at `number`, or at the oldest record if that is later.
     package func read(_ stream: String, from number: Int, count: Int) throws -> Page {
         let parts = parts(of: stream)
         var page = Page(next: max(number, parts.first?.start ?? 0))
@@ -178,7 +179,7 @@ package final class StreamStore: Sendable {
         return page
     }
 
-    /// Nil for a line that is none.
+    /// Nil if the line is not a valid record.
     private static func record(_ line: Data, _ number: Int) -> Record? {
         let fields = line.split(separator: 32, maxSplits: 2)
         guard fields.count == 3, let time = Int64(String(decoding: fields[0], as: UTF8.self)) else { return nil }
@@ -187,7 +188,7 @@ package final class StreamStore: Sendable {
             data: fields[2])
     }
 
-    /// The number of the first record that came at a moment or later.
+    /// The sequence number of the first record that arrived at or after `moment`.
     package func number(at moment: Date, in stream: String) throws -> Int {
         let parts = parts(of: stream)
         guard let part = parts.first(where: { $0.changed >= moment }) else { return parts.last?.end ?? 0 }

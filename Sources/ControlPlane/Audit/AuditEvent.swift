@@ -3,14 +3,14 @@
 internal import AWSProtocol
 package import Foundation
 
-/// A record as it is read again.
+/// An audit record as read back from the trail.
 package struct AuditEvent: Decodable, Sendable {
     private enum CodingKeys: String, CodingKey {
         case eventID, eventName, eventSource, eventTime, eventCategory, readOnly, sourceIPAddress, userIdentity
         case errorCode, requestParameters, responseElements
     }
 
-    /// A parameter, if it is a text.
+    /// A parameter's value, if it is a string.
     private struct Text: Decodable {
         var text: String?
 
@@ -19,9 +19,9 @@ package struct AuditEvent: Decodable, Sendable {
 
     private struct Answer: Decodable {
         struct Key: Decodable { var keyId: String }
-        /// Of a new master key, which gets its name there.
+        /// Identifies a new master key, whose id appears only in the response.
         var keyMetadata: Key?
-        /// So does a new security group.
+        /// Identifies a new security group, for the same reason.
         var groupId: String?
     }
 
@@ -37,22 +37,22 @@ package struct AuditEvent: Decodable, Sendable {
     private let userIdentity: AuditRecord.Identity
     private let requestParameters: [String: Text]?
     private let responseElements: Answer?
-    /// All of it.
+    /// The complete record.
     package private(set) var json = ""
 
-    /// Nil for a line that is no record.
+    /// Nil if the line is not a valid record.
     init?(_ line: Data) {
         guard let event = try? JSONDecoder().decode(AuditEvent.self, from: line) else { return nil }
         self = event
         json = String(decoding: line, as: UTF8.self)
     }
 
-    /// `root`, or the name of a user or of a role's session; nil for a caller who has no key.
+    /// `root`, a user name or a role session name; nil for an unauthenticated caller.
     package var user: String? { userIdentity.type == "Root" ? "root" : userIdentity.userName }
 
     package var accessKey: String? { userIdentity.accessKeyId }
 
-    /// Whether it is about a region and not about what is in a database.
+    /// Whether the event concerns the region rather than a database's contents.
     var isManagement: Bool { eventCategory == AuditRecord.management }
 
     var time: Timestamp { Timestamp(iso8601: eventTime) ?? Timestamp(seconds: 0) }
@@ -87,18 +87,18 @@ package struct AuditEvent: Decodable, Sendable {
     private static let topicType = "AWS::SNS::Topic"
     private static let resourceARN = "resourceArn"
 
-    /// What the call was about, as its parameters name it.
+    /// The resources that the call's parameters name.
     package var resources: [(type: String, name: String)] {
         var found = (requestParameters ?? [:]).compactMap { parameter, value -> (type: String, name: String)? in
             guard let type = Self.resourceTypes[parameter], let name = value.text else { return nil }
-            // SNS has parameters that are called like those of others.
+            // Some SNS parameters share their names with those of other services.
             if eventSource == "sns.amazonaws.com" { return (Self.topicType, name) }
-            // The end of a cluster's ARN is the name that it has in other calls.
+            // The last component of a cluster's ARN is the name that other calls use.
             guard parameter == Self.resourceARN else { return (type, name) }
             return (type, String(name.split(separator: ":").last ?? ""))
         }
         if let key = responseElements?.keyMetadata { found.append((Self.keyType, key.keyId)) }
-        // A deletion has it in both places.
+        // A deletion names the group in both the request and the response.
         if let group = responseElements?.groupId, !found.contains(where: { $0.name == group }) {
             found.append((Self.groupType, group))
         }
@@ -108,7 +108,7 @@ package struct AuditEvent: Decodable, Sendable {
 
 /// What to look for in a trail.
 package struct AuditQuery: Sendable {
-    /// What CloudTrail can look for, by its names.
+    /// CloudTrail's lookup attributes.
     package enum Attribute: String, Sendable {
         case id = "EventId"
         case name = "EventName"
@@ -126,7 +126,7 @@ package struct AuditQuery: Sendable {
     package var end: Date?
     /// Only calls that were refused or failed.
     package var hasError = false
-    /// Whether calls of the Data API are looked at as well.
+    /// Whether to include Data API calls.
     package var hasData = true
 
     package init() {}

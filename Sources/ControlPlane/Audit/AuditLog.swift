@@ -8,7 +8,7 @@ internal import Foundation
 package struct AuditFile: Comparable, Sendable {
     /// In UTC.
     var day: String
-    /// From 1 on, each day.
+    /// Starts at 1 each day.
     var number: Int
 
     init(day: String, number: Int) {
@@ -33,8 +33,8 @@ package struct AuditFile: Comparable, Sendable {
     }
 }
 
-/// A trail's files: a record a line, the oldest first. Each has the SHA-256 of the line before, so that none can be changed or
-/// taken out without its showing.
+/// A trail's files: one record per line, oldest first. Each record holds the SHA-256 of the previous line, so that
+/// changes and removals are detectable.
 package struct AuditLog: Sendable {
     /// As long as CloudTrail's event history: 90 days.
     static let secondsKept: Int64 = 90 * 86_400
@@ -43,12 +43,12 @@ package struct AuditLog: Sendable {
 
     package init(directory: String) { self.directory = directory }
 
-    /// Of a line without its end, in hexadecimal digits.
+    /// The hexadecimal hash of a line, excluding its newline.
     static func hash(_ line: Data) -> String { SHA256.hash(data: line).hexadecimal }
 
     func path(of file: AuditFile) -> String { "\(directory)/\(file.name)" }
 
-    /// The oldest first; none before the first call.
+    /// Oldest first. Empty until the first API call is recorded.
     func files() throws -> [AuditFile] {
         guard FileManager.default.fileExists(atPath: directory) else { return [] }
         return try FileManager.default.contentsOfDirectory(atPath: directory).compactMap { AuditFile($0) }.sorted()
@@ -58,7 +58,7 @@ package struct AuditLog: Sendable {
         try FileManager.default.attributesOfItem(atPath: path(of: file))[.size] as? Int ?? 0
     }
 
-    /// What is complete: the last record may just be written, or was when the machine crashed.
+    /// The file's complete lines. The last record may be partial, because of a write in progress or a machine crash.
     func contents(of file: AuditFile) throws -> Data {
         let data = try Data(contentsOf: URL(fileURLWithPath: path(of: file)))
         return data.lastIndex(of: 10).map { data[...$0] } ?? Data()
@@ -66,9 +66,9 @@ package struct AuditLog: Sendable {
 
     func lines(of file: AuditFile) throws -> [Data] { try contents(of: file).split(separator: 10) }
 
-    // MARK: - Looking for records
+    // MARK: - Searching
 
-    /// Where a search goes on: at so many lines of a file, and then with those before it.
+    /// Where a search resumes: with the first `lines` lines of `file`, followed by the older files.
     struct Place: Sendable, CustomStringConvertible {
         var file: AuditFile
         var lines: Int
@@ -78,7 +78,7 @@ package struct AuditLog: Sendable {
             self.lines = lines
         }
 
-        /// Reads what `description` gives.
+        /// Parses the format of `description`.
         init?(_ text: String) {
             let parts = text.split(separator: ":")
             guard parts.count == 2, let file = AuditFile(String(parts[0])), let lines = Int(parts[1]), lines >= 0 else {
@@ -96,14 +96,14 @@ package struct AuditLog: Sendable {
         var next: Place?
     }
 
-    /// The newest records that a query admits, the newest first.
+    /// The newest records that match a query, newest first.
     package func newest(_ count: Int, _ query: AuditQuery) throws -> [AuditEvent] {
         try page(query, count: count).events
     }
 
     /// - Parameters:
-    ///   - place: where the page before has ended
-    ///   - filesMax: how many are looked through, at most, however little is found
+    ///   - place: where the previous page ended
+    ///   - filesMax: the maximum number of files to search, even if the page is not full
     func page(_ query: AuditQuery, from place: Place? = nil, count: Int, filesMax: Int = .max) throws -> Page {
         var page = Page()
         var read = 0
@@ -115,7 +115,7 @@ package struct AuditLog: Sendable {
                 return page
             }
             read += 1
-            // The oldest may have gone meanwhile.
+            // The oldest files may have been removed since the listing.
             guard FileManager.default.fileExists(atPath: path(of: file)) else { return page }
             let lines = try lines(of: file)
             let end = place.map { $0.file == file ? min($0.lines, lines.count) : lines.count } ?? lines.count
@@ -133,17 +133,17 @@ package struct AuditLog: Sendable {
 
     // MARK: - Verifying
 
-    /// What a check has found.
+    /// The result of verifying the hash chain.
     package struct Check: Encodable, Sendable {
         package var records = 0
         /// When the oldest and the newest call were answered.
         package var first: String?
         package var last: String?
-        /// Of the newest record.
+        /// The hash of the newest record.
         package var hash: String?
-        /// Records that do not follow from the one before: `FILE:LINE`.
+        /// The records that break the hash chain, as `FILE:LINE`.
         package var breaks: [String] = []
-        /// Whether a record has the hash that was looked for.
+        /// Whether a record has the requested hash.
         package var hasHash: Bool?
     }
 
@@ -152,18 +152,18 @@ package struct AuditLog: Sendable {
         var previousRecordHash: String?
     }
 
-    /// Goes over the records.
+    /// Verifies the hash chain.
     ///
     /// - Parameters:
-    ///   - hash: of a record that has to be there
-    ///   - filesMax: so many of the newest
+    ///   - hash: the hash of a record that must be present
+    ///   - filesMax: how many of the newest files to check
     package func check(for hash: String? = nil, filesMax: Int = .max) throws -> Check {
         var check = Check()
         check.hasHash = hash.map { _ in false }
         for file in try files().suffix(filesMax) {
             for (index, line) in try lines(of: file).enumerated() {
                 let link = try? JSONDecoder().decode(Link.self, from: line)
-                // What came before the oldest one is too old to be kept.
+                // The oldest record's link is not checked: its predecessor may have expired.
                 if link == nil || check.records > 0 && link?.previousRecordHash != check.hash {
                     check.breaks.append("\(file.name):\(index + 1)")
                 }

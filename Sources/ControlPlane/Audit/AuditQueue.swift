@@ -2,36 +2,36 @@
 
 package import AWSProtocol
 
-/// Records on their way to the disk. What finds no room is counted, and the count takes its place in the trail.
+/// Records waiting to be written. Records that do not fit are dropped, and the trail gets a count in their place.
 package struct AuditQueue: Sendable {
-    /// For a disk that takes nothing for a while.
+    /// Bounds the backlog while disk writes fail.
     package static let recordsMax = 5_000
-    /// So many are written at a time: a disk that takes none is tried again and again.
+    /// Records per write. Limited because a failing write is retried repeatedly.
     package static let batchMax = 250
-    /// Whoever reaches the port can send nonsense: refusing it must not fill the disk.
+    /// Anyone who can reach the port can send invalid requests, and recording them must not fill the disk.
     package static let strangersPerHourMax = 600
 
     private var waiting: [AuditRecord] = []
     private var strangers = (hour: "", count: 0)
-    /// Those that the trail does not tell of yet.
+    /// Dropped records that the trail does not account for yet.
     private var unreported = 0
-    /// Since the process began.
+    /// Records dropped since the process started.
     package private(set) var omitted = 0
 
     package init() {}
 
     package var count: Int { waiting.count }
-    /// Calls that the trail would never tell of if the process ended now.
+    /// Calls that would be missing from the trail if the process exited now.
     package var untold: Int { waiting.count + unreported }
 
-    /// Some of the oldest records, all of one day; nil when there are none.
+    /// The next batch: the oldest records, all from the same day. Nil if the queue is empty.
     package var next: [AuditRecord]? {
         guard let day = waiting.first?.day else { return nil }
         return Array(waiting.prefix(Self.batchMax).prefix { $0.day == day })
     }
 
     /// - Parameter now: when the call was answered
-    /// - Returns: whether nothing was waiting before
+    /// - Returns: whether the record was added to an empty queue
     package mutating func add(_ record: AuditRecord, at now: Timestamp) -> Bool {
         let isFirst = waiting.isEmpty
         var record = record

@@ -3,24 +3,24 @@
 package import AWSProtocol
 internal import Foundation
 
-/// A call of the API as CloudTrail records it, with a hash of the record before.
+/// An API call as CloudTrail records it, plus the hash of the previous record.
 ///
 /// <https://docs.aws.amazon.com/awscloudtrail/latest/userguide/cloudtrail-event-reference-record-contents.html>
 package struct AuditRecord: Encodable, Sendable {
     struct Identity: Codable, Sendable {
-        /// `Root`, `IAMUser`, `AssumedRole`, or `Unknown` for a caller whose signature was not right.
+        /// `Root`, `IAMUser`, `AssumedRole`, or `Unknown` for a caller without a valid signature.
         var type: String
         var principalId: String?
         var arn: String?
         var accountId: String?
-        /// Of an `Unknown` caller only what the request claims.
+        /// For an `Unknown` caller, this is only what the request claims.
         var accessKeyId: String?
         var userName: String?
     }
 
-    /// Longer user agents and messages are cut, as CloudTrail does.
+    /// Longer user agents and messages are truncated, as in CloudTrail.
     private static let textLengthMax = 1024
-    /// Of the parameters of a call, and of one that its caller is not allowed.
+    /// Size limits for the parameters of an ordinary call and of a denied one.
     private static let parametersBytesMax = 100 << 10
     private static let refusedBytesMax = 2 << 10
     private static let noOperation = "Unknown"
@@ -29,7 +29,7 @@ package struct AuditRecord: Encodable, Sendable {
 
     let eventVersion = "1.11"
     var eventType = "AwsApiCall"
-    /// `Data` for calls of the Data API, of which neither what they ask nor what they are told is kept.
+    /// `Data` for Data API calls, whose statements and results are not recorded.
     private(set) var eventCategory = AuditRecord.management
     private(set) var managementEvent = true
     let eventID = UUID().uuidString.lowercased()
@@ -44,19 +44,19 @@ package struct AuditRecord: Encodable, Sendable {
     let sourceIPAddress: String
     let vpcEndpointId: String?
     let userAgent: String?
-    /// As the client gets it.
+    /// The id that is returned to the client.
     let requestID: String
     var requestParameters = AuditValue.null
-    /// Of a call that changes something.
+    /// Set only for mutating calls.
     var responseElements = AuditValue.null
     var errorCode: String?
     var errorMessage: String?
-    /// Of an event that is no call.
+    /// Set only for events that are not API calls.
     var serviceEventDetails: [String: Int]?
     /// Nil in a trail's first record.
     var previousRecordHash: String?
 
-    /// A request of which nothing is believed yet.
+    /// Starts the record of a request that has not been authenticated yet.
     package init(_ request: HTTPRequestMessage, from origin: CallOrigin, to model: ServiceModel, in account: Account) {
         awsRegion = account.region
         recipientAccountId = account.id
@@ -82,12 +82,12 @@ package struct AuditRecord: Encodable, Sendable {
     /// `2026-12-20`
     var day: String { String(eventTime.prefix(10)) }
 
-    /// Whether it is from somebody who has no key of the region.
+    /// Whether the caller is unauthenticated.
     var isFromStranger: Bool { userIdentity.type == "Unknown" }
 
     var isData: Bool { eventCategory == Self.data }
 
-    /// Notes who has signed the request.
+    /// Records who signed the request.
     package mutating func identify(_ principal: Principal, accessKey: String, in account: Account) {
         let (type, name): (String, String?) =
             switch principal.kind {
@@ -101,7 +101,7 @@ package struct AuditRecord: Encodable, Sendable {
             userName: name)
     }
 
-    /// Notes what is asked for.
+    /// Records the operation and its parameters.
     package mutating func begin(_ operation: String, _ input: AWSValue, of model: ServiceModel) {
         classify(model)
         eventName = operation
@@ -110,19 +110,19 @@ package struct AuditRecord: Encodable, Sendable {
             to: Self.parametersBytesMax)
     }
 
-    /// Notes the answer to a call that changes something. RDS's answers have their one structure without its name there.
+    /// Records the response to a mutating call. The single structure in an RDS response is recorded without its name.
     package mutating func complete(_ output: AWSValue, of model: ServiceModel) {
         guard !readOnly, !isData else { return }
         let answer = AuditValue(output, as: model.operations[eventName]?.output, of: model)
         responseElements = model.wireProtocol == .query ? answer.unwrapped : answer
     }
 
-    /// Notes why a request is refused, and what is known of one that could not be read.
+    /// Records why a request was refused and, if it could not be parsed, whatever is known about it.
     package mutating func refuse(_ error: AWSError, _ request: HTTPRequestMessage, to model: ServiceModel) {
         errorCode = error.code
-        // Whoever has a key could push the oldest records out with what he is not allowed to do.
+        // Otherwise any key holder could evict the oldest records by sending large requests that are denied.
         if error.status == 403 { requestParameters = requestParameters.cut(to: Self.refusedBytesMax) }
-        // What an engine says of a statement may have values of rows.
+        // An engine's error message may contain row values.
         errorMessage = isData ? nil : Self.short(error.message)
         if eventName == Self.noOperation, let operation = WireCodec.operation(of: request, model) {
             eventName = operation.name
@@ -135,7 +135,7 @@ package struct AuditRecord: Encodable, Sendable {
         }
     }
 
-    /// How operations begin that change nothing. Those that use a key of KMS are among them, as at AWS.
+    /// Name prefixes of read-only operations. As on AWS, these include the operations that use a KMS key.
     private static let readings = [
         "Describe", "Get", "List", "Lookup", "Filter", "Download", "BatchGet",
         "Encrypt", "Decrypt", "ReEncrypt", "Generate", "Derive", "Sign", "Verify",
@@ -143,7 +143,7 @@ package struct AuditRecord: Encodable, Sendable {
 
     private static func isRead(_ operation: String) -> Bool { readings.contains { operation.hasPrefix($0) } }
 
-    /// What takes the place of records that are not written.
+    /// The event that stands in for `count` dropped records.
     func replacing(_ count: Int) -> AuditRecord {
         let nothing = HTTPRequestMessage(method: "", path: "", query: "", headers: [], body: [])
         var event = AuditRecord(
@@ -158,12 +158,12 @@ package struct AuditRecord: Encodable, Sendable {
     }
 }
 
-/// Parameters or an answer as a record has them: members' names begin in lower case, and secrets are hidden.
+/// Request parameters or a response as recorded: member names start in lower case, and secrets are redacted.
 package struct AuditValue: Encodable, Sendable {
     static let null = AuditValue(value: nil)
-    /// In place of one that is too long.
+    /// Replaces a value that is too long.
     static let omitted = AuditValue(value: ["omitted": true])
-    /// What an item or a member gets at least of a value that is cut, or else it is left out.
+    /// The minimum share of a truncated value for each item or member. Those that do not fit are dropped.
     private static let shareBytesMin = 64
 
     private let value: AWSValue?
@@ -178,7 +178,7 @@ package struct AuditValue: Encodable, Sendable {
         self.init(value: shown == .structure([:]) ? nil : shown)
     }
 
-    /// The structure that is its only member, if that is one.
+    /// The value's only member if that member is a structure, otherwise the value itself.
     var unwrapped: AuditValue {
         guard let members = value?.structure, members.count == 1, let only = members.values.first,
             only.structure != nil
@@ -186,7 +186,7 @@ package struct AuditValue: Encodable, Sendable {
         return AuditValue(value: only)
     }
 
-    /// With about so many bytes at most. What is long gives way to what is short: no padding hides what a call was about.
+    /// Truncates to about `bytesMax`. Long values cannot displace short ones, so padding cannot hide a call's target.
     func cut(to bytesMax: Int) -> AuditValue { AuditValue(value: value.map { Self.cut($0, to: bytesMax) }) }
 
     private static func cut(_ value: AWSValue, to room: Int) -> AWSValue {
@@ -230,7 +230,7 @@ package struct AuditValue: Encodable, Sendable {
                 shown[name] = member.isSecret ? hidden(model) : show(field, model.shape(member.target), model)
             }
             return .structure(shown)
-        // Its names are whoever's who calls, and stay as they are.
+        // Map keys are chosen by the caller and stay unchanged.
         case (.map(_, let target, _, _, _), .structure(let entries)):
             return .structure(entries.mapValues { show($0, model.shape(target), model) })
         case (.list(let item, _, _), .list(let items)):
@@ -240,7 +240,7 @@ package struct AuditValue: Encodable, Sendable {
         }
     }
 
-    /// What stands for a secret.
+    /// The placeholder for a secret.
     private static func hidden(_ model: ServiceModel) -> AWSValue {
         switch model.name {
         case "rds": "****"
@@ -255,7 +255,7 @@ package struct AuditValue: Encodable, Sendable {
         case nil, .blob: try container.encodeNil()
         case .string(let text): try container.encode(text)
         case .integer(let number): try container.encode(number)
-        // JSON has no infinity, and a record that cannot be written would hold back all that come later.
+        // JSON has no infinity, and a record that cannot be encoded would block all later ones.
         case .double(let number) where !number.isFinite: try container.encode("\(number)")
         case .double(let number): try container.encode(number)
         case .boolean(let flag): try container.encode(flag)

@@ -4,11 +4,11 @@ internal import Foundation
 package import Logging
 internal import Synchronization
 
-/// Who called the API, when, from where and with which result: a record of every answer, in files of the region.
+/// Records who called the API, when, from where and with what result: one record per response, in the region's files.
 ///
-/// No call waits for a disk. A thread writes the records of what has been answered and makes them durable, at most five times a
-/// second, so a crash loses less than a second of them. While that fails, as on a full disk, calls are answered all the same:
-/// records wait in memory until there is no more room (`AuditQueue`), the log says so, and `metrics` has how many there are.
+/// Calls never wait for the disk. A thread writes and syncs the records at most five times a second, so a crash loses
+/// less than a second of them. If writes fail, as on a full disk, calls are still answered: records wait in memory
+/// until `AuditQueue` is full, the failure is logged, and `metrics` reports the backlog.
 package final class AuditTrail: Sendable {
     private static let pauseSeconds = 0.2
     private static let pauseAfterFailure = 5.0
@@ -21,8 +21,8 @@ package final class AuditTrail: Sendable {
     private let bell = DispatchSemaphore(value: 0)
 
     /// - Parameters:
-    ///   - directory: made when there is something to write
-    ///   - hasReads: whether calls that only read, and those of the Data API, have a record; refused ones always have
+    ///   - directory: created on the first write
+    ///   - hasReads: whether to record read-only and Data API calls; refused calls are always recorded
     package init(directory: String, hasReads: Bool, logger: Logger) {
         let log = AuditLog(directory: directory)
         self.log = log
@@ -34,12 +34,12 @@ package final class AuditTrail: Sendable {
 
     package func note(_ record: AuditRecord) {
         guard hasReads || !(record.readOnly || record.isData) || record.errorCode != nil else { return }
-        // Who reads a stream asks once a second. That he began to has a record.
+        // Stream consumers poll once a second. The call that starts their reading is still recorded.
         guard record.eventName != "GetRecords" || record.errorCode != nil else { return }
         if queue.withLock({ $0.add(record, at: .now) }) { bell.signal() }
     }
 
-    /// Writes what is waiting. Blocks; throws if the disk does not take it.
+    /// Writes the queued records. Blocks, and throws if the write fails.
     package func flush() throws {
         try writer.withLock { writer in
             while let records = queue.withLock({ $0.next }) {
@@ -53,7 +53,7 @@ package final class AuditTrail: Sendable {
         }
     }
 
-    /// Writes what is waiting, before the process ends.
+    /// Writes the queued records before the process exits.
     package func close() {
         var reason = "there were too many"
         do { try flush() } catch { reason = "\(error)" }
@@ -71,7 +71,7 @@ package final class AuditTrail: Sendable {
                 if trouble != nil { logger.notice("the audit trail is written again") }
                 trouble = nil
             } catch {
-                // The disk that is full may have the logs as well.
+                // Repeated errors are logged once, since the log may be on the same full disk.
                 if trouble != "\(error)" {
                     logger.error(
                         "the audit trail cannot be written; its records wait in memory",
@@ -84,7 +84,7 @@ package final class AuditTrail: Sendable {
         }
     }
 
-    /// In Prometheus' text format. Records that go on waiting mean that the disk does not take them.
+    /// In Prometheus text format. A persistent backlog means that disk writes are failing.
     var metrics: String {
         let (waiting, omitted) = queue.withLock { ($0.count, $0.omitted) }
         return """

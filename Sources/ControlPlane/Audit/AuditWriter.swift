@@ -4,35 +4,36 @@ internal import AWSProtocol
 internal import Foundation
 internal import Glibc
 
-/// Appends records to a trail: each day has files of its own, and a full one is followed by another.
+/// Appends records to a trail, starting a new file each day and whenever the current one is full.
 package struct AuditWriter: Sendable {
-    /// Of a record; parameters and answers that would make it longer are left out.
+    /// A record that would be longer is written without its parameters and response.
     private static let recordBytesMax = 256 << 10
 
     /// Where a trail ends.
     private struct End {
         var file: AuditFile
         var bytes: Int
-        /// Of the last record; nil: there is none.
+        /// The hash of the last record; nil if the trail is empty.
         var hash: String?
     }
 
     private let log: AuditLog
     private let fileBytesMax: Int
     private let bytesMax: Int?
-    /// As this writer left it.
+    /// The end of the trail after this writer's last append.
     private var known: End?
 
-    /// - Parameter bytesMax: of all files but the newest one; nil: a tenth of their disk, where storage nodes may be as well
+    /// - Parameter bytesMax: the limit for all files except the newest; nil means a tenth of the disk, which storage
+    ///   nodes may share
     package init(_ log: AuditLog, fileBytesMax: Int = 16 << 20, bytesMax: Int? = nil) {
         self.log = log
         self.fileBytesMax = fileBytesMax
         self.bytesMax = bytesMax
     }
 
-    /// Appends records of one day and makes them durable. Throws if that cannot be done: none of them is there then.
+    /// Appends records from a single day and makes them durable. If it throws, none of them has been appended.
     ///
-    /// - Returns: whether records had to go for want of room that are younger than 90 days
+    /// - Returns: whether records less than 90 days old were removed for lack of space
     @discardableResult
     package mutating func append(_ records: [AuditRecord]) throws -> Bool {
         guard let day = records.first?.day else { return false }
@@ -71,7 +72,7 @@ package struct AuditWriter: Sendable {
         return try encoder.encode(short)
     }
 
-    /// The trail's end as it is now: a control plane that has lost the lead may have written to it, too.
+    /// Finds the trail's current end. A control plane that has lost leadership may also have appended to it.
     private func findEnd() throws -> End? {
         let files = try log.files()
         guard let newest = files.last else { return nil }
@@ -79,7 +80,7 @@ package struct AuditWriter: Sendable {
         if let known, known.file == newest, known.bytes == size { return known }
         let data = try log.contents(of: newest)
         if data.count < size {
-            // A crash has left a part of a record, and what is appended to that would be no record either.
+            // A crash left a partial record, which would corrupt the next one appended.
             truncate(log.path(of: newest), data.count)
         }
         for file in files.reversed() {
@@ -102,15 +103,15 @@ package struct AuditWriter: Sendable {
             try handle.write(contentsOf: lines)
             try handle.synchronize()
         } catch {
-            // All of them are written again later.
+            // The whole batch is retried later.
             try? handle.truncate(atOffset: UInt64(offset))
             throw error
         }
     }
 
-    /// Makes a new file's name durable, and removes files that are too old, or for which there is no room.
+    /// Makes a new file's name durable, and removes files that are too old or exceed the size limit.
     ///
-    /// - Returns: whether there were any of the latter
+    /// - Returns: whether any file was removed only because of the size limit
     private func beginFile(_ day: String) -> Bool {
         let directory = open(log.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         fsync(directory)

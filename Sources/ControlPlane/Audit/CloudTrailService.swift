@@ -7,7 +7,7 @@ internal import AWSProtocol
 /// <https://docs.aws.amazon.com/awscloudtrail/latest/APIReference/API_LookupEvents.html>
 struct CloudTrailService: AWSService {
     private static let pageMax = 50
-    /// Where little is found in so many files, the rest is for the next page.
+    /// A page ends after this many files, even if it is not full.
     private static let filesPerPageMax = 4
 
     let model = ServiceModel.cloudTrail
@@ -23,10 +23,10 @@ struct CloudTrailService: AWSService {
         guard (1...Self.pageMax).contains(count) else {
             throw fault("InvalidMaxResultsException", "MaxResults is between 1 and \(Self.pageMax).")
         }
-        // There are no insights.
+        // There are no CloudTrail Insights events.
         guard !input.has("EventCategory") else { return ["Events": []] }
         let page = try await Blocking.run {
-            // If the disk does not take what is new, there is still what is old.
+            // If the flush fails, the older records can still be read.
             try? trail.flush()
             return try trail.log.page(wanted, from: start, count: count, filesMax: Self.filesPerPageMax)
         }

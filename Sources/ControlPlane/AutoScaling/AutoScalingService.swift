@@ -3,7 +3,7 @@
 package import AWSProtocol
 internal import Foundation
 
-/// Application Auto Scaling, for the readers of clusters. `ReaderScaler` does what is asked for here.
+/// Application Auto Scaling for cluster readers. `ReaderScaler` applies what is configured here.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/autoscaling/application/APIReference/API_Operations.html>.
 package struct AutoScalingService: HandlerService {
@@ -44,7 +44,7 @@ package struct AutoScalingService: HandlerService {
         self.account = account
     }
 
-    /// A call without a caller: whether he may is decided before.
+    /// Performs a call without a caller identity. Authorization happens earlier.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
         try await handle(operation, Input(input))
     }
@@ -53,7 +53,7 @@ package struct AutoScalingService: HandlerService {
         guard !operation.hasPrefix("Describe") else { return [] }
         let target = try? target(input, in: keeper.state)
         var found = [CallResource(arn: account.scalableTargetARN(target?.token ?? "*"), tags: target?.tags ?? [])]
-        // Whoever may not make instances is not to have them made for him.
+        // A caller who may not create instances must not be able to create them through auto scaling.
         if ["RegisterScalableTarget", "PutScalingPolicy"].contains(operation), let id = try? cluster(input) {
             var cluster = CallResource(arn: account.arn("cluster", id), tags: keeper.state.clusters[id]?.tags ?? [])
             cluster.action = "rds:CreateDBInstance"
@@ -235,7 +235,7 @@ package struct AutoScalingService: HandlerService {
 
     // MARK: - Parameters
 
-    /// With what all descriptions have.
+    /// Adds the fields that all descriptions share.
     private func describe(_ target: Target, _ fields: [String: AWSValue]) -> AWSValue {
         let common = [
             "ServiceNamespace": Self.namespace, "ResourceId": target.resourceID, "ScalableDimension": Self.dimension,
@@ -243,7 +243,7 @@ package struct AutoScalingService: HandlerService {
         return .structure(fields.merging(common.mapValues(AWSValue.string)) { $1 })
     }
 
-    /// The name in `ResourceId`.
+    /// The cluster name in `ResourceId`.
     private func cluster(_ input: Input) throws(AWSError) -> String {
         try input.refuse("ServiceNamespace", otherThan: Self.namespace)
         try input.refuse("ScalableDimension", otherThan: Self.dimension)
@@ -268,7 +268,7 @@ package struct AutoScalingService: HandlerService {
         return found
     }
 
-    /// Those that a list is about, by name.
+    /// The targets that a list request selects, sorted by name.
     private func targets(_ input: Input) -> [Target] {
         guard input.string("ServiceNamespace") == Self.namespace,
             [nil, Self.dimension].contains(input.string("ScalableDimension"))

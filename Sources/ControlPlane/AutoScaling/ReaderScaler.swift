@@ -5,9 +5,9 @@ internal import Engines
 internal import Foundation
 package import Logging
 
-/// Adds and removes readers as `TargetTracking` says, by the calls that anybody would make.
+/// Adds and removes readers as `TargetTracking` decides, through ordinary RDS calls.
 ///
-/// An activity is noted before anything is done for it, so a control plane that ends in between goes on with it.
+/// An activity is stored before work on it begins, so the control plane resumes it after a restart.
 package struct ReaderScaler: Sendable {
     private typealias Target = ScalableTargetRecord
 
@@ -27,7 +27,7 @@ package struct ReaderScaler: Sendable {
         self.logger = logger
     }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async {
         while !Task.isCancelled {
             let seen = keeper.version
@@ -40,7 +40,7 @@ package struct ReaderScaler: Sendable {
         }
     }
 
-    /// Does the next thing for a cluster, if there is one.
+    /// Takes the next scaling step for a cluster, if any.
     package func step(_ id: String, now: Timestamp) async throws {
         let state = keeper.state
         guard let target = state.scalableTargets[id] else { return }
@@ -84,7 +84,7 @@ package struct ReaderScaler: Sendable {
         }
     }
 
-    /// - Parameter restSeconds: since the last activity
+    /// - Parameter restSeconds: the time since the last activity ended
     private func demand(
         of policy: Target.Policy, _ target: Target, _ restSeconds: Int, now: Timestamp
     ) async throws -> TargetTracking.Demand {
@@ -95,7 +95,7 @@ package struct ReaderScaler: Sendable {
             else { return nil }
             return "monitor alarm \(alarm.id) in state ALARM triggered policy \(policy.name)"
         }
-        // A sample of the readers that there were before would have the same load scaled for twice.
+        // Using a sample from before the last activity ended would scale twice for the same load.
         let minute = now.seconds / 60
         let first = max(minute - 2, target.activities.first?.ended.map { $0.seconds / 60 + 1 } ?? 0)
         let samples = try await metrics.samples(of: target.metric(of: policy), in: first..<max(first, minute + 1))
@@ -107,7 +107,7 @@ package struct ReaderScaler: Sendable {
             scalesIn: policy.disablesScaleIn != true)
     }
 
-    /// Asks for one reader more, or for the end of the newest that may go. False: there is nothing to ask for.
+    /// Requests one more reader, or deletion of the newest auto-scaled one. Returns false if there is nothing to do.
     private func approach(
         _ count: Int, from readers: [InstanceRecord], like writer: InstanceRecord, _ cluster: ClusterRecord
     ) async throws -> Bool {

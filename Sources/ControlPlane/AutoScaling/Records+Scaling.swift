@@ -2,13 +2,13 @@
 
 package import AWSProtocol
 
-/// A cluster whose number of readers is looked after by Application Auto Scaling.
+/// A cluster whose reader count is managed by Application Auto Scaling.
 package struct ScalableTargetRecord: StateRecord {
     package static let kind = "scalableTarget"
-    /// Readers that have it were made for a target, and no others are removed for one.
+    /// Marks the readers that auto scaling created. It removes no others.
     static let tagKey = "application-autoscaling:resourceId"
 
-    /// Keeps the average of a metric over the readers near a value.
+    /// Keeps a metric's average across the readers near a target value.
     package struct Policy: Codable, Equatable, Sendable {
         package enum Metric: String, Codable, Sendable {
             case processors = "RDSReaderAverageCPUUtilization"
@@ -16,11 +16,11 @@ package struct ScalableTargetRecord: StateRecord {
         }
 
         package var name: String
-        /// In its ARN, and in the names of its alarms.
+        /// Part of the policy's ARN and of its alarm names.
         package var token: String
         package var metric: Metric
         package var target: Double
-        /// As they were given; nil: 300.
+        /// The cooldowns as given; nil means 300.
         package var outCooldownSeconds: Int?
         package var inCooldownSeconds: Int?
         package var disablesScaleIn: Bool?
@@ -33,17 +33,17 @@ package struct ScalableTargetRecord: StateRecord {
         package var readers: Int
         package var cause: String
         package var began: Timestamp
-        /// Nil: it is under way.
+        /// Nil while the activity is in progress.
         package var ended: Timestamp?
         package var failure: String?
     }
 
     /// The cluster's name.
     package var id: String
-    /// In its ARN.
+    /// Part of the target's ARN.
     package var token: String
     package var readers: ClosedRange<Int>
-    /// As it was given; it means nothing here.
+    /// Stored as given. It has no effect.
     package var role: String
     /// The members of `SuspendedState` that are true.
     package var suspended: Set<String> = []
@@ -72,7 +72,7 @@ extension ScalableTargetRecord {
         "TargetTracking-\(resourceID)-Alarm\(isHigh ? "High" : "Low")-\(policy.token)"
     }
 
-    /// As at AWS: three minutes above the value, and fifteen below nine tenths of it.
+    /// As on AWS, the alarms fire after three minutes above the target and after fifteen minutes below 90% of it.
     func alarms(of policy: Policy, _ account: Account) -> [AlarmRecord] {
         let metric = metric(of: policy)
         return (policy.disablesScaleIn == true ? [true] : [true, false]).map { isHigh in
@@ -102,7 +102,7 @@ extension InstanceRecord {
 }
 
 extension DesiredState {
-    /// With their alarms.
+    /// Also removes the policies' alarms.
     mutating func removePolicies(of target: String, where isRemoved: (ScalableTargetRecord.Policy) -> Bool) {
         guard let record = scalableTargets[target] else { return }
         for policy in record.policies.filter(isRemoved) {
@@ -111,7 +111,7 @@ extension DesiredState {
         scalableTargets[target]?.policies.removeAll(where: isRemoved)
     }
 
-    /// Its readers stay.
+    /// Leaves the cluster's readers in place.
     mutating func removeScalableTarget(_ id: String) {
         removePolicies(of: id) { _ in true }
         scalableTargets[id] = nil

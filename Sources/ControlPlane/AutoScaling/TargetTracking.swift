@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// How many readers a cluster is to have: so many that their load, spread evenly, is at most what each policy aims at.
+/// Computes how many readers a cluster needs for their load, spread evenly, to stay within every policy's target.
 ///
-/// One policy is enough for more of them, and it takes all for fewer:
+/// Any one policy can scale out, but all must agree to scale in:
 /// <https://docs.aws.amazon.com/autoscaling/application/userguide/target-tracking-scaling-policy-overview.html>.
 package struct TargetTracking: Sendable {
-    /// What a policy finds.
+    /// The result of evaluating one policy.
     package struct Demand: Sendable {
-        /// The readers' newest average divided by the policy's value; nil: there is none since their number has changed.
+        /// The readers' latest average divided by the target; nil if there is no sample since the reader count changed.
         package var ratio: Double?
-        /// What calls for more readers, and what for fewer: an alarm that is raised, whose cooldown is over.
+        /// The causes for scaling out and in: each names an alarm that is firing and whose cooldown has elapsed.
         package var high: String?
         package var low: String?
         package var scalesIn: Bool
@@ -30,14 +30,14 @@ package struct TargetTracking: Sendable {
     private let readers: Int
     private let allowed: ClosedRange<Int>
 
-    /// - Parameter removable: how many of the readers may go
+    /// - Parameter removable: how many of the readers may be removed
     package init(readers: Int, removable: Int, allowed: ClosedRange<Int>) {
         self.readers = readers
         let least = max(allowed.lowerBound, readers - removable)
         self.allowed = least...max(least, allowed.upperBound)
     }
 
-    /// Nil: there are as many as there are to be.
+    /// Nil if the reader count should stay the same.
     package func change(for demands: [Demand]) -> Change? {
         if readers < allowed.lowerBound {
             return change(to: readers, "minimum capacity was set to \(allowed.lowerBound)")
@@ -47,7 +47,7 @@ package struct TargetTracking: Sendable {
         if let most = highs.max(by: { $0.readers < $1.readers }), most.readers > readers { return most }
         let voters = demands.filter(\.scalesIn)
         guard let cause = voters.first?.low, voters.allSatisfy({ $0.low != nil }) else { return nil }
-        // Without a reader there would be no metric that calls for one.
+        // Keep one reader: with none, there would be no metric to trigger a scale-out.
         let fewer = demands.map(needed).reduce(1, max)
         return fewer < readers ? change(to: fewer, cause) : nil
     }

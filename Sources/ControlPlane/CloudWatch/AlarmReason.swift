@@ -3,22 +3,22 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Why an alarm has the state that it has, for people and for programs.
+/// The reason for an alarm's state, in human-readable and machine-readable form.
 struct AlarmReason {
-    /// What a period comes to.
+    /// The statistic's value for one period.
     struct Datapoint: Sendable {
         var start: Timestamp
         var value: Double
     }
 
-    /// More than these would be too long for anybody.
+    /// Keeps `data` to a reasonable length.
     private static let datapointsMax = 100
 
     let text: String
     /// JSON, as `StateReasonData`.
     let data: String?
 
-    /// - Parameter datapoints: what the verdict is on
+    /// - Parameter datapoints: the datapoints that the verdict is based on
     init(_ alarm: AlarmRecord, _ verdict: AlarmRule.Verdict, _ datapoints: [Datapoint?]) {
         let counted = verdict.counted.compactMap { datapoints[$0] }
         let rule = alarm.rule
@@ -59,6 +59,6 @@ struct AlarmReason {
         return "\(String(text[8..<10]))/\(String(text[5..<7]))/\(String(text[2..<4])) \(String(text[11..<19]))"
     }
 
-    /// `2026-12-20T14:03:00.000+0000`, as CloudWatch has it outside of the API.
+    /// `2026-12-20T14:03:00.000+0000`, the format that CloudWatch uses outside the API.
     static func long(_ time: Timestamp) -> String { "\(time.iso8601.dropLast())+0000" }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// When an alarm is what: M of the last N datapoints beyond a threshold, some of which may be missing.
+/// Decides an alarm's state: whether M of the last N datapoints, some of which may be missing, breach a threshold.
 ///
-/// More periods are looked at than are needed (`range`), and the newest datapoints that exist count. Only as many as are still
-/// missing then are treated as the alarm says. The tables in
-/// <https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/alarms-and-missing-data.html> are this rule's tests.
+/// The rule examines more than N periods (`range`) and counts the newest datapoints that exist. The alarm's
+/// missing-data treatment applies only to the remaining shortfall. The tests come from the tables in
+/// <https://docs.aws.amazon.com/AmazonCloudWatch/latest/monitoring/alarms-and-missing-data.html>.
 package struct AlarmRule: Sendable {
     package enum Comparison: String, Codable, Sendable {
         case greaterOrEqual = "GreaterThanOrEqualToThreshold"
@@ -17,17 +17,17 @@ package struct AlarmRule: Sendable {
         case missing, ignore, breaching, notBreaching
     }
 
-    /// What an evaluation has found.
+    /// The result of an evaluation.
     package struct Verdict: Equatable, Sendable {
-        /// Nil: it stays as it is.
+        /// Nil if the alarm keeps its state.
         package var state: AlarmRecord.State?
-        /// How many datapoints are beyond the threshold, of those that count.
+        /// How many of the counted datapoints breach the threshold.
         package var breaching = 0
-        /// The places of those that count, the newest first; 0 is the newest period.
+        /// The indices of the counted datapoints, newest first; 0 is the newest period.
         package var counted: [Int] = []
     }
 
-    /// Periods that are looked at beside those that are needed.
+    /// How many periods are examined beyond `evaluationPeriods`.
     private static let spare = 2
 
     package var comparison: Comparison
@@ -49,7 +49,7 @@ package struct AlarmRule: Sendable {
         self.missingData = missingData
     }
 
-    /// How many periods an evaluation wants to see.
+    /// How many periods an evaluation examines.
     package var range: Int { evaluationPeriods + Self.spare }
 
     package func isBreaching(_ value: Double) -> Bool {
@@ -61,7 +61,7 @@ package struct AlarmRule: Sendable {
         }
     }
 
-    /// - Parameter datapoints: of the newest periods, the newest first; nil is one that has none
+    /// - Parameter datapoints: one per period, newest first; nil for a period without data
     package func evaluate(_ datapoints: [Double?]) -> Verdict {
         let existing = datapoints.enumerated().compactMap { place, value in value.map { (place, isBreaching($0)) } }
         let counted = existing.prefix(evaluationPeriods)
@@ -79,7 +79,7 @@ package struct AlarmRule: Sendable {
         return verdict
     }
 
-    /// The state when what exists does not decide.
+    /// The state when the existing datapoints are inconclusive.
     private func state(_ breaching: Int, _ absent: Int, oldest: Int?, isAllBreaching: Bool) -> AlarmRecord.State? {
         switch missingData {
         case .breaching: return breaching + absent >= datapointsToAlarm ? .alarm : .ok
@@ -88,7 +88,7 @@ package struct AlarmRule: Sendable {
             guard isAllBreaching else { return .ok }
             guard missingData == .missing else { return nil }
             guard let oldest else { return .insufficientData }
-            // A first bad datapoint is no alarm before M periods had the time to say otherwise.
+            // The first breaching datapoint does not raise the alarm until it is M periods old.
             return oldest + 1 >= datapointsToAlarm ? .alarm : nil
         }
     }

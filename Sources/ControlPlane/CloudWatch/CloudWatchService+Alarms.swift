@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Alarms: `MetricWatch` compares them, `TopicDelivery` tells their topics.
+/// Alarms. `MetricWatch` evaluates them, and `TopicDelivery` notifies their topics.
 extension CloudWatchService {
     static let alarmHandlers: [String: Handler] = [
         "PutMetricAlarm": { try await $0.putAlarm($1) },
@@ -27,7 +27,7 @@ extension CloudWatchService {
         try await keeper.update { state in
             var alarm = wanted
             if let old = state.alarms[alarm.id] {
-                // What it is stays until it is compared again, and so do its tags.
+                // An updated alarm keeps its tags, and keeps its state until the next evaluation.
                 (alarm.state, alarm.reason, alarm.reasonData) = (old.state, old.reason, old.reasonData)
                 (alarm.updated, alarm.changed, alarm.tags) = (old.updated, old.changed, old.tags)
             } else if state.alarms.count >= Quota.alarms {
@@ -146,7 +146,7 @@ extension CloudWatchService {
         fault("ResourceNotFound", "There is no alarm \(name.prefix(255)).")
     }
 
-    // MARK: - Looking
+    // MARK: - Describing
 
     private func describeAlarms(_ input: Input) throws -> AWSValue {
         try input.refuse(["ChildrenOfAlarmName", "ParentsOfAlarmName"])

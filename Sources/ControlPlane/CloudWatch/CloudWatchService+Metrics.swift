@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Metrics: which there are, and what they were.
+/// Listing metrics and reading their history.
 extension CloudWatchService {
     static let metricHandlers: [String: Handler] = [
         "ListMetrics": { try await $0.listMetrics($1) },
@@ -15,7 +15,7 @@ extension CloudWatchService {
     private static let minutesListed: Int64 = 14 * 1440
     private static let minutesRecent: Int64 = 180
     private static let datapointsMax = 1440
-    /// Of `GetMetricData`, all queries together.
+    /// The limit across all queries of one `GetMetricData` call.
     private static let valuesMax = 100_800
     private static let queriesMax = 500
 
@@ -48,21 +48,21 @@ extension CloudWatchService {
 
     // MARK: - Statistics
 
-    /// What is asked of one metric.
+    /// A query for one metric.
     private struct Question {
         var metric: MetricName?
         /// Minutes.
         var period: Int64
         var unit: String?
-        /// Minutes since 1970, from the beginning of a period on.
+        /// Minutes since 1970, starting at a period boundary.
         var range: Range<Int64>
 
         var periods: Int { Int((range.upperBound - range.lowerBound + period - 1) / period) }
     }
 
     /// - Parameters:
-    ///   - metric: has name, namespace and dimensions
-    ///   - input: has the time
+    ///   - metric: supplies the name, namespace and dimensions
+    ///   - input: supplies the time range
     private func question(
         _ metric: Input, period: Int?, unit: String?, _ input: Input
     ) throws(AWSError) -> Question {
@@ -78,7 +78,7 @@ extension CloudWatchService {
             period: period, unit: unit, range: first..<max(first + 1, (end.seconds + 59) / 60))
     }
 
-    /// Seconds; there is a sample a minute.
+    /// Validates a period in seconds. Samples are taken once a minute.
     static func period(_ seconds: Int?) throws(AWSError) -> Int {
         guard let seconds, seconds > 0, seconds % 60 == 0, seconds <= 86400 * 7 else {
             throw .invalidValue("The parameter Period must be a multiple of 60, and at most 7 days.")

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// CloudWatch, with the metrics of the region's clusters, instances and proxies in the namespace `AWS/RDS`, and alarms on them.
+/// CloudWatch: metrics and alarms for the region's clusters, instances and proxies, in the namespace `AWS/RDS`.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/AmazonCloudWatch/latest/APIReference/API_Operations.html>.
 struct CloudWatchService: HandlerService {

@@ -2,11 +2,11 @@
 
 internal import AWSProtocol
 
-/// One metric of the namespace `AWS/RDS`: its name, and of what it is.
+/// Identifies a metric in the namespace `AWS/RDS` by its name and the resource that it measures.
 package struct MetricName: Hashable, Sendable {
     static let namespace = "AWS/RDS"
 
-    /// The sets of dimensions that metrics come in. Those of a cluster's instances are together in the cluster's.
+    /// The supported sets of dimensions. A cluster's metric aggregates those of its instances.
     package enum Scope: Hashable, Sendable {
         case instance(String)
         case cluster(String)
@@ -23,7 +23,7 @@ package struct MetricName: Hashable, Sendable {
         self.scope = scope
     }
 
-    /// Nil for a set of dimensions that no metric here has: there is nothing of it.
+    /// Nil for a namespace or set of dimensions that no metric here uses, and that therefore has no data.
     init?(_ name: String, namespace: String, dimensions: [String: String]) {
         guard namespace == Self.namespace else { return nil }
         self.name = name
@@ -55,7 +55,7 @@ package struct MetricName: Hashable, Sendable {
 }
 
 extension Input {
-    /// `Dimensions`, of which each name is there once.
+    /// Parses `Dimensions`, rejecting duplicate names.
     func dimensions() throws(AWSError) -> [String: String] {
         var found: [String: String] = [:]
         for dimension in structures("Dimensions") ?? [] {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Samples put together by periods of a whole number of minutes.
+/// Samples grouped into periods of a whole number of minutes.
 struct MetricPoints {
     struct Point: Equatable {
         /// When its period begins, minutes since 1970.

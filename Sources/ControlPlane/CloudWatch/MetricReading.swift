@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A number that the data plane has measured, under the name that CloudWatch has for what becomes of it.
+/// A raw measurement from the data plane, named after the CloudWatch metric that is derived from it.
 package struct MetricReading: Sendable {
-    /// What it is of, by the data plane's names.
+    /// The measured resource, identified by its data plane name.
     package enum Subject: Hashable, Sendable {
         case cluster(String)
         case instance(String)
         case proxy(String)
     }
 
-    /// How a sample is made of it.
+    /// How a sample is derived from the reading.
     package enum Kind: Hashable, Sendable {
-        /// It is the sample.
+        /// The reading itself is the sample.
         case level
-        /// It only grows, and the sample is by how much it does in a second. Another `counter` has begun anew.
+        /// A monotonic counter, sampled as its increase per second. A different `counter` means that it was reset.
         case rate(counter: String)
-        /// The same, by how much it has grown since it was measured last.
+        /// Like `rate`, but sampled as the total increase since the previous reading.
         case growth(counter: String)
     }
 
@@ -35,7 +35,7 @@ package struct MetricReading: Sendable {
     }
 }
 
-/// Makes samples of readings, for which it remembers those that grow.
+/// Converts readings to samples, remembering each counter's previous value.
 package struct Meter {
     package struct Sample: Equatable, Sendable {
         package var subject: MetricReading.Subject
@@ -54,9 +54,9 @@ package struct Meter {
 
     package init() {}
 
-    /// What grows has no sample the first time.
+    /// A counter's first reading yields no sample.
     ///
-    /// - Parameter seconds: since the readings before these
+    /// - Parameter seconds: the time since the previous readings
     package mutating func samples(of readings: [MetricReading], after seconds: Double) -> [Sample] {
         let before = last
         last = [:]

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What CloudWatch makes of a period's samples.
+/// How CloudWatch aggregates a period's samples.
 package enum MetricStatistic: Equatable, Sendable {
     case sampleCount, average, sum, minimum, maximum
     /// Between 0 and 100.
     case percentile(Double)
 
-    /// `Average`, `p99.9` and so on; nil for others, of which AWS has some more.
+    /// Parses `Average`, `p99.9` and so on. Nil for anything else, including some statistics that AWS supports.
     package init?(_ text: String) {
         switch text {
         case "SampleCount": self = .sampleCount
@@ -32,7 +32,7 @@ package enum MetricStatistic: Equatable, Sendable {
         case .minimum: return samples.reduce(first) { min($0, $1) }
         case .maximum: return samples.reduce(first) { max($0, $1) }
         case .percentile(let rank):
-            // Between the two samples that are nearest.
+            // Interpolate between the two nearest samples.
             let (sorted, place) = (samples.sorted(), rank / 100 * Double(samples.count - 1))
             let lower = Int(place)
             let upper = min(lower + 1, sorted.count - 1)

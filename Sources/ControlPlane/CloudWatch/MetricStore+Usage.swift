@@ -3,9 +3,9 @@
 internal import Foundation
 internal import GRDB
 
-/// The ledger of usage: a sum a day, cluster and item, which outlives samples and clusters.
+/// The usage ledger: one total per day, cluster and item. It outlives samples and clusters.
 extension MetricStore {
-    /// Adds what a minute has used, unless that was booked before, as by a control plane that has ended in it.
+    /// Adds a minute's usage unless it is already recorded, as after a control plane restart within that minute.
     ///
     /// - Parameter minute: since 1970
     package func book(_ usage: [Usage], at minute: Int64) async throws {
@@ -24,7 +24,7 @@ extension MetricStore {
         }
     }
 
-    /// The sums of some days, by cluster and item. Reads a store's file, whether or not a control plane has it open.
+    /// Totals over `days`, by cluster and item. Reads the store's file, whether or not a control plane has it open.
     ///
     /// - Parameter days: since 1970, in UTC
     package static func usage(in days: ClosedRange<Int64>, from path: String) throws -> [Usage] {

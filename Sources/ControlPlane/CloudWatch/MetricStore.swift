@@ -3,15 +3,15 @@
 internal import GRDB
 package import Logging
 
-/// Samples of metrics, one a minute, in a file of this machine.
+/// Stores metric samples, one per minute, in a local file.
 ///
-/// They are kept for 15 days or, where there are very many, for as long as `samplesMax` of them last: the file has some 100 MB at
-/// most. A crash may lose the newest. Without the file, as when it is damaged, they are kept in memory.
+/// Samples are kept for 15 days, or less if they would exceed `samplesMax`, which limits the file to about 100 MB. A
+/// crash may lose the newest. If the file is unavailable, for example because it is damaged, they are kept in memory.
 package final class MetricStore: Sendable {
     static let minutesADay: Int64 = 1440
     private static let minutesMax = 15 * minutesADay
 
-    /// One sample, and all dimensions that it is found by; those that it lacks are empty.
+    /// A sample and the dimensions that it can be looked up by. Dimensions that do not apply are empty.
     package struct Sample: Sendable {
         package var name: String
         package var unit: String
@@ -39,8 +39,8 @@ package final class MetricStore: Sendable {
     private let samplesMax: Int
 
     /// - Parameters:
-    ///   - path: nil: in memory
-    ///   - samplesMax: how many are kept, give or take a minute's
+    ///   - path: nil for an in-memory store
+    ///   - samplesMax: how many samples to keep, give or take one minute's worth
     package init(path: String?, samplesMax: Int = 4_000_000, logger: Logger) throws {
         self.samplesMax = samplesMax
         database = try LocalDatabase.open(path, Self.migrator, logger: logger)
@@ -72,7 +72,7 @@ package final class MetricStore: Sendable {
         return migrator
     }
 
-    /// Keeps a minute's samples, in place of those that it may have already, and lets go of the oldest.
+    /// Stores a minute's samples, replacing any already stored for that minute, and deletes the expired ones.
     package func add(_ samples: [Sample], at minute: Int64) async throws {
         let kept = min(Self.minutesMax, Int64(samplesMax / max(1, samples.count)))
         try await database.write { db in
@@ -100,11 +100,12 @@ package final class MetricStore: Sendable {
         }
     }
 
-    /// The samples of a metric, oldest first. Reads all that there are of the time: `CROSS JOIN` has SQLite begin with that.
+    /// A metric's samples, oldest first. Scans all samples in the time range: `CROSS JOIN` makes that SQLite's outer
+    /// loop.
     ///
     /// - Parameters:
     ///   - minutes: since 1970
-    ///   - unit: nil: whatever it is
+    ///   - unit: nil matches any unit
     package func samples(of metric: MetricName, in minutes: Range<Int64>, unit: String? = nil) async throws -> [Found] {
         var (instance, cluster, role, proxy): (String?, String?, String?, String?) = (nil, nil, nil, nil)
         switch metric.scope {
@@ -130,7 +131,7 @@ package final class MetricStore: Sendable {
         }
     }
 
-    /// All metrics that have a sample of that minute or a later one.
+    /// All metrics that have a sample at or after `minute`.
     package func metrics(since minute: Int64) async throws -> Set<MetricName> {
         let rows = try await database.read { db in
             try Row.fetchAll(

@@ -5,10 +5,10 @@ internal import Engines
 internal import Foundation
 internal import Logging
 
-/// Takes the metrics' samples once a minute, and compares alarms with them: all after each sample, and one that is set up in
-/// between at once.
+/// Samples the metrics once a minute and then evaluates all alarms. An alarm that is created or updated in between is
+/// evaluated immediately.
 actor MetricWatch {
-    /// Engines that are asked at a time for their connections: each question is a program.
+    /// How many engines are asked for their connection counts concurrently. Each query may spawn a client program.
     private static let questionsMax = 8
 
     private let keeper: StateKeeper
@@ -19,7 +19,7 @@ actor MetricWatch {
     private let logger: Logger
     private var meter = Meter()
     private var measured: ContinuousClock.Instant?
-    /// What went wrong the last time, which the log has.
+    /// The last error that was logged.
     private var trouble: String?
 
     init(
@@ -34,7 +34,7 @@ actor MetricWatch {
         self.logger = logger
     }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async {
         var last: Int64?
         while !Task.isCancelled {
@@ -74,7 +74,7 @@ actor MetricWatch {
         trouble = nil
     }
 
-    /// How many clients each engine has that accepts some.
+    /// The number of client connections of each available engine.
     private func connectionReadings(_ observed: [ObservedCluster]) async -> [MetricReading] {
         var sessions: [(id: String, session: EngineSession)] = []
         for cluster in observed {
@@ -91,7 +91,7 @@ actor MetricWatch {
             for (index, entry) in sessions.enumerated() {
                 if index >= Self.questionsMax, let reading = await group.next() ?? nil { found.append(reading) }
                 group.addTask {
-                    // One that does not answer has no sample.
+                    // An engine that does not respond yields no sample.
                     let count = try? await Blocking.run { try entry.session.clientConnections() }
                     return count.map { MetricReading(.instance(entry.id), "DatabaseConnections", "Count", Double($0)) }
                 }
@@ -113,7 +113,7 @@ actor MetricWatch {
             guard !isKnown else { continue }
             let reason = AlarmReason(alarm, verdict, found)
             try await keeper.update { state in
-                // Somebody may have set it up otherwise in between.
+                // The alarm may have been reconfigured in the meantime.
                 guard state.alarms[alarm.id]?.configured == alarm.configured else { return }
                 state.alarms[alarm.id]?.isUnchecked = nil
                 guard let next = verdict.state, next != state.alarms[alarm.id]?.state else { return }
@@ -122,7 +122,7 @@ actor MetricWatch {
         }
     }
 
-    /// One for each of the newest periods, the newest first; nil where there are no samples.
+    /// One datapoint for each recent period, newest first; nil for a period without samples.
     private func datapoints(of alarm: AlarmRecord, until end: Int64) async throws -> [AlarmReason.Datapoint?] {
         let range = alarm.rule.range
         let dimensions = Dictionary(alarm.dimensions.map { ($0.name, $0.value) }) { $1 }
@@ -143,7 +143,7 @@ actor MetricWatch {
 }
 
 extension EngineSession {
-    /// How many clients are connected, without those of the region itself.
+    /// The number of client connections, excluding the region's own.
     func clientConnections() throws -> Int {
         let sql =
             switch kind {
@@ -167,7 +167,7 @@ extension EngineSession {
 }
 
 extension DesiredState {
-    /// A sample under the names that things have at the API; nil for what is not known there, or not yet.
+    /// Labels a sample with its resource's API names. Nil if the API does not know the resource, or not yet.
     func sample(_ sample: Meter.Sample) -> MetricStore.Sample? {
         var found = MetricStore.Sample(sample.name, sample.unit, sample.value)
         switch sample.subject {

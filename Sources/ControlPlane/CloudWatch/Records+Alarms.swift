@@ -2,7 +2,7 @@
 
 package import AWSProtocol
 
-/// An alarm on a metric, as somebody asked for it, and how it is.
+/// A metric alarm's configuration and current state.
 package struct AlarmRecord: StateRecord {
     package static let kind = "metricAlarm"
     static let initialReason = "Unchecked: Initial alarm creation"
@@ -18,7 +18,7 @@ package struct AlarmRecord: StateRecord {
         package var value: String
     }
 
-    /// Topics that are told when it takes a state, or the scaling policy that it is for.
+    /// The topics to notify when the alarm enters each state, or the scaling policy that the alarm belongs to.
     package struct Actions: Codable, Equatable, Sendable {
         package var ok: [String] = []
         package var alarm: [String] = []
@@ -36,41 +36,41 @@ package struct AlarmRecord: StateRecord {
     /// `Average`, `p99` and so on.
     package var statistic: String
     package var unit: String?
-    /// Seconds, whole minutes.
+    /// In seconds, always a whole number of minutes.
     package var period: Int
     package var evaluationPeriods: Int
-    /// Nil: all of them.
+    /// Nil means `evaluationPeriods`.
     package var datapointsToAlarm: Int?
     package var threshold: Double
     package var comparison: AlarmRule.Comparison
-    /// As it was given; nil: missing.
+    /// As given; nil means `.missing`.
     package var missingData: AlarmRule.MissingData?
-    /// `EvaluateLowSampleCountPercentile`, as it was given; it means nothing here.
+    /// `EvaluateLowSampleCountPercentile`, stored as given. It has no effect.
     package var fewSamples: String?
     package var tags: [Tag]
-    /// When somebody set it up so.
+    /// When the configuration was last set.
     package var configured: Timestamp
     package var state: State
     package var reason: String
     package var reasonData: String?
-    /// When state or reason were last set, and when the state was another one before.
+    /// When the state or reason was last set, and when the state last changed.
     package var updated: Timestamp
     package var changed: Timestamp
-    /// Whether it has not been compared since somebody set it up; nil: it has.
+    /// True if the alarm has not been evaluated since it was configured, otherwise nil.
     package var isUnchecked: Bool?
 }
 
-/// An alarm that has taken another state: its history, and what its topics are still to be told.
+/// An alarm's state transition. Serves as a history entry and tracks pending notifications.
 package struct AlarmChangeRecord: StateRecord {
     package static let kind = "alarmChange"
 
-    /// Sorts as they happened.
+    /// Sorts chronologically.
     package var id: String
-    /// As it was then.
+    /// The alarm just after the transition.
     package var alarm: AlarmRecord
     package var old: AlarmRecord.State
     package var date: Timestamp
-    /// Topics that have not got its message.
+    /// The topics that have not been notified yet.
     package var undelivered: [String]
 }
 
@@ -81,7 +81,7 @@ extension AlarmRecord {
             datapointsToAlarm: datapointsToAlarm ?? evaluationPeriods, missingData: missingData ?? .missing)
     }
 
-    /// Those of the state that it has.
+    /// The actions for the current state.
     var topics: [String] {
         guard hasActions else { return [] }
         switch state {
@@ -97,10 +97,10 @@ extension AlarmRecord {
 }
 
 extension DesiredState {
-    /// So many changes of alarms are kept, and none for longer than an event.
+    /// The maximum number of transitions kept. They also expire at the same age as events.
     private static let alarmChangesMax = 1000
 
-    /// Sets an alarm's state; another one than before is noted, and goes to the topics that are to be told.
+    /// Sets an alarm's state. If the state changes, records the transition and queues it for the alarm's topics.
     mutating func set(
         _ state: AlarmRecord.State, of alarm: String, reason: String, data: String? = nil, now: Timestamp
     ) {

@@ -18,11 +18,11 @@ package struct Usage: Encodable, Equatable, Sendable {
 }
 
 extension DesiredState {
-    /// What a minute has used. An instance uses nothing while it is stopped or paused.
+    /// One minute's usage. An instance accrues none while it is stopped or paused.
     ///
     /// - Parameters:
-    ///   - samples: that minute's
-    ///   - seconds: what their rates are of
+    ///   - samples: that minute's samples
+    ///   - seconds: the interval over which their rates were measured
     package func usage(_ samples: [MetricStore.Sample], over seconds: Double, of observed: [ObservedCluster]) -> [Usage]
     {
         let gibibyte = Double(1 << 30)

@@ -8,13 +8,13 @@ internal import NetworkModel
 /// The rules that every region has. Limits are the defaults of AWS's managed rules:
 /// <https://docs.aws.amazon.com/config/latest/developerguide/managed-rules-by-aws-config.html>.
 extension ComplianceRule {
-    /// By name.
+    /// Sorted by name.
     package static let all = (encryption + access + recovery + oversight).sorted { $0.name < $1.name }
 
     private static let backupDaysMin = 7
     private static let accessKeyDaysMax: Int64 = 90
     private static let secondsADay: Int64 = 86_400
-    /// A whole trail may have a tenth of the disk.
+    /// Only the newest files are checked, since the whole trail may fill a tenth of the disk.
     private static let trailFilesMax = 4
 
     private static func either(_ isCompliant: Bool, _ seen: String, else lack: String) -> Verdict {
@@ -112,7 +112,7 @@ extension ComplianceRule {
         },
         ComplianceRule("iam-user-no-admin-access", "AC-6", "No user's policies allow everything.", of: .users) {
             user, facts in
-            // No pattern but a star fits a star.
+            // Only a wildcard pattern matches a literal `*`.
             let decision = facts.state.policies(of: user, facts.account).decide(IAMPolicy.Request("*:*", on: "*"))
             return either(
                 decision != .allowed, "no policy allows everything without a condition",
@@ -130,7 +130,7 @@ extension ComplianceRule {
             "aurora-last-backup-recovery-point-created", "CP-9", "A moment of the last day can be restored.",
             of: .clusters
         ) { cluster, facts in
-            // One that does not run has nothing new.
+            // A cluster that is not running has nothing new to back up.
             guard facts.observed(cluster)?.writer?.isAvailable == true else { return nil }
             guard let window = cluster.restorable else { return (false, "it has no backup") }
             let (earliest, latest) = (Timestamp(window.earliest), Timestamp(window.latest))

@@ -3,14 +3,14 @@
 package import AWSProtocol
 package import Keyring
 
-/// Something that an auditor asks of each resource of a type.
+/// An audit requirement that applies to every resource of one type.
 package struct ComplianceRule: Sendable {
-    /// What a rule has found of one resource.
+    /// A rule's result for one resource.
     package struct Finding: Encodable, Sendable {
-        /// Its name; a key's id.
+        /// The resource's name or, for a key, its id.
         package var resource: String
         package var isCompliant: Bool
-        /// What was seen, and what to do if that falls short.
+        /// What was observed, and the remedy if it is not compliant.
         package var evidence: String
 
         package init(resource: String, isCompliant: Bool, evidence: String) {
@@ -20,7 +20,7 @@ package struct ComplianceRule: Sendable {
         }
     }
 
-    /// What is judged: a region at one moment.
+    /// The input to the rules: a snapshot of the region.
     package struct Facts: Sendable {
         var state: DesiredState
         var observed: [ObservedCluster]
@@ -44,18 +44,18 @@ package struct ComplianceRule: Sendable {
         func observed(_ cluster: ClusterRecord) -> ObservedCluster? { observed.first { $0.id == cluster.planeID } }
     }
 
-    /// That of AWS's managed rule, where there is one.
+    /// The name of the corresponding AWS managed rule, if there is one.
     package let name: String
     package let description: String
-    /// As CloudFormation calls it: `AWS::RDS::DBCluster`.
+    /// The CloudFormation type name, such as `AWS::RDS::DBCluster`.
     let resourceType: String
-    /// By resource. May read files.
+    /// Returns the findings sorted by resource. May read files.
     package let findings: @Sendable (Facts) throws -> [Finding]
 
     /// Nil: the rule does not apply.
     typealias Verdict = (isCompliant: Bool, evidence: String)?
 
-    /// - Parameter control: what it is evidence for, in revision 5
+    /// - Parameter control: the NIST SP 800-53 revision 5 control that the rule provides evidence for
     init<Resource>(
         _ name: String, _ control: String, _ demand: String, of kind: Kind<Resource>,
         _ judge: @escaping @Sendable (Resource, Facts) throws -> Verdict
@@ -84,7 +84,7 @@ extension ComplianceRule.Kind<ClusterRecord> {
 }
 
 extension ComplianceRule.Kind<ObservedCluster.Instance> {
-    /// As they are, whatever was asked for and waits for a reboot.
+    /// Instances as observed, ignoring changes that are pending a reboot.
     static let instances = Self(type: "AWS::RDS::DBInstance") { facts in
         facts.state.instances.compactMapValues { record in
             facts.state.clusters[record.cluster].flatMap(facts.observed)?.instance(record.planeID)
@@ -97,7 +97,7 @@ extension ComplianceRule.Kind<ProxyRecord> {
 }
 
 extension ComplianceRule.Kind<KeyTerms> {
-    /// Those that customers have made.
+    /// Customer managed keys only.
     static let keys = Self(type: "AWS::KMS::Key") { facts in
         facts.keys.reduce(into: [:]) { $0[$1.id] = $1.terms }
     }

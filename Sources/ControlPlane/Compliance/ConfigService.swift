@@ -3,7 +3,8 @@
 internal import AWSProtocol
 internal import Keyring
 
-/// AWS Config, as far as it tells what complies with `ComplianceRule.all`. Nothing is recorded: each call judges what is so now.
+/// The subset of AWS Config that reports compliance with `ComplianceRule.all`. Nothing is recorded: each call evaluates
+/// the current state.
 ///
 /// <https://docs.aws.amazon.com/config/latest/APIReference/API_Operations.html>
 struct ConfigService: HandlerService {
@@ -100,13 +101,13 @@ struct ConfigService: HandlerService {
             state: keeper.state, observed: try await plane.observe(), keys: try await plane.answer(.describe(nil)).keys,
             trail: trail.log, account: account, now: .now)
         return try await Blocking.run {
-            // If the disk does not take what is new, there is still what is old.
+            // If the flush fails, the older records can still be read.
             try? trail.flush()
             return try rules.flatMap { rule in try rule.findings(facts).map { (rule, $0) } }
         }
     }
 
-    /// - Parameter names: none is all
+    /// - Parameter names: empty selects all rules
     private func rules(named names: [String]) throws(AWSError) -> [ComplianceRule] {
         if let unknown = names.first(where: { name in !ComplianceRule.all.contains { $0.name == name } }) {
             throw fault("NoSuchConfigRuleException", "The ConfigRule '\(unknown.prefix(128))' does not exist.")

@@ -4,16 +4,16 @@ package import AWSProtocol
 internal import Foundation
 package import SQLClient
 
-/// Parameters and results of the Data API, as its clients have them.
+/// The client-facing representation of Data API parameters and results.
 ///
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/data-api-operations.html> has the mapping of types.
 package struct DataAPIFormat: Sendable {
-    /// Of a result that is one text in JSON.
+    /// The size limit for a result that is formatted as JSON.
     private static let jsonBytesMax = 10 << 20
 
-    /// Whether the result is one text in JSON.
+    /// Whether the result is returned as a single JSON string.
     package var isJSON = false
-    /// Whether exact numbers become such that may lose digits.
+    /// Whether decimals are converted to longs or doubles, which may lose precision.
     package var roundsDecimals = false
     package var hasLongsAsText = false
 
@@ -44,7 +44,7 @@ package struct DataAPIFormat: Sendable {
 
     // MARK: - Results
 
-    /// How long a result may be, as the engine sends it.
+    /// The maximum size of a result as the engine sends it.
     var bytesMax: Int { isJSON ? Self.jsonBytesMax : 1 << 20 }
 
     /// A `Field`.
@@ -74,7 +74,7 @@ package struct DataAPIFormat: Sendable {
     }
 
     private static func array(_ elements: [SQLValue], _ kind: SQLValue.ElementKind) throws -> AWSValue {
-        // Numbers are such here whatever the client wants of others; exact ones are text.
+        // Arrays ignore the client's format options: integers are always numbers, and decimals are strings.
         let format = DataAPIFormat()
         let values = try elements.map { element in
             guard element != .null, let value = try format.field(element).structure?.values.first else {
@@ -90,9 +90,9 @@ package struct DataAPIFormat: Sendable {
         }
     }
 
-    /// AWS gives moments in UTC, and does not say so.
+    /// AWS returns timestamps in UTC, without a zone suffix.
     private static func universal(_ text: String) -> String {
-        // PostgreSQL leaves out the minutes of whole hours.
+        // PostgreSQL omits the minutes of whole-hour offsets.
         let isShort = text.dropLast(2).last.map { "+-".contains($0) } ?? false
         guard let moment = Timestamp(iso8601: isShort ? text + ":00" : text) else { return text }
         let fraction = text.dropFirst(19).prefix { $0 == "." || $0.isNumber }
@@ -131,7 +131,7 @@ package struct DataAPIFormat: Sendable {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// Writes what is in a field, or in its array.
+    /// Writes a field's value or array as JSON.
     private static func write(_ value: AWSValue, into bytes: inout [UInt8]) {
         switch value {
         case .structure(let members):

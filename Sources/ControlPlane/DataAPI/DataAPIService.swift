@@ -4,14 +4,14 @@ internal import AWSProtocol
 internal import Engines
 internal import SQLClient
 
-/// The Data API: SQL for a cluster's writer, over HTTP, as the user of a secret.
+/// The Data API: runs SQL received over HTTP on a cluster's writer, with the credentials in a secret.
 ///
-/// It does what AWS's does for provisioned clusters:
+/// It behaves like AWS's Data API for provisioned clusters:
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/data-api.html>.
 struct DataAPIService: AWSService {
     private static let statementLengthMax = 65_536
 
-    /// Where a call leads to.
+    /// The server and login that a call resolves to.
     private struct Target: Sendable {
         let engine: EngineKind
         let server: SQLServer
@@ -23,7 +23,7 @@ struct DataAPIService: AWSService {
     let keeper: StateKeeper
     let account: Account
     let box: SecretBox
-    /// The path of the certificate of the region's authority.
+    /// The path of the region's CA certificate.
     let authority: String
     let sessions = DataAPISessions()
 
@@ -80,7 +80,7 @@ struct DataAPIService: AWSService {
         return .structure(answer)
     }
 
-    /// Without a transaction the batch is one: all of its statements are carried out, or none.
+    /// If the call names no transaction, the batch runs atomically in its own.
     private func executeBatch(_ input: Input) async throws -> AWSValue {
         let sql = try sql(input)
         let target = try target(input)
@@ -128,7 +128,7 @@ struct DataAPIService: AWSService {
 
     // MARK: - Statements
 
-    /// Does something in the call's transaction, or in a session of its own.
+    /// Runs `body` in the call's transaction, or otherwise in a dedicated session.
     private func run<Answer: Sendable>(
         _ input: Input, on target: Target, continues: Bool = false,
         _ body: @escaping @Sendable (any SQLSession) throws -> Answer
@@ -197,7 +197,7 @@ struct DataAPIService: AWSService {
         return format
     }
 
-    /// Whether a member has its unusual value.
+    /// Whether a member is set to `other` rather than to its default, `usual`.
     private func choice(_ input: Input?, _ name: String, _ usual: String, _ other: String) throws -> Bool {
         guard let value = input?.string(name), value != usual else { return false }
         guard value == other else {

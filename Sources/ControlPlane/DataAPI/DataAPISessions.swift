@@ -4,11 +4,11 @@ internal import AWSProtocol
 package import SQLClient
 internal import Synchronization
 
-/// The sessions that the Data API has with engines: one for each transaction, and one for each call outside of any.
+/// The Data API's engine sessions: one per transaction, and one per call outside a transaction.
 ///
-/// A call waits for its statement for so long. Then it is answered, and the statement stopped with its session, unless
-/// it is to go on. Nobody has to end a transaction: some time after its last call its session is closed, and the engine
-/// rolls it back.
+/// When a statement times out, the call fails, and the statement and its session are terminated unless the client asked
+/// to continue. Clients need not end their transactions: after an idle timeout the session is closed, and the engine
+/// rolls back.
 package final class DataAPISessions: Sendable {
     package struct Limits: Sendable {
         /// How long a call waits for its statement.
@@ -21,11 +21,11 @@ package final class DataAPISessions: Sendable {
         package init() {}
     }
 
-    /// Whose transaction it is.
+    /// A transaction's owner.
     package struct Owner: Sendable {
         let cluster: String
         let secret: String
-        /// Nil: a call does not say.
+        /// Nil if the call names no database.
         let database: String?
 
         package init(cluster: String, secret: String, database: String?) {
@@ -57,9 +57,9 @@ package final class DataAPISessions: Sendable {
 
     // MARK: - Calls
 
-    /// Does something with a session that is there for this call alone.
+    /// Runs `body` in a session that is opened for this call only.
     ///
-    /// - Parameter continues: whether the statement goes on when the call has waited for long enough
+    /// - Parameter continues: whether the statement keeps running after the call times out
     package func run<Answer: Sendable>(
         in open: @escaping @Sendable () throws -> any SQLSession, continues: Bool = false,
         _ body: @escaping @Sendable (any SQLSession) throws -> Answer
@@ -81,9 +81,9 @@ package final class DataAPISessions: Sendable {
         }
     }
 
-    /// Does something in a transaction.
+    /// Runs `body` in an open transaction.
     ///
-    /// - Parameter isLast: whether the transaction is over then
+    /// - Parameter isLast: whether this call ends the transaction
     package func run<Answer: Sendable>(
         in transaction: String, of owner: Owner, isLast: Bool = false, continues: Bool = false,
         _ body: @escaping @Sendable (any SQLSession) throws -> Answer
@@ -101,7 +101,7 @@ package final class DataAPISessions: Sendable {
         }
     }
 
-    /// Whether a session is of no use after an error: the rest of an answer would be taken for the next one.
+    /// Whether an error leaves the session unusable, because the rest of a response would be mistaken for the next one.
     private static func endsSession(_ error: any Error) -> Bool {
         switch error {
         case SQLFailure.refused, SQLFailure.unsupported, is AWSError: false
@@ -112,7 +112,7 @@ package final class DataAPISessions: Sendable {
     private func wait<Answer: Sendable>(
         for session: any SQLSession, _ continues: Bool, _ body: @escaping @Sendable () throws -> Answer
     ) async throws -> Answer {
-        // What comes first counts: the answer, or nil from the clock.
+        // The first value wins: the result, or nil on timeout.
         let (answers, feed) = AsyncThrowingStream<Answer?, any Error>.makeStream()
         Task {
             do {
@@ -137,7 +137,7 @@ package final class DataAPISessions: Sendable {
             throw Self.fault(
                 "StatementTimeoutException", "Request timed out. The statement goes on; its result is given to nobody.")
         }
-        // Its transaction, if it has one, is over from now on.
+        // The timeout also ends the session's transaction, if any.
         state.withLock { state in
             state.transactions = state.transactions.filter { $0.value.session !== session }
         }
@@ -162,9 +162,9 @@ package final class DataAPISessions: Sendable {
 
     // MARK: - Transactions
 
-    /// Begins a transaction, and gives its identifier.
+    /// Begins a transaction and returns its identifier.
     ///
-    /// - Parameter open: gives a session in which one has begun
+    /// - Parameter open: returns a session with an open transaction
     package func begin(
         for owner: Owner, _ open: @escaping @Sendable () throws -> any SQLSession
     ) async throws -> String {
@@ -211,7 +211,7 @@ package final class DataAPISessions: Sendable {
 
     private func remove(_ id: String) -> Transaction? { state.withLock { $0.transactions.removeValue(forKey: id) } }
 
-    /// Ends a transaction when its time is over, if nobody has by then.
+    /// Ends a transaction when it times out, unless it has already ended.
     private func expire(_ id: String) async {
         while let time = remaining(of: id) {
             guard time <= .zero else {
@@ -225,7 +225,7 @@ package final class DataAPISessions: Sendable {
         }
     }
 
-    /// How long a transaction has at least; nil if it is over.
+    /// The minimum time until a transaction expires; nil if it has ended.
     private func remaining(of id: String) -> Duration? {
         let (now, limits) = (ContinuousClock.now, limits)
         return state.withLock { state in

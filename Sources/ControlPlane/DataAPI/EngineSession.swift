@@ -3,31 +3,31 @@
 internal import Engines
 internal import Foundation
 
-/// Statements for a running engine, through its socket or its own client program. Calls block for seconds at most: what waits
-/// longer, such as for a client's open transaction, fails and leaves nothing behind in the engine.
+/// Runs statements on an engine through its socket or its client program. Calls block for seconds at most. A statement
+/// that waits longer, for example on a client's open transaction, fails and leaves nothing behind in the engine.
 struct EngineSession: Sendable {
     private static let connectSeconds = "5"
     private static let lockSeconds = 2
-    /// Less than the client program has.
+    /// Shorter than the client program's time limit.
     private static let statementSeconds = 8
-    /// What is asked for here is written also where clients only read by default.
+    /// These sessions must be able to write even if transactions default to read-only.
     private static let postgresOptions =
         "-c lock_timeout=\(lockSeconds)s -c statement_timeout=\(statementSeconds)s -c default_transaction_read_only=off"
-    /// MariaDB reads what is in the comment; MySQL has no such limit.
+    /// Only MariaDB executes the `/*M! */` comment; MySQL has no such limit.
     private static let mariaOptions =
         "SET lock_wait_timeout = \(lockSeconds) /*M!, max_statement_time = \(statementSeconds) */"
 
     let kind: EngineKind
-    /// Where its programs are.
+    /// The directory of the engine's programs.
     let binaries: String
-    /// With the master user and password.
+    /// Includes the master user and password.
     let url: String
-    /// PostgreSQL: where no password is asked for, since somebody may have changed it. Nil: there is none.
+    /// The directory of PostgreSQL's socket, if any. It needs no password, so it works even if a user has changed that.
     let socketDirectory: String?
 
-    /// Rows of fields. The text goes through a pipe, so secrets in it are not seen among the arguments.
+    /// Returns rows of fields. The SQL is piped in, so secrets in it do not appear in the process arguments.
     ///
-    /// - Parameter password: to be asked for, as any client is; nil: whatever lets us in
+    /// - Parameter password: forces password authentication, as for any client; nil uses the socket or `url`
     @discardableResult
     func run(_ sql: String, password: String? = nil) throws -> [[String]] {
         guard let parts = URLComponents(string: url), let host = parts.host, let port = parts.port else {
@@ -69,7 +69,7 @@ struct EngineSession: Sendable {
         }
     }
 
-    /// Not by psql, which would follow a link to another cluster's socket.
+    /// Avoids psql, which would follow a link to another cluster's socket.
     private func run(_ sql: String, at socket: String, as user: String) throws -> [[String]] {
         let link = try PostgresLink(
             socket: socket, user: user, database: "postgres", timeoutMilliseconds: (Self.statementSeconds + 1) * 1000)
@@ -77,10 +77,10 @@ struct EngineSession: Sendable {
         return try link.rows(sql).map { row in row.map { $0 ?? "" } }
     }
 
-    /// Whether the engine lets the master user in with a password.
+    /// Whether the master user can log in with this password.
     func accepts(password: String) -> Bool { (try? run("SELECT 1;", password: password)) != nil }
 
-    /// Makes a database unless it is there.
+    /// Creates a database if it does not exist.
     func ensureDatabase(_ name: String) throws {
         switch kind {
         case .postgres:
@@ -90,7 +90,7 @@ struct EngineSession: Sendable {
         }
     }
 
-    /// How many statements of clients run at this moment. PostgreSQL only.
+    /// The number of client statements that are currently running. PostgreSQL only.
     func runningStatements() throws -> Int {
         let rows = try run(
             """
@@ -100,13 +100,14 @@ struct EngineSession: Sendable {
         return rows.first?.first.flatMap { Int($0) } ?? 0
     }
 
-    /// Engines log statements, so these have what is kept of the password in its place.
+    /// Engines log statements, so this sends the password's hash rather than the password where possible.
     func setPassword(_ password: String, of user: String) throws {
         switch kind {
         case .postgres:
             try run("ALTER ROLE \"\(user)\" PASSWORD \(Self.literal(PostgresEngine.passwordVerifier(of: password)));")
         case .mariadb:
-            // The health check's account has the same password; the master's comes last, because it is what is looked at.
+            // The health check account shares the password. The master user is changed last, because
+            // `accepts(password:)` tests that account.
             let proof =
                 MariaEngine.passwordHash(of: password, binaries: binaries)
                 .map { "VIA mysql_native_password USING \(Self.literal($0))" } ?? "BY \(Self.literal(password))"
@@ -123,7 +124,7 @@ struct EngineSession: Sendable {
 }
 
 extension EngineSession {
-    /// The engine's own list of what can be set.
+    /// The engine's own list of configurable parameters.
     func parameterCatalog(of offer: EngineOffer) throws -> ParameterCatalogRecord {
         let question = CatalogQuestion(kind: kind)
         return question.catalog(of: offer, try run(question.sql + ";"))

@@ -2,13 +2,13 @@
 
 internal import AWSProtocol
 
-/// `Filters` of EC2's lists: each names a property and the values that it may have, in which `*` and `?` are wildcards.
+/// The `Filters` of EC2 list calls. Each names a property and its accepted values, in which `*` and `?` are wildcards.
 struct EC2Filters<Item> {
     private var tests: [(Item) -> Bool] = []
 
     /// - Parameters:
-    ///   - properties: the names that are understood, each with what an item has there
-    ///   - tags: an item's, which every list is filtered by
+    ///   - properties: the supported filter names, each with an accessor for an item's values
+    ///   - tags: returns an item's tags; every list supports tag filters
     init(
         _ input: Input, _ properties: [String: (Item) -> [String]], tags: @escaping (Item) -> [Tag]
     ) throws(AWSError) {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The types of what EC2 has here, by their names in ARNs and in `TagSpecifications`.
+/// The supported EC2 resource types, named as in ARNs and `TagSpecifications`.
 enum EC2Resource: String, CaseIterable {
     case group = "security-group"
     case rule = "security-group-rule"
     case vpc, subnet
     case endpoint = "vpc-endpoint"
 
-    /// The type that an identifier is of. A group, if it is like no other.
+    /// Infers the type from an identifier's prefix, defaulting to a security group.
     init(id: String) { self = Self.allCases.first { id.hasPrefix($0.prefix) } ?? .group }
 
     private var prefix: String {
@@ -24,7 +24,7 @@ enum EC2Resource: String, CaseIterable {
 }
 
 extension DesiredState {
-    /// The tags of all that may have some, by its identifier: everything but the default VPC and its subnets.
+    /// The tags of each taggable resource, by identifier. Only the default VPC and its subnets are not taggable.
     var ec2Tags: [String: [Tag]] {
         var tags = vpcEndpoints.mapValues(\.tags)
         for group in allSecurityGroups {

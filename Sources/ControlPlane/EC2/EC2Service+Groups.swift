@@ -10,7 +10,7 @@ extension EC2Service {
         "DescribeSecurityGroups": { try $0.describeGroups($1) },
     ]
 
-    /// The group that a call is about, by its identifier or its name.
+    /// The group that a call specifies by identifier or name.
     func group(_ input: Input, in state: DesiredState) throws(AWSError) -> SecurityGroupRecord {
         if let id = input.string("GroupId"), !id.isEmpty { return try group(id, in: state) }
         guard let name = input.string("GroupName"), !name.isEmpty else {
@@ -31,7 +31,7 @@ extension EC2Service {
         AWSError(notFound, "The security group '\(name.prefix(300))' does not exist")
     }
 
-    /// A name or a description.
+    /// Reads and validates a name or description.
     func text(_ input: Input, _ name: String) throws(AWSError) -> String {
         let text = input.string(name) ?? ""
         guard text.wholeMatch(of: /[A-Za-z0-9 ._\-:\/()#,@\[\]+=&;{}!$*]{0,255}/) != nil else {

@@ -3,17 +3,17 @@
 internal import AWSProtocol
 internal import NetworkModel
 
-/// Rules as EC2 writes them: one by one, or as `IpPermissions`, which have those of a protocol and its ports together.
+/// EC2's representations of rules: individually, or grouped by protocol and port range in `IpPermissions`.
 extension EC2Service {
     typealias Rule = SecurityGroupRecord.Rule
     typealias Traffic = SecurityGroupRecord.Traffic
 
-    /// The protocols that have a name here, by the numbers that are taken for it as well.
+    /// The named protocols, keyed by the numbers that are accepted as synonyms.
     private static let protocols = ["1": "icmp", "6": "tcp", "17": "udp", "58": "icmpv6"]
 
     // MARK: - Reading
 
-    /// New rules of `IpPermissions`, or of the parameters that name one alone.
+    /// Builds rules from `IpPermissions`, or from the top-level parameters that describe a single rule.
     func rules(_ input: Input, isEgress: Bool, in state: DesiredState) throws(AWSError) -> [Rule] {
         var rules: [Rule] = []
         for permission in input.structures("IpPermissions") ?? [Self.single(input)] {
@@ -44,7 +44,7 @@ extension EC2Service {
         return rules
     }
 
-    /// What the parameters say that name one source, as one of `IpPermissions`.
+    /// Converts the top-level parameters for a single source into an `IpPermissions` entry.
     private static func single(_ input: Input) -> Input {
         guard let name = input.string("SourceSecurityGroupName") else {
             var fields: [String: AWSValue] = [:]
@@ -55,7 +55,7 @@ extension EC2Service {
         return Input(["IpProtocol": "-1", "UserIdGroupPairs": [["GroupName": .string(name)]]])
     }
 
-    /// What a changed rule is about: `SecurityGroupRuleRequest`.
+    /// Parses the traffic of a modified rule from a `SecurityGroupRuleRequest`.
     func traffic(_ input: Input, isEgress: Bool, in state: DesiredState) throws(AWSError) -> Traffic {
         let peer: Traffic.Peer
         if let range = input.string("CidrIpv4") {
@@ -126,7 +126,7 @@ extension EC2Service {
         return .list(scopes.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { permission($0.value) })
     }
 
-    /// - Parameter rules: at least one; all of a protocol and its ports
+    /// - Parameter rules: at least one, all with the same protocol and port range
     private func permission(_ rules: [Rule]) -> AWSValue {
         let traffic = rules[0].traffic
         var fields: [String: AWSValue] = ["IpProtocol": .string(traffic.ipProtocol), "PrefixListIds": []]
@@ -182,7 +182,7 @@ extension EC2Service {
 }
 
 extension SecurityGroupRecord.Traffic.Peer {
-    /// Where `IpPermissions` have it.
+    /// The list in `IpPermissions` that holds this kind of peer.
     var list: String {
         switch self {
         case .addresses(let range): range.isIPv4 ? "IpRanges" : "Ipv6Ranges"

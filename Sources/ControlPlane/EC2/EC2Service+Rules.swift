@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Rules of security groups. Those for what goes out are kept and shown without an effect.
+/// Security group rules. Egress rules are stored and reported but have no effect.
 extension EC2Service {
     static let ruleHandlers: [String: Handler] = [
         "AuthorizeSecurityGroupIngress": { try await $0.authorize($1, isEgress: false) },
@@ -45,7 +45,7 @@ extension EC2Service {
                 + "from port: \(traffic.fromPort), to port: \(traffic.toPort), ALLOW\" already exists")
     }
 
-    /// As of a default VPC, rules that there are not are told and are no error.
+    /// As in a default VPC, unknown rules are listed in the response and do not fail the call.
     private func revoke(_ input: Input, isEgress: Bool) async throws -> AWSValue {
         try await keeper.update { state in
             var group = try group(input, in: state)
@@ -93,7 +93,7 @@ extension EC2Service {
         }
     }
 
-    /// Where the rule is that `SecurityGroupRuleId` names.
+    /// The index of the rule that `SecurityGroupRuleId` names.
     private func index(of input: Input, in group: SecurityGroupRecord) throws(AWSError) -> Int {
         let id = input.string("SecurityGroupRuleId") ?? ""
         guard let index = group.rules.firstIndex(where: { $0.id == id }) else {

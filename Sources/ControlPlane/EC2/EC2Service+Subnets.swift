@@ -14,7 +14,7 @@ extension EC2Service {
     ]
 
     static let noSubnet = "InvalidSubnetID.NotFound"
-    /// Of each subnet's addresses AWS keeps the first four and the last.
+    /// AWS reserves the first four addresses of each subnet and the last one.
     private static let reservedAddresses = 5
 
     private struct Found {
@@ -22,13 +22,13 @@ extension EC2Service {
         let subnet: VPCRecord.Subnet
     }
 
-    /// By identifier.
+    /// Sorted by identifier.
     private func subnets(in state: DesiredState) -> [Found] {
         vpcs(in: state).flatMap { vpc in vpc.subnets.map { Found(vpc: vpc, subnet: $0) } }
             .sorted { $0.subnet.id < $1.subnet.id }
     }
 
-    /// The one that `SubnetId` names, if somebody may change it.
+    /// The subnet that `SubnetId` names. Throws unless it can be modified.
     private func subnet(_ input: Input, in state: DesiredState) throws(AWSError) -> Found {
         let id = try input.required("SubnetId")
         guard let found = subnets(in: state).first(where: { $0.subnet.id == id }) else {
@@ -37,7 +37,7 @@ extension EC2Service {
         return Found(vpc: try changeable(found.vpc), subnet: found.subnet)
     }
 
-    /// The one that a call names; nil: it names none.
+    /// The zone that a call names, if any.
     private func zone(_ input: Input) throws(AWSError) -> String? {
         guard let wanted = input.string("AvailabilityZone") ?? input.string("AvailabilityZoneId") else { return nil }
         guard let zone = account.zones.first(where: { wanted == $0 || wanted == account.id(ofZone: $0) }) else {

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Tags, which everything may have but the default VPC and its subnets.
+/// Tags. Every resource except the default VPC and its subnets can have them.
 extension EC2Service {
     static let tagHandlers: [String: Handler] = [
         "CreateTags": { service, input in
@@ -13,7 +13,7 @@ extension EC2Service {
             guard let named = input.structures("Tags") else { return try await service.changeTags(input) { _ in [] } }
             return try await service.changeTags(input) { tags in
                 tags.filter { tag in
-                    // Without a value it goes whatever that is.
+                    // If no value is given, the tag is deleted regardless of its value.
                     !named.contains { $0.string("Key") == tag.key && $0.string("Value") ?? tag.value == tag.value }
                 }
             }
@@ -21,7 +21,7 @@ extension EC2Service {
         "DescribeTags": { try $0.describeTags($1) },
     ]
 
-    /// Those that something new is to have.
+    /// The tags requested for a new resource.
     func tags(for type: EC2Resource, _ input: Input) throws(AWSError) -> [Tag] {
         var tags: [Tag] = []
         for specification in input.structures("TagSpecifications") ?? [] {

@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import NetworkModel
 
-/// VPCs: the default one, and those that somebody has made.
+/// The default VPC and user-created VPCs.
 extension EC2Service {
     static let vpcHandlers: [String: Handler] = [
         "CreateVpc": { try await $0.createVPC($1) },
@@ -11,20 +11,20 @@ extension EC2Service {
         "DescribeVpcs": { try $0.describeVPCs($1) },
         "DescribeVpcAttribute": { try $0.describeVPCAttribute($1) },
         "ModifyVpcAttribute": { try await $0.modifyVPCAttribute($1) },
-        // There are none. Terraform looks for them before it deletes a group or a subnet, and when it reads a VPC endpoint.
+        // Always empty. Terraform calls these before it deletes a group or subnet, and when it reads a VPC endpoint.
         "DescribeNetworkInterfaces": { _, _ in ["NetworkInterfaces": []] },
         "DescribePrefixLists": { _, _ in ["PrefixLists": []] },
     ]
 
     private static let noVPC = "InvalidVpcID.NotFound"
     private static let attributes = ["EnableDnsSupport", "EnableDnsHostnames", "EnableNetworkAddressUsageMetrics"]
-    /// Of a VPC's range, and of a subnet's.
+    /// The valid prefix lengths for VPCs and subnets.
     private static let prefixLengths = 16...28
 
-    /// By identifier.
+    /// Sorted by identifier.
     func vpcs(in state: DesiredState) -> [VPCRecord] { [defaultVPC] + state.vpcs.values.sorted { $0.id < $1.id } }
 
-    /// The one that `VpcId` names; without that, the default one.
+    /// The VPC that `VpcId` names, or the default VPC if the parameter is absent.
     func vpc(_ input: Input, in state: DesiredState) throws(AWSError) -> VPCRecord {
         let id = input.string("VpcId") ?? VPCRecord.defaultID
         guard let found = id == VPCRecord.defaultID ? defaultVPC : state.vpcs[id] else {
@@ -33,7 +33,7 @@ extension EC2Service {
         return found
     }
 
-    /// The same VPC, if it is one that somebody may change.
+    /// Returns `vpc`, or throws if it cannot be modified.
     func changeable(_ vpc: VPCRecord) throws(AWSError) -> VPCRecord {
         guard !vpc.isDefault else {
             throw AWSError(
@@ -42,9 +42,9 @@ extension EC2Service {
         return vpc
     }
 
-    /// `CidrBlock`.
+    /// Parses `CidrBlock`.
     ///
-    /// - Parameter code: of the error for a range of another size than VPCs and subnets have
+    /// - Parameter code: the error code for an invalid prefix length
     func range(_ input: Input, else code: String) throws(AWSError) -> AddressRange {
         let text = try input.required("CidrBlock")
         guard let range = AddressRange(text), range.isIPv4 else {

@@ -3,10 +3,11 @@
 package import AWSProtocol
 package import NetworkModel
 
-/// Amazon EC2 as far as Aurora's users need it: VPCs with their subnets, security groups and VPC endpoints.
+/// The subset of Amazon EC2 that Aurora users need: VPCs, subnets, security groups and VPC endpoints.
 ///
-/// The calls are those of <https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Operations.html>. What rules mean for
-/// clients is in `DesiredState.allowedClients`, which the `Reconciler` tells endpoints and proxies.
+/// The calls are those of <https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Operations.html>.
+/// `DesiredState.allowedClients` turns rules into address ranges, which the `Reconciler` passes to endpoints and
+/// proxies.
 package struct EC2Service: HandlerService {
     private static let pages = Page.Style(
         size: "MaxResults", sizes: 5...1000, usualSize: .max, marker: "NextToken", markerError: "InvalidNextToken")
@@ -20,7 +21,7 @@ package struct EC2Service: HandlerService {
     static let handlers = joined(
         groupHandlers, ruleHandlers, tagHandlers, vpcHandlers, subnetHandlers, endpointHandlers)
 
-    /// - Parameter addresses: those of the region's network; nil: it has none
+    /// - Parameter addresses: the address range of the region's network, if it has one
     package init(
         keeper: StateKeeper, account: Account, addresses: AddressRange? = nil,
         ports: VPCEndpointPorts = VPCEndpointPorts()
@@ -35,7 +36,7 @@ package struct EC2Service: HandlerService {
         try await perform(operation, input)
     }
 
-    /// The same without a caller: whether he may is decided before.
+    /// Performs a call without a caller identity. Authorization happens earlier.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
         try await perform(operation, Input(input))
     }
@@ -49,17 +50,17 @@ package struct EC2Service: HandlerService {
 
     func arn(of id: String) -> String { account.ec2ARN("\(EC2Resource(id: id).rawValue)/\(id)") }
 
-    /// - Parameter user: what needs the thing that is to be deleted; nil: nothing
+    /// - Parameter user: a resource that depends on the one being deleted, if any
     func checkUnused(_ id: String, by user: String?) throws(AWSError) {
         guard let user else { return }
         throw AWSError("DependencyViolation", "resource \(id) has a dependent object: \(user). Take it out first.")
     }
 
-    /// The things that a call names, or all of them.
+    /// The items that a call names, or all items if it names none.
     ///
     /// - Parameters:
-    ///   - member: the input's, with their identifiers
-    ///   - code: of the error for one that there is not
+    ///   - member: the input member that lists the identifiers
+    ///   - code: the error code for an unknown identifier
     func named<Item>(
         _ member: String, _ input: Input, among items: [Item], id: (Item) -> String, else code: String
     ) throws(AWSError) -> [Item] {
@@ -70,11 +71,11 @@ package struct EC2Service: HandlerService {
         return items.filter { wanted.contains(id($0)) }
     }
 
-    /// One page of a list: `MaxResults` and `NextToken`, which names the last item of the one before.
+    /// One page of a list, selected by `MaxResults` and `NextToken`. The token names the previous page's last item.
     ///
     /// - Parameters:
-    ///   - items: in the order of their identifiers
-    ///   - name: of the answer's member that holds the list
+    ///   - items: sorted by identifier
+    ///   - name: the response member that holds the list
     func page<Item>(
         _ items: [Item], as name: String, _ input: Input, id: (Item) -> String, _ describe: (Item) -> AWSValue
     ) throws(AWSError) -> AWSValue {

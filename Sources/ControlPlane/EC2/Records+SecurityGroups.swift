@@ -2,23 +2,23 @@
 
 package import NetworkModel
 
-/// A security group of EC2, as somebody asked for it: which clients those accept that are in it.
+/// An EC2 security group, as configured. It determines which clients its members accept.
 package struct SecurityGroupRecord: StateRecord {
     package static let kind = "securityGroup"
 
-    /// What a rule is about; no two of a group's are about the same.
+    /// The traffic that a rule matches. Unique among a group's rules.
     package struct Traffic: Codable, Equatable, Sendable {
-        /// Where it comes from, or goes to.
+        /// The source or destination.
         package enum Peer: Codable, Equatable, Sendable {
             case addresses(AddressRange)
-            /// The members of the group with an identifier.
+            /// The members of the group with this identifier.
             case group(String)
         }
 
         package var isEgress: Bool
-        /// `tcp`, `udp`, `icmp`, `icmpv6`, the number of another one, or `-1` for all.
+        /// `tcp`, `udp`, `icmp`, `icmpv6`, another protocol's number, or `-1` for all.
         package var ipProtocol: String
-        /// Of ICMP the type and the code. -1: all of them, and what protocols without ports have.
+        /// For ICMP, the two ports are the type and code. -1 means all, and is also used for protocols without ports.
         package var fromPort: Int
         package var toPort: Int
         package var peer: Peer
@@ -40,22 +40,22 @@ package struct SecurityGroupRecord: StateRecord {
     package var rules: [Rule]
     package var tags: [Tag]
 
-    /// There used to be the default VPC alone.
+    /// Earlier versions had only the default VPC.
     package static func upgrade(_ fields: inout [String: Any]) { fields["vpc"] = fields["vpc"] ?? VPCRecord.defaultID }
 }
 
 extension SecurityGroupRecord.Traffic {
     static let allProtocols = "-1"
 
-    /// All that comes from anywhere, or goes there.
+    /// All traffic from or to any address.
     static func all(isEgress: Bool) -> Self {
         Self(isEgress: isEgress, ipProtocol: allProtocols, fromPort: -1, toPort: -1, peer: .addresses(.allIPv4))
     }
 
-    /// The addresses whose connections to a TCP port it lets in; nil: nobody's.
+    /// The addresses that the rule allows to connect to a TCP port; nil if it allows none.
     ///
-    /// A rule whose source is a group lets nobody in: its members are clusters and proxies, and no clients. The way of a
-    /// proxy to its cluster is no matter of groups.
+    /// A rule whose source is a group allows none, because group members are clusters and proxies, not clients.
+    /// Security groups do not apply to a proxy's connections to its cluster.
     func clients(at port: Int) -> AddressRange? {
         guard !isEgress, case .addresses(let range) = peer else { return nil }
         switch ipProtocol {
@@ -74,15 +74,15 @@ extension SecurityGroupRecord.Rule {
 
 extension SecurityGroupRecord {
     static let defaultName = "default"
-    /// That of the default VPC.
+    /// The id of the default VPC's default group.
     static let defaultID = defaultID(of: VPCRecord.defaultID)
 
-    /// Of the group that a VPC is made with.
+    /// The id of the group that is created with a VPC.
     static func defaultID(of vpc: String) -> String { "sg-\(vpc.suffix(17))" }
 
     var isDefault: Bool { id == Self.defaultID(of: vpc) }
 
-    /// The default group of a new VPC. As AWS's, it lets in its own members, and so no client.
+    /// The default group of a new VPC. As on AWS, it allows only its own members, and therefore no clients.
     static func standard(of vpc: String) -> SecurityGroupRecord {
         let id = defaultID(of: vpc)
         var members = Traffic.all(isEgress: false)
@@ -92,7 +92,7 @@ extension SecurityGroupRecord {
             rules: [.make(members), .make(.all(isEgress: true))], tags: [])
     }
 
-    /// The default group of the default VPC, as it is until somebody changes it: unlike AWS's, it lets everybody in.
+    /// The default VPC's default group until it is modified. Unlike on AWS, it allows all clients.
     static let standard = SecurityGroupRecord(
         id: defaultID, vpc: VPCRecord.defaultID, name: defaultName, description: "default VPC security group",
         rules: [
@@ -102,38 +102,38 @@ extension SecurityGroupRecord {
 }
 
 extension DesiredState {
-    /// The default group is there without being stored.
+    /// The default group exists even if it is not stored.
     func securityGroup(_ id: String) -> SecurityGroupRecord? {
         securityGroups[id] ?? (id == SecurityGroupRecord.defaultID ? .standard : nil)
     }
 
-    /// A name alone is that of a group in the default VPC.
+    /// A bare name refers to a group in the default VPC.
     func defaultVPCGroup(named name: String) -> SecurityGroupRecord? {
         allSecurityGroups.first { $0.name == name && $0.vpc == VPCRecord.defaultID }
     }
 
-    /// By identifier.
+    /// Sorted by identifier.
     var allSecurityGroups: [SecurityGroupRecord] {
         let standard = [SecurityGroupRecord.defaultID: SecurityGroupRecord.standard]
         return securityGroups.merging(standard) { stored, _ in stored }.values.sorted { $0.id < $1.id }
     }
 
-    /// The addresses whose connections to a TCP port one of the groups lets in; nil: everybody's.
+    /// The addresses that any of the groups allows to connect to a TCP port; nil means all addresses.
     package func allowedClients(of groups: [String], at port: Int) -> [AddressRange]? {
         let rules = groups.compactMap(securityGroup).flatMap(\.rules)
         let ranges = Set(rules.compactMap { $0.traffic.clients(at: port) })
         return ranges.contains(.allIPv4) ? nil : ranges.sorted { "\($0)" < "\($1)" }
     }
 
-    /// What is in a group, or has a rule that names it; nil: nothing.
+    /// Describes a member of the group or a rule that references it; nil if the group is unused.
     func user(ofSecurityGroup id: String) -> String? {
         if let member = vpcMembers.first(where: { $0.securityGroups.contains(id) }) { return member.name }
         let others = securityGroups.values.filter { $0.id != id }
         return others.first { $0.rules.contains { $0.traffic.peer == .group(id) } }.map { "a rule of \($0.id)" }
     }
 
-    /// Before there were groups every text was the name of one, and everybody was let in. Those names stand for the
-    /// default group.
+    /// Versions without security groups accepted any string as a group name and allowed all clients. Such names map to
+    /// the default group.
     mutating func replaceUnknownSecurityGroups() {
         let known = Set(securityGroups.keys).union([SecurityGroupRecord.defaultID])
         func replaced(_ ids: [String]) -> [String] {

@@ -2,9 +2,9 @@
 
 package import NetworkModel
 
-/// A VPC of EC2 with its subnets. It says which security groups, clusters and proxies go together, and in which zones.
+/// An EC2 VPC and its subnets. It defines which security groups, clusters and proxies belong together, and their zones.
 ///
-/// It is no network of its own: endpoints have the region's addresses, and security groups say who reaches them.
+/// It is not a separate network: endpoints use the region's addresses, and security groups control access to them.
 package struct VPCRecord: StateRecord {
     package static let kind = "vpc"
 
@@ -13,7 +13,7 @@ package struct VPCRecord: StateRecord {
         package var id: String
         package var zone: String
         package var range: AddressRange
-        /// `MapPublicIpOnLaunch`, which is about machines: it is kept and shown.
+        /// `MapPublicIpOnLaunch`. It applies to virtual machines, so it is only stored and reported.
         package var mapsPublicAddresses = false
         package var tags: [Tag] = []
     }
@@ -21,7 +21,7 @@ package struct VPCRecord: StateRecord {
     /// `vpc-` and 17 hexadecimal digits.
     package var id: String
     package var range: AddressRange
-    /// The names of the attributes that are on. Endpoints have no names, so they are only kept and shown.
+    /// The names of the enabled attributes. Endpoints have no DNS names, so these are only stored and reported.
     package var attributes: [String] = []
     package var subnets: [Subnet] = []
     package var tags: [Tag] = []
@@ -31,10 +31,10 @@ extension VPCRecord {
     /// The same in every region.
     static let defaultID = "vpc-00000000000000000"
 
-    /// What everything is in that is made without subnets. It is not stored, and nobody changes it. Addresses belong to no
-    /// zone, so the subnet of each has all of them.
+    /// The default VPC, which holds every resource created without subnets. It is immutable and not stored. Addresses
+    /// are not tied to zones, so each zone's subnet spans the whole range.
     ///
-    /// - Parameter addresses: those of the region's network; nil: it has none, and is on loopback
+    /// - Parameter addresses: the address range of the region's network; nil if the region uses only loopback
     static func standard(_ account: Account, addresses: AddressRange? = nil) -> VPCRecord {
         let range = addresses ?? .loopback
         let subnets = account.zones.map { Subnet(id: "subnet-0000000000000000\($0.suffix(1))", zone: $0, range: range) }
@@ -45,13 +45,13 @@ extension VPCRecord {
 }
 
 extension DesiredState {
-    /// Of those that somebody has made; nil: it is a subnet of the default VPC, or there is none.
+    /// The user-created VPC that contains a subnet; nil if the subnet is in the default VPC or does not exist.
     func vpc(withSubnet id: String) -> VPCRecord? { vpcs.values.first { $0.subnets.contains { $0.id == id } } }
 
-    /// The VPC of subnets that are all in one.
+    /// The VPC of the given subnets, which must all be in the same one.
     func vpcID(ofSubnets ids: [String]) -> String { ids.first.flatMap(vpc(withSubnet:))?.id ?? VPCRecord.defaultID }
 
-    /// All that names subnets or security groups, as a message calls it.
+    /// Every resource that references subnets or security groups, with its name for error messages.
     var vpcMembers: [(name: String, subnets: [String], securityGroups: [String])] {
         var members = clusters.values.map { ("the cluster \($0.id)", [String](), $0.securityGroups) }
         members += subnetGroups.values.map { ("the DB subnet group \($0.id)", $0.subnets.map(\.id), []) }
@@ -61,10 +61,10 @@ extension DesiredState {
         return members
     }
 
-    /// What is in a subnet; nil: nothing.
+    /// Describes a resource in the subnet; nil if the subnet is unused.
     func user(ofSubnet id: String) -> String? { vpcMembers.first { $0.subnets.contains(id) }?.name }
 
-    /// What is in a VPC besides its default security group; nil: nothing.
+    /// Describes a resource in the VPC other than its default security group; nil if the VPC is unused.
     func user(of vpc: VPCRecord) -> String? {
         if let subnet = vpc.subnets.first { return "the subnet \(subnet.id)" }
         if let group = securityGroups.values.first(where: { $0.vpc == vpc.id && !$0.isDefault }) {
@@ -75,6 +75,6 @@ extension DesiredState {
 }
 
 extension Account {
-    /// What EC2 calls a zone in every account, whichever letter it has there.
+    /// EC2's zone id, which unlike the zone's letter is the same in every account.
     func id(ofZone name: String) -> String { "use1-az\((zones.firstIndex(of: name) ?? 0) + 1)" }
 }

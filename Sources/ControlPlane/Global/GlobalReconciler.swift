@@ -5,16 +5,17 @@ internal import Engines
 internal import Foundation
 package import Logging
 
-/// Drives the members of global clusters that are in this region to what their documents say.
+/// Drives this region's members of global clusters to the state in their documents.
 ///
-/// A switchover loses nothing: the primary cluster restarts as a standby that follows nobody, its successor replays all that it has, and only
-/// then does the document name the successor. Whoever dies on the way finds in the document what is next.
+/// A switchover loses no data: the primary cluster restarts as a standby with no source, its successor replays its
+/// whole log, and only then does the document name the successor. A region that crashes midway resumes from the
+/// document.
 package actor GlobalReconciler {
     private static let interval: Duration = .seconds(1)
     private static let busyInterval: Duration = .milliseconds(100)
-    /// For so long another region is asked at the start whether this one still has the primary cluster.
+    /// How long to keep asking other regions at startup whether this one still has the primary cluster.
     private static let wordPatience: Duration = .seconds(15)
-    /// A successor that does not catch up within this time stays what it is.
+    /// A switchover is cancelled if its target does not catch up within this time.
     private static let catchUpSecondsMax: Int64 = 60
 
     private let keeper: StateKeeper
@@ -23,7 +24,7 @@ package actor GlobalReconciler {
     private let account: Account
     private let crash: CrashPoint
     private let logger: Logger
-    /// What the data plane was told last, by its name of the cluster.
+    /// The role last sent to the data plane, by the cluster's data plane name.
     private var told: [String: GlobalPart] = [:]
     private var troubles: [String: String] = [:]
 
@@ -38,7 +39,8 @@ package actor GlobalReconciler {
         self.logger = logger
     }
 
-    /// Until the task is cancelled. A region that was away hears what has become of its clusters before they take writes.
+    /// Runs until the task is cancelled. A region that was down first asks for its clusters' current roles, before they
+    /// accept writes.
     package func run() async {
         let end = ContinuousClock.now + Self.wordPatience
         while await !link.exchangeOnce(), hasFollowers, ContinuousClock.now < end, !Task.isCancelled {
@@ -87,14 +89,14 @@ package actor GlobalReconciler {
         }
         let part = await part(of: cluster, in: global)
         if cluster.status == .creating {
-            // The first cluster of a global one is made like any other.
+            // A global cluster's first member is created like any other cluster.
             return part.isPrimary ? () : try await create(cluster, part)
         }
         let isNews = try await tell(part, to: cluster)
         let writer = found?.writer
-        // Where it was in what is thrown away means nothing.
+        // A replay position in data that is being discarded is meaningless.
         let counts = !part.isPrimary && !isNews && found?.isFilled == true
-        // One that has lost its stream has a lag that grows for ever.
+        // A secondary that has lost its replication stream reports an ever-growing lag.
         let lag = writer?.lagMilliseconds.flatMap { $0 < Self.catchUpSecondsMax * 1000 ? $0 : nil }
         let progress = RegionMessage.Progress(position: writer?.replayed, lagMilliseconds: lag)
         await link.note(counts ? progress : nil, of: global.id)
@@ -125,10 +127,10 @@ package actor GlobalReconciler {
         return part
     }
 
-    /// - Returns: whether that was news
+    /// - Returns: whether the role had changed and was sent
     @discardableResult
     private func tell(_ part: GlobalPart, to cluster: ClusterRecord) async throws -> Bool {
-        // A primary cluster's region may be away; what was heard of it before is as good.
+        // The primary's region may be unreachable. Keep using the last known source.
         if !part.isPrimary, part.source == nil, let last = told[cluster.planeID], !last.isPrimary { return false }
         guard told[cluster.planeID] != part else { return false }
         try await plane.setGlobalPart(part, of: cluster.planeID)
@@ -163,7 +165,7 @@ package actor GlobalReconciler {
         }
     }
 
-    /// It has been removed from its global cluster, and goes on by itself.
+    /// Makes a cluster standalone after its removal from a global cluster.
     private func detach(_ cluster: ClusterRecord) async throws {
         let lossTerm = keeper.state.globalCluster(of: cluster)?.lossTerm ?? 0
         try await tell(GlobalPart(isPrimary: true, lossTerm: lossTerm), to: cluster)
@@ -171,7 +173,7 @@ package actor GlobalReconciler {
         try await keeper.update { $0.clusters[cluster.id]?.globalCluster = nil }
     }
 
-    /// - Parameter end: of the primary cluster's log, once it takes no writes any more
+    /// - Parameter end: the end of the primary cluster's log, once it has stopped accepting writes
     private func handOver(_ global: GlobalClusterRecord, after end: UInt64?) async throws {
         guard let transition = global.transition else { return }
         if let end, let position = await link.position(of: global, in: transition.to), position >= end {
@@ -186,7 +188,7 @@ package actor GlobalReconciler {
         try await change(global) { $0.transition = nil }
     }
 
-    /// Changes a document that this region decides about, unless it has changed since.
+    /// Changes a document whose decider is this region, unless it has changed since it was read.
     private func change(
         _ global: GlobalClusterRecord, _ body: @escaping @Sendable (inout GlobalClusterRecord) -> Void
     ) async throws {

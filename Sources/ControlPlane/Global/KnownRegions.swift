@@ -7,13 +7,13 @@ internal import PostgresWire
 
 /// The regions that this one exchanges global clusters with, in a file that only its owner can read.
 ///
-/// Two regions have a key in common, which is good for nothing else than this.
+/// Each pair of regions shares a key that is used for nothing else.
 package struct KnownRegions: Codable, Sendable, Equatable {
     package struct Peer: Codable, Sendable, Equatable {
         package var region: String
-        /// Of its AWS API, for other machines.
+        /// The network URL of the region's AWS API.
         package var endpoint: String
-        /// What its certificate is checked against, PEM.
+        /// The CA certificate that verifies the region's certificate, in PEM.
         package var authority: String
         package var key: String
         /// Whether it has ever answered.
@@ -27,14 +27,15 @@ package struct KnownRegions: Codable, Sendable, Equatable {
             self.hasAnswered = hasAnswered
         }
 
-        /// What gets one of the two regions the other's files of a global cluster, and nothing else: engines' accounts have it.
+        /// A credential that lets either region fetch the other's files of one global cluster. It grants nothing else,
+        /// because engine accounts have access to it.
         func volumeAuthorization(for global: String) -> String {
             RegionMessage.scheme + PasswordDigests.hex(PasswordDigests.hmac(Array(key.utf8), global.utf8))
         }
     }
 
     package var peers: [Peer] = []
-    /// Keys of invitations that nobody has taken yet.
+    /// The keys of invitations that have not been accepted yet.
     package var invitations: [String] = []
 
     package init() {}
@@ -46,7 +47,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
         }
     }
 
-    /// Changes the file; others who do so at the same time wait.
+    /// Changes the file under an exclusive lock.
     @discardableResult
     package static func change<Result>(_ path: String, _ body: (inout KnownRegions) throws -> Result) throws -> Result {
         let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
@@ -62,7 +63,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
         return result
     }
 
-    /// What another region needs to know this one. Whoever has it can pass for that region.
+    /// Creates an invitation for another region. Anyone who holds it can impersonate that region.
     package mutating func invite(from region: String, endpoint: String, authority: String) -> Peer {
         let key = RandomText.letters(40)
         invitations.append(key)
@@ -72,9 +73,9 @@ package struct KnownRegions: Codable, Sendable, Equatable {
     /// Whether a region, or an invitation, has the key.
     func isGood(_ key: String) -> Bool { (peers.map(\.key) + invitations).contains { Self.isSame($0, key) } }
 
-    /// Takes a region's word for where it is, if it has a key.
+    /// Records the address that a region reports for itself, if its key is valid.
     ///
-    /// - Returns: whether it has
+    /// - Returns: whether the key is valid
     package mutating func admit(_ peer: Peer) -> Bool {
         if let index = peers.firstIndex(where: { Self.isSame($0.key, peer.key) }) {
             guard peers[index].region == peer.region else { return false }
@@ -88,7 +89,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
         return true
     }
 
-    /// Takes as long wherever two keys differ.
+    /// Compares two keys in constant time.
     static func isSame(_ one: String, _ other: String) -> Bool {
         PasswordDigests.equal(Array(one.utf8), Array(other.utf8))
     }

@@ -72,7 +72,7 @@ extension RDSService {
         record.globalCluster = global.id
     }
 
-    /// The one that a new cluster is to be a member of; nil: none.
+    /// The global cluster that a new cluster should join, if any.
     func globalCluster(for record: ClusterRecord, _ input: Input) throws -> GlobalClusterRecord? {
         guard let name = input.string("GlobalClusterIdentifier"), !name.isEmpty else { return nil }
         let global = try globalCluster(name, in: state)
@@ -93,7 +93,7 @@ extension RDSService {
         return global
     }
 
-    /// Makes a new cluster a member: the primary one, if there is none yet. Comes last before it is noted.
+    /// Adds a new cluster as a member, and as the primary if there is none. Call this last before storing the cluster.
     func join(_ global: GlobalClusterRecord, _ record: ClusterRecord) async throws -> String {
         try await decide(.join(region: account.region, cluster: record.id), about: global).id
     }
@@ -165,7 +165,7 @@ extension RDSService {
 
     // MARK: - Change
 
-    /// Has the region that decides do it, which may be this one.
+    /// Executes the request in the deciding region, which may be this one.
     func decide(_ wish: GlobalWish, about global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
         do {
             if let regions, global.decider != account.region { return try await regions.ask(wish, of: global) }
@@ -214,7 +214,7 @@ extension RDSService {
         return try await answer(.delete, about: global)
     }
 
-    /// The member that a name or an ARN means: a name is one of this region's clusters.
+    /// Looks up a member by ARN or name. A name refers to a cluster in this region.
     private func member(
         _ name: String, of global: GlobalClusterRecord
     ) throws(AWSError) -> GlobalClusterRecord.Member {
@@ -276,7 +276,7 @@ extension RDSService {
         }
     }
 
-    // MARK: - What members may not
+    // MARK: - Restrictions on members
 
     /// A member of a global cluster cannot be stopped, renamed or deleted.
     func checkAlone(_ cluster: ClusterRecord, in state: DesiredState) throws(AWSError) {

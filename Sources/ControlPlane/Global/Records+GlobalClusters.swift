@@ -2,17 +2,17 @@
 
 package import AWSProtocol
 
-/// A global cluster: the same document in all regions that know each other.
+/// A global cluster. The same document is replicated to all regions that know each other.
 ///
-/// One region decides about it: the primary cluster's, or before there is one, the region that has made it. Each of its changes has a
-/// higher `revision`. A failover takes the decision away from a region that is lost, by a higher `term`; whoever comes back learns that
-/// from any other region, for the higher document takes the lower one's place everywhere.
+/// One region, the *decider*, changes it: the primary cluster's region or, until there is a primary, the region that
+/// created it. Each change raises `revision`. A failover replaces a lost decider by raising `term`. A region that comes
+/// back learns this from any other region, because the newer document replaces the older one everywhere.
 package struct GlobalClusterRecord: StateRecord {
     package static let kind = "globalCluster"
     /// A primary cluster and ten others, as at AWS.
     static let membersMax = 11
 
-    /// Two regions that take the same number at the same time differ in their names.
+    /// The region name breaks the tie when two regions claim the same number concurrently.
     package struct Term: Codable, Comparable, Sendable {
         package var number: Int
         package var region: String
@@ -25,11 +25,11 @@ package struct GlobalClusterRecord: StateRecord {
     /// At most one in each region.
     package struct Member: Codable, Equatable, Sendable {
         package var region: String
-        /// Its name there.
+        /// The cluster's name in that region.
         package var cluster: String
-        /// Where its region's requests come from, as the primary cluster's region sees it; nil until it does.
+        /// The source address of the region's requests, as seen by the primary's region; nil until one arrives.
         package var address: String?
-        /// Whether it replicates.
+        /// Whether the member is replicating.
         package var isConnected = false
     }
 
@@ -41,7 +41,7 @@ package struct GlobalClusterRecord: StateRecord {
         package var began: Timestamp
     }
 
-    /// `cluster-` and 26 letters and digits: stays when it is renamed.
+    /// `cluster-` and 26 letters and digits. Unchanged by a rename.
     package var id: String
     package var name: String
     package var engine: String
@@ -51,29 +51,29 @@ package struct GlobalClusterRecord: StateRecord {
     package var tags: [Tag]
     package var term: Term
     package var revision = 0
-    /// Tells the newest failover that may have lost writes from all others; 0: there was none.
+    /// Uniquely identifies the latest failover that may have lost writes; 0 if there was none.
     package var lossTerm = 0
     package var members: [Member] = []
     /// The primary cluster's region; nil: there is no member yet.
     package var primary: String?
     package var transition: Transition?
-    /// What is left of one that was deleted keeps regions that did not hear of it from bringing it back.
+    /// A tombstone, which keeps regions that missed the deletion from resurrecting the global cluster.
     package var isDeleted = false
 
     package func isNewer(than other: GlobalClusterRecord) -> Bool {
         term != other.term ? term > other.term : revision > other.revision
     }
 
-    /// The region that decides about it.
+    /// The region that decides on changes to this document.
     package var decider: String { primary ?? term.region }
 
     func member(in region: String) -> Member? { members.first { $0.region == region } }
 
-    /// Whether the primary cluster takes no writes any more, and its successor has yet to follow to the last one.
+    /// Whether the primary cluster has stopped accepting writes and its successor has yet to catch up.
     package var isHandingOver: Bool { transition.map { $0.from == primary } ?? false }
 }
 
-/// What a region asks the one that decides.
+/// A request to the deciding region.
 package enum GlobalWish: Codable, Sendable {
     case join(region: String, cluster: String)
     case leave(region: String)
@@ -83,7 +83,7 @@ package enum GlobalWish: Codable, Sendable {
     case switchOver(to: String)
 }
 
-/// Why not: the shape of a fault of RDS, and its message.
+/// Why a request was refused: an RDS fault's shape name and message.
 package struct GlobalRefusal: Error, Codable {
     package var shape: String
     package var message: String
@@ -131,7 +131,7 @@ extension GlobalClusterRecord {
 
     private mutating func join(_ region: String, _ cluster: String) throws(GlobalRefusal) {
         if let known = member(in: region) {
-            // Whoever asks again has had no answer.
+            // Joining again with the same cluster is a retry after a lost response.
             guard known.cluster == cluster else {
                 throw .state("Global cluster \(name) has the cluster \(known.cluster) in \(region) already.")
             }
@@ -150,18 +150,18 @@ extension GlobalClusterRecord {
         }
         members.removeAll { $0.region == region }
         guard members.isEmpty else { return }
-        // Whoever had the last one goes on deciding.
+        // The last member's region remains the decider.
         term = Term(number: term.number + 1, region: decider)
         primary = nil
     }
 
-    /// The primary cluster's region gives its part away, now that nothing is missing elsewhere.
+    /// Passes the primary role to the switchover's target, once that has caught up.
     package mutating func handOver() {
         guard let transition, isHandingOver else { return }
         begin(with: transition.to, decidedBy: transition.from)
     }
 
-    /// A region makes its cluster the primary one, whatever the old one has written since it heard from it last.
+    /// Makes a region's cluster the primary, regardless of any writes that it has not received from the old primary.
     package mutating func takeOver(in region: String) {
         transition = Transition(from: primary ?? region, to: region, allowsDataLoss: true, began: .now)
         begin(with: region, decidedBy: region)
@@ -172,7 +172,7 @@ extension GlobalClusterRecord {
     private mutating func begin(with region: String, decidedBy decider: String) {
         primary = region
         term = Term(number: term.number + 1, region: decider)
-        // It has not heard from anybody yet.
+        // The new primary has not heard from any member yet.
         for index in members.indices { members[index].isConnected = false }
     }
 }
@@ -193,7 +193,7 @@ extension DesiredState {
         return global.primary != region
     }
 
-    /// Takes what is newer than what is here.
+    /// Adopts the records that are newer than the local copies.
     package mutating func learn(_ records: [GlobalClusterRecord]) {
         for record in records where globalClusters[record.id].map({ record.isNewer(than: $0) }) ?? true {
             globalClusters[record.id] = record

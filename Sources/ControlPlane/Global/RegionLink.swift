@@ -5,16 +5,16 @@ internal import Foundation
 package import Logging
 internal import NIOSSL
 
-/// Tells other regions of global clusters and hears of them.
+/// Exchanges global cluster documents with other regions.
 ///
-/// Every second, and when something changes, each region sends what it has to those that it knows and takes what is newer from the
-/// answer. So all have the newest documents as long as they reach each other, whatever order messages come in.
+/// Every second, and on every change, each region sends its documents to its peers and adopts any newer ones from the
+/// response. Regions that can reach each other therefore converge, whatever order messages arrive in.
 package actor RegionLink {
     private static let interval: Duration = .seconds(1)
-    /// While a primary cluster changes.
+    /// The interval during a switchover or failover.
     private static let busyInterval: Duration = .milliseconds(100)
     private static let answerBytesMax = 4 << 20
-    /// A secondary cluster that has said nothing for longer does not replicate.
+    /// A secondary cluster that is silent for longer counts as disconnected.
     private static let silenceMax: Duration = .seconds(10)
 
     struct Heard: Sendable {
@@ -30,20 +30,20 @@ package actor RegionLink {
     private let endpoint: String?
     private let authorityFile: String
     private let logger: Logger
-    /// Regions that were asked and have not answered yet, and why they did not the last time.
+    /// Regions with a request in flight, and the error of each region whose last request failed.
     private var asked: Set<String> = []
     private var troubles: [String: String] = [:]
     /// Where primary clusters of other regions are, by global cluster.
     private var sources: [String: (region: String, source: GlobalSource)] = [:]
-    /// How other regions' members follow, by global cluster and region.
+    /// The replication progress of other regions' members, by global cluster and region.
     private var followers: [String: [String: Heard]] = [:]
-    /// How this region's members follow, by global cluster.
+    /// The replication progress of this region's members, by global cluster.
     private var progress: [String: RegionMessage.Progress] = [:]
 
     /// - Parameters:
-    ///   - path: the file of the known regions
-    ///   - endpoint: the AWS API's for other machines; nil: they do not reach it
-    ///   - authorityFile: what its certificate is checked against, PEM
+    ///   - path: the file of known regions
+    ///   - endpoint: the network URL of this region's AWS API; nil if other machines cannot reach it
+    ///   - authorityFile: the CA certificate that verifies the API's certificate, in PEM
     package init(
         keeper: StateKeeper, plane: any DataPlane, account: Account, path: String, endpoint: String?,
         authorityFile: String,
@@ -61,7 +61,7 @@ package actor RegionLink {
 
     // MARK: - Asking
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func exchange() async {
         while !Task.isCancelled {
             let seen = keeper.version
@@ -77,9 +77,9 @@ package actor RegionLink {
         }
     }
 
-    /// Asks every region once. One that does not answer is waited for as long as a call may take.
+    /// Contacts every region once, waiting for each to respond or time out.
     ///
-    /// - Returns: whether any answers
+    /// - Returns: whether any region responded
     func exchangeOnce() async -> Bool {
         await withTaskGroup { group in
             for peer in known.current.peers { group.addTask { await self.exchange(with: peer) } }
@@ -106,7 +106,7 @@ package actor RegionLink {
         }
     }
 
-    /// Has the region that decides do what somebody wishes of a global cluster.
+    /// Forwards a request about a global cluster to its deciding region.
     func ask(_ wish: GlobalWish, of global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
         guard let peer = known.current.peers.first(where: { $0.region == global.decider }) else {
             throw GlobalRefusal.state(
@@ -128,7 +128,7 @@ package actor RegionLink {
         guard let endpoint else {
             throw ControlError("this region has no network", remedy: "start it with `borealis up --network RANGE`")
         }
-        // The key that the two have in common goes with it.
+        // The request carries the shared key.
         guard peer.endpoint.hasPrefix("https://") else {
             throw ControlError("\(peer.endpoint) is no https address", remedy: "invite the region again")
         }
@@ -167,9 +167,9 @@ package actor RegionLink {
     // MARK: - Answering
 
     /// - Parameters:
-    ///   - authorization: the header
-    ///   - address: the client's
-    /// - Returns: nil if the client is no region that is known here
+    ///   - authorization: the `Authorization` header
+    ///   - address: the client's address
+    /// - Returns: nil if the client is not a known region
     func answer(_ body: Data, _ authorization: String, from address: String) async throws -> Data? {
         let key = String(authorization.dropFirst(RegionMessage.scheme.count))
         guard authorization.hasPrefix(RegionMessage.scheme), known.current.isGood(key),
@@ -220,7 +220,7 @@ package actor RegionLink {
         return found
     }
 
-    /// The files of a primary cluster, for a region that has a member; nil: the header is not that of one.
+    /// Streams a primary cluster's files to a member's region. Returns nil if the header matches no such region.
     func volume(_ authorization: String) async throws -> AsyncThrowingStream<[UInt8], any Error>? {
         let (state, peers) = (keeper.state, known.current.peers)
         let cluster = state.clusters.values.first { cluster in
@@ -237,14 +237,14 @@ package actor RegionLink {
 
     // MARK: - Facts
 
-    /// Where a global cluster's primary one is; nil: its region has not said so yet.
+    /// How to reach a global cluster's primary; nil until its region has reported that.
     func source(of global: GlobalClusterRecord) -> GlobalSource? {
         sources[global.id].flatMap { $0.region == global.primary ? $0.source : nil }
     }
 
     func note(_ progress: RegionMessage.Progress?, of global: String) { self.progress[global] = progress }
 
-    /// How far the member in another region has followed, if it has said so lately.
+    /// The replay position of the member in another region, if it was reported recently.
     func position(of global: GlobalClusterRecord, in region: String) -> UInt64? {
         guard let heard = followers[global.id]?[region], heard.at.duration(to: .now) < Self.silenceMax else {
             return nil
@@ -252,7 +252,7 @@ package actor RegionLink {
         return heard.progress.position
     }
 
-    /// The regions whose members have said lately that they follow.
+    /// The regions whose members recently reported that they are replicating.
     func connected(to global: GlobalClusterRecord) -> Set<String> {
         let heard = (followers[global.id] ?? [:]).filter { $0.value.at.duration(to: .now) < Self.silenceMax }
         return Set(heard.filter { $0.value.progress.lagMilliseconds != nil }.keys)
@@ -260,7 +260,7 @@ package actor RegionLink {
 }
 
 extension DesiredState {
-    /// What the region that decides has seen of another one.
+    /// Records a peer's address and replication status in the global clusters whose primary is in `region`.
     fileprivate mutating func note(
         _ peer: String, at address: String, _ isFollowing: [String: Bool], deciding region: String
     ) {

@@ -2,16 +2,16 @@
 
 internal import Engines
 
-/// What one region says to another: JSON in a POST over TLS, with the key that the two have in common.
+/// A message between regions: JSON in a POST over TLS, authenticated with their shared key.
 struct RegionMessage: Codable, Sendable {
     static let path = "/regions"
-    /// Where a primary cluster's files are got: see `KnownRegions.Peer.volumeAuthorization`.
+    /// The path for downloading a primary cluster's files. See `KnownRegions.Peer.volumeAuthorization`.
     static let volumePath = "/regions/volume"
     static let scheme = "Bearer "
 
-    /// How the sender's member of a global cluster follows.
+    /// The replication progress of the sender's member of a global cluster.
     struct Progress: Codable, Sendable {
-        /// Of the primary cluster's log; nil: it does not run.
+        /// The replay position in the primary cluster's log; nil if the member is not running.
         var position: UInt64?
         var lagMilliseconds: Int?
     }
@@ -36,6 +36,6 @@ struct RegionAnswer: Codable, Sendable {
     var globalClusters: [GlobalClusterRecord]
     /// How the asking region's members replicate from primary clusters that are here, by global cluster.
     var sources: [String: GlobalSource]
-    /// Why what was asked for is not done.
+    /// Why the request was refused.
     var refusal: GlobalRefusal?
 }

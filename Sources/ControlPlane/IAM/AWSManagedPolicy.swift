@@ -2,16 +2,16 @@
 
 internal import AWSProtocol
 
-/// Policies that AWS has in every account and that modules name by their ARNs, as far as they mean something here.
+/// The AWS managed policies that are relevant here. They exist in every account, and modules refer to them by ARN.
 ///
-/// They say what AWS's say of the services of the endpoint, and nothing of others.
+/// They match AWS's policies for the services that this endpoint offers, and omit other services.
 struct AWSManagedPolicy: Sendable {
     let arn: String
     let description: String
     let policy: IAMPolicy
 
     var name: String { arn.split(separator: "/").last.map(String.init) ?? arn }
-    /// `/service-role/`, or `/` as most have.
+    /// `/service-role/`, or `/` for most policies.
     var path: String { "/" + arn.split(separator: "/").dropFirst().dropLast().map { "\($0)/" }.joined() }
 
     static let administrator = "arn:aws:iam::aws:policy/AdministratorAccess"
@@ -20,7 +20,7 @@ struct AWSManagedPolicy: Sendable {
 
     private static let looks = ["cloudwatch:Describe*", "cloudwatch:Get*", "cloudwatch:List*"]
     private static let logLooks = ["logs:Describe*", "logs:Get*", "logs:List*", "logs:FilterLogEvents"]
-    /// What AWS's policies for RDS have of that.
+    /// The subset of `logLooks` that AWS's RDS policies grant.
     private static let streamLooks = ["logs:DescribeLogStreams", "logs:GetLogEvents"]
     private static let loadLooks = ["pi:Describe*", "pi:Get*", "pi:List*"]
     private static let networkLooks = [
@@ -34,7 +34,7 @@ struct AWSManagedPolicy: Sendable {
     private static let ruleLooks = ["config:Describe*", "config:Get*"]
     private static let keyLooks = ["kms:DescribeKey", "kms:Get*", "kms:List*"]
 
-    /// Name, description, and what is allowed on everything.
+    /// Name, description, and the actions allowed on all resources.
     private static let table: [(String, String, [String])] = [
         ("AdministratorAccess", "Provides full access to AWS services and resources.", ["*"]),
         (
@@ -78,7 +78,7 @@ struct AWSManagedPolicy: Sendable {
         ("CloudWatchLogsReadOnlyAccess", "Provides read only access to CloudWatch Logs.", logLooks),
         ("IAMFullAccess", "Provides full access to IAM.", ["iam:*"]),
         ("IAMReadOnlyAccess", "Provides read only access to IAM.", userLooks),
-        // What RDS itself does for its users takes no permission here, so these two only have to be there.
+        // RDS needs no permissions here to act on behalf of users, so these two policies only have to exist.
         (
             "service-role/AmazonRDSEnhancedMonitoringRole", "Provides access to Cloudwatch for RDS Enhanced Monitoring",
             ["logs:CreateLogGroup", "logs:PutLogEvents"]
@@ -89,7 +89,7 @@ struct AWSManagedPolicy: Sendable {
         ),
     ]
 
-    /// Besides, of the secrets that the Data API's console makes all may be done.
+    /// An extra statement that grants full access to the secrets that the Data API console creates.
     private static let dataSecrets = """
         ,{"Effect":"Allow","Action":"secretsmanager:*","Resource":"arn:aws:secretsmanager:*:*:secret:rds-db-credentials/*"}
         """

@@ -2,10 +2,10 @@
 
 package import AWSProtocol
 
-/// What `borealis access-key` asks: IAM's users as keys and who may do what, each change as a whole.
+/// Serves `borealis access-key`: a view of IAM users as keys and permissions, in which each change is atomic.
 ///
-/// Only the first key may, whatever others are allowed. A user that is made in this way without a policy may do everything; that is
-/// AWS's policy `AdministratorAccess`, attached, and no rule of its own.
+/// Only the first key may call it, regardless of policies. A user created here without a policy gets full access
+/// through the attached AWS policy `AdministratorAccess`, not through a special rule.
 package struct AccessKeyService: AWSService {
     /// The inline policy that `borealis access-key` sets.
     static let policyName = "access-key"
@@ -44,7 +44,7 @@ package struct AccessKeyService: AWSService {
         return try await perform(operation, input)
     }
 
-    /// The same without a caller.
+    /// Performs a call without checking the caller.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
         try await perform(operation, Input(input))
     }
@@ -102,14 +102,14 @@ package struct AccessKeyService: AWSService {
         }
     }
 
-    /// Nil: he may do everything.
+    /// A nil policy grants full access.
     static func set(_ policy: IAMPolicy?, of user: inout IdentityRecord) {
         user.policies[policyName] = policy
         user.attached.removeAll { $0 == AWSManagedPolicy.administrator }
         if policy == nil { user.attached.append(AWSManagedPolicy.administrator) }
     }
 
-    /// In a word or two, for a list.
+    /// A short summary of a user's permissions, for listings.
     private func rights(of user: IdentityRecord, in state: DesiredState) -> String {
         let policies = state.policies(of: user, callers.account)
         if policies.isEmpty { return "nothing" }
@@ -140,7 +140,7 @@ package struct AccessKeyService: AWSService {
         }
     }
 
-    /// A key by its identifier, or else a user with all that he has.
+    /// Deletes the key with this identifier, or else the user with this name, including its keys and policies.
     private func delete(_ name: String) async throws -> AWSValue {
         guard name != callers.keys.current.accessKeyId else {
             throw AWSError.invalidValue("\(name) is the first key, which stays")

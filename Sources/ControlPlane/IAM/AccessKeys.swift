@@ -6,7 +6,7 @@ package import Foundation
 /// What a client needs to reach the region: kept in a file that only its owner can read.
 package struct AccessKeys: Codable, Sendable, Equatable {
     package var endpoint: String
-    /// The same for other machines; nil: they do not reach it.
+    /// The endpoint for other machines; nil if they cannot reach the API.
     package var networkEndpoint: String?
     package var accessKeyId: String
     package var secretAccessKey: String
@@ -14,11 +14,11 @@ package struct AccessKeys: Codable, Sendable, Equatable {
     package var account: String
     /// Seals secrets of the desired state; 32 bytes.
     package var sealingKey: Data
-    /// Further keys and policies of users, where earlier versions had them. Now they are in the desired state.
+    /// Users' keys and policies as earlier versions stored them. They are now part of the desired state.
     fileprivate(set) var users: [User]?
     fileprivate(set) var policies: [String: IAMPolicy]?
 
-    /// A further access key and who has it.
+    /// An additional access key and its owner.
     struct User: Codable, Sendable, Equatable {
         var name: String
         var accessKeyId: String
@@ -36,7 +36,7 @@ package struct AccessKeys: Codable, Sendable, Equatable {
 
     static func makeSecret() -> String { RandomText.letters(40) }
 
-    /// Without what the desired state has taken over.
+    /// A copy without the users and policies, which have moved to the desired state.
     package var withoutUsers: AccessKeys {
         var keys = self
         (keys.users, keys.policies) = (nil, nil)
@@ -50,9 +50,9 @@ package struct AccessKeys: Codable, Sendable, Equatable {
         }
     }
 
-    /// Name and value, for a shell's `export`.
+    /// Names and values for a shell's `export`.
     ///
-    /// - Parameter endpoint: one of the two
+    /// - Parameter endpoint: the value of either `endpoint` or `networkEndpoint`
     package func environment(at endpoint: String) -> [(name: String, value: String)] {
         [
             ("AWS_ENDPOINT_URL", endpoint), ("AWS_ACCESS_KEY_ID", accessKeyId),
@@ -74,18 +74,18 @@ extension SettingsFile where Settings == AccessKeys {
         }
     }
 
-    /// Keys that are in no file.
+    /// Keys that are not backed by a file.
     package convenience init(_ keys: AccessKeys) throws { try self.init(path: nil) { keys } }
 }
 
 extension StateKeeper {
-    /// Takes over the users of earlier versions, once. Who had no policy may still do everything.
+    /// Migrates the users of earlier versions, once. Users without a policy keep full access.
     package func takeOver(_ keys: AccessKeys, _ box: SecretBox) async throws {
         let names = Set((keys.users ?? []).map(\.name) + (keys.policies ?? [:]).keys)
         guard !names.isEmpty, state.migrations[MigrationRecord.users.id] == nil else { return }
         try await update { state in
             for name in names.sorted() {
-                // Names may have differed in their case alone.
+                // Old names may differ only in case.
                 let isTaken = state.identities[IdentityRecord.id(.user, name)] != nil
                 var user = IdentityRecord(.user, isTaken ? "\(name)-2" : name)
                 AccessKeyService.set(keys.policies?[name], of: &user)

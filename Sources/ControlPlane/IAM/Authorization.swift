@@ -2,12 +2,12 @@
 
 internal import AWSProtocol
 
-/// Decides whether a caller may do what he asks for: what his policies say of the action and everything that it is about,
-/// what the policies of those things say of him, and that of the VPC endpoint which he has come through.
+/// Authorizes a call. Evaluates the action on each resource involved against the caller's policies, the resource's
+/// policy and the policy of the VPC endpoint that the call came through.
 struct Authorization: Sendable {
-    /// Who has a key may always ask whose it is, and for a temporary one that may do the same.
+    /// Any key may look up its own identity and request a temporary key with the same permissions.
     private static let free = ["sts:GetCallerIdentity", "sts:GetSessionToken"]
-    /// Condition keys that have the value of a parameter.
+    /// Maps request parameters to the condition keys that take their values.
     private static let parameters = [
         "Engine": "rds:databaseengine", "DBInstanceClass": "rds:databaseclass",
         "ManageMasterUserPassword": "rds:managemasteruserpassword", "PolicyArn": "iam:policyarn",
@@ -18,17 +18,17 @@ struct Authorization: Sendable {
     let account: Account
 
     /// - Parameters:
-    ///   - model: the service's, in the request's protocol
-    ///   - isSecure: whether the call came through TLS
+    ///   - model: the service's model for the request's protocol
+    ///   - isSecure: whether the call came over TLS
     func check(
         _ operation: String, _ input: Input, of service: any AWSService, _ model: ServiceModel,
         by signer: SignatureV4.Signer, from origin: CallOrigin, isSecure: Bool
     ) async throws {
-        // The key may have been taken away since the signature was verified.
+        // The key may have been revoked since the signature was verified.
         guard let principal = callers.principal(of: signer) else { throw AWSError.unknownAccessKey }
-        // A service's name in botocore's models is the one that IAM has for it.
+        // A service's name in botocore's models is also its IAM action prefix.
         let call = "\(model.name):\(operation)"
-        // Otherwise a key that somebody got hold of for an hour would be good for making one that stays.
+        // Otherwise a leaked temporary key could be used to create a permanent one.
         if principal.isTemporary, [.user, .account].contains(principal.kind), model.name == "iam" {
             throw AWSError.unknownAccessKey
         }
@@ -37,7 +37,8 @@ struct Authorization: Sendable {
                 "The VPC endpoint \(endpoint.id) leads to \(endpoint.service) alone, not to \(model.signingName)."
             throw AWSError(Self.refusalCode(of: model), message, status: 403)
         }
-        // Of resources' policies the first key is held to roles' alone: so no key's or topic's locks everybody out.
+        // The first key bypasses resource policies other than a role's, so no key or topic policy can lock everyone
+        // out.
         let isLimited = !principal.isUnlimited || call == STSService.assumption
         let way = origin.endpoint.map { ResourcePolicy(of: .endpoint, $0.policy) }
         guard isLimited || way != nil, !Self.free.contains(call) else { return }
@@ -48,7 +49,7 @@ struct Authorization: Sendable {
         for resource in resources {
             let action = resource.action ?? call
             let request = IAMPolicy.Request(action, on: resource.arn, context: context.merging(resource.context) { $1 })
-            // What a service does with another one for the caller does not come his way.
+            // Calls to another service on the caller's behalf do not pass through the VPC endpoint.
             let onTheWay =
                 action.hasPrefix("\(model.name):") ? way?.refusal(of: request, to: principal, in: account) : nil
             guard let refusal = onTheWay ?? (isLimited ? refusal(of: request, resource, to: principal) : nil) else {
@@ -62,7 +63,7 @@ struct Authorization: Sendable {
         }
     }
 
-    /// What a caller's policies say together with that of the resource, if it has one; nil: he may.
+    /// Evaluates the caller's policies together with the resource's policy, if any. Nil if the request is allowed.
     private func refusal(of request: IAMPolicy.Request, _ resource: CallResource, to principal: Principal) -> Refusal? {
         guard let policy = resource.policy else { return Refusal(principal.decide(request)) }
         return policy.refusal(of: request, to: principal, in: account)
@@ -76,7 +77,7 @@ struct Authorization: Sendable {
         }
     }
 
-    /// What condition keys say of a call, but for whether it came through TLS.
+    /// The condition key values for a call, except `aws:securetransport`.
     private func context(of principal: Principal, _ input: Input, from origin: CallOrigin) -> [String: [String]] {
         let now = Timestamp.now
         var context = principal.context(in: account).merging(origin.context) { $1 }
@@ -89,12 +90,12 @@ struct Authorization: Sendable {
             if let value = input.string(parameter) ?? flag { context[key] = [value] }
         }
         let encryption = input.texts("EncryptionContext")
-        // Names of condition keys have no case, so two of these may be one.
+        // Condition key names are case-insensitive, so two entries may map to the same key.
         for (key, value) in encryption {
             context["kms:encryptioncontext:\(key.lowercased())", default: []].append(value)
         }
         context["kms:encryptioncontextkeys"] = Array(encryption.keys)
-        // EC2 has them with the type of what is to have them, KMS has names of its own for the two, and some have maps.
+        // EC2 nests tags by resource type, KMS uses `TagKey` and `TagValue`, and some services use maps.
         let specified = (input.structures("TagSpecifications") ?? []).flatMap { $0.structures("Tags") ?? [] }
         let listed = ((input.structures("Tags") ?? []) + specified).compactMap { tag in
             (tag.string("Key") ?? tag.string("TagKey")).map {

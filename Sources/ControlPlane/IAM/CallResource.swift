@@ -4,17 +4,17 @@ internal import AWSProtocol
 internal import Foundation
 internal import Keyring
 
-/// Something that a call is about, as policies name it, however the request does.
+/// A resource that a call acts on, named as in policies regardless of how the request names it.
 struct CallResource: Sendable {
     var arn: String
     var tags: [String: String]
-    /// What the caller has to be allowed to do with it, if that is not the call itself.
+    /// The action to authorize on the resource, if it differs from the call's own.
     var action: String?
-    /// Its own, where it has a say in that.
+    /// The resource's own policy, if one applies.
     var policy: ResourcePolicy?
-    /// What condition keys say of it besides its tags, by the keys in lower case.
+    /// The resource's condition key values other than tags. Keys are in lower case.
     var facts: [String: [String]] = [:]
-    /// The service's error for a caller who is not allowed, if that is not the usual one.
+    /// The service's error for denied access, if it differs from the default.
     var fault: String?
 
     init(arn: String, tags: [String: String] = [:]) {
@@ -26,7 +26,7 @@ struct CallResource: Sendable {
         self.init(arn: arn, tags: Dictionary(tags.map { ($0.key, $0.value) }) { $1 })
     }
 
-    /// What condition keys say of it. For its tags RDS and EC2 have a second name, as `rds:db-tag/KEY`.
+    /// The resource's condition key values. RDS and EC2 expose tags under a second key, such as `rds:db-tag/KEY`.
     var context: [String: [String]] {
         let parts = arn.split(separator: ":", omittingEmptySubsequences: false)
         let isEC2 = parts.count > 2 && parts[2] == "ec2"
@@ -38,8 +38,8 @@ struct CallResource: Sendable {
         return context
     }
 
-    /// A secret by its name or its ARN. One that is to be made, or that there is not, has no letters at its end yet: `?` is what
-    /// policies write for them.
+    /// A secret by name or ARN. A secret that does not exist, or not yet, has no random suffix, so its ARN gets the `?`
+    /// placeholders that policies use.
     init(secret name: String, in state: DesiredState, of account: Account) {
         if let secret = state.secret(name, account) {
             self.init(arn: secret.arn(account), tags: secret.tags)
@@ -83,7 +83,7 @@ extension EC2Service {
         "SecurityGroupIds", "AddSecurityGroupIds", "RemoveSecurityGroupIds",
     ]
 
-    /// What a call makes, changes, or puts something in. What it only lists is nothing in particular, as at AWS.
+    /// The resources that a call creates, modifies or adds to. As on AWS, list calls have no specific resource.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard !operation.hasPrefix("Describe") else { return [] }
         let state = keeper.state
@@ -103,7 +103,7 @@ extension EC2Service {
 }
 
 extension DataAPIService {
-    /// The cluster, and the secret, which the caller has to be allowed to read: he is who its user is.
+    /// The cluster and the secret. The caller acts as the secret's database user, and so must be allowed to read it.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let state = keeper.state
         let arn = input.string("resourceArn") ?? ""
@@ -115,9 +115,9 @@ extension DataAPIService {
 }
 
 extension KMSService {
-    /// Keys, also those that an alias or a ciphertext leads to, and aliases that are managed.
+    /// The keys that a call names directly or through an alias or ciphertext, and any alias that it manages.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
-        // As at AWS, a list is about nothing in particular, also one of a single key's aliases.
+        // As on AWS, a list call has no specific resource, even if it lists a single key's aliases.
         guard operation != "ListAliases" else { return [] }
         var names = ["KeyId", "TargetKeyId", "AliasName"].compactMap { input.string($0) }
         if names.isEmpty, let sealed = input.bytes("CiphertextBlob"), let text = KeyCiphertext(Data(sealed)) {
@@ -132,7 +132,7 @@ extension KMSService {
             do {
                 found += try await keys.answer(.describe(name)).keys.map { CallResource(key: $0, of: account) }
             } catch is KeyRefusal {
-                // There is none, which its own handler says better.
+                // The key does not exist. The call's handler reports that with a better error.
                 found.append(CallResource(arn: account.keyARN(name.hasPrefix("alias/") ? name : "key/\(name)")))
             }
         }

@@ -4,7 +4,7 @@ package import AWSProtocol
 internal import Engines
 internal import Foundation
 
-/// Knows callers by their access keys: the first one, which is in a file, those of users, and temporary ones.
+/// Identifies callers by access key: the first key, which is stored in a file, users' keys and temporary keys.
 package struct Callers: Sendable {
     let keeper: StateKeeper
     let keys: AccessKeyFile
@@ -18,7 +18,7 @@ package struct Callers: Sendable {
         self.box = box
     }
 
-    /// What a key signs with; nil for one that is not known, or not with this token.
+    /// An access key's secret; nil if the key is unknown or does not match the token.
     package func secret(of key: String, token: String?) throws(AWSError) -> String? {
         if let token {
             guard let session = SessionToken(token, box), session.accessKeyId == key else { return nil }
@@ -32,7 +32,7 @@ package struct Callers: Sendable {
         return keeper.state.user(ofKey: key).flatMap { try? box.open($0.key.secret, context: key) }
     }
 
-    /// Who has signed, once the signature is right; nil: his key, or he himself, has just been taken away.
+    /// The principal behind a verified signature; nil if its key or identity has just been removed.
     package func principal(of signer: SignatureV4.Signer) -> Principal? {
         let state = keeper.state
         if let text = signer.sessionToken {
@@ -44,16 +44,16 @@ package struct Callers: Sendable {
         return state.user(ofKey: signer.accessKey).map { Principal($0.user, in: state, of: account) }
     }
 
-    /// What the temporary keys of a user or a role are derived from. Nobody is told its secret but engines and proxies.
+    /// The key from which a user's or role's temporary keys are derived. Only engines and proxies receive its secret.
     ///
-    /// - Parameter identity: his unique ID; nil: they are the first key's, and derived from that
+    /// - Parameter identity: the user's or role's unique ID; nil for the first key, which is itself the parent
     func parentKey(of identity: String?) -> (id: String, secret: String) {
         guard let identity else { return (keys.current.accessKeyId, keys.current.secretAccessKey) }
         return (identity, box.derive(for: "sessions of \(identity)"))
     }
 
-    /// All lasting keys but the first, each with whose it is: those of users that sign, and the parents of temporary ones that have
-    /// any policy.
+    /// All long-term keys except the first, with their holders: users' active keys, and the parent keys of the users
+    /// and roles that have at least one policy.
     private func lastingKeys(in state: DesiredState) -> [(holder: IdentityRecord, id: String, secret: String)] {
         (state.identities(.user) + state.identities(.role)).flatMap { holder in
             var found = holder.keys.filter(\.isActive).compactMap { key in
@@ -64,7 +64,7 @@ package struct Callers: Sendable {
         }
     }
 
-    /// The keys whose tokens log in through a proxy, with the database users that each is good for; nil: all of them.
+    /// The keys whose tokens a proxy accepts, each with the database users that it may log in as (nil means all).
     func proxyKeys(_ names: [String], of proxy: String) -> [ProxySettings.IAM.Key] {
         let (first, state) = (keys.current, keeper.state)
         let others = lastingKeys(in: state).map { holder, id, secret in
@@ -74,9 +74,9 @@ package struct Callers: Sendable {
         return [ProxySettings.IAM.Key(id: first.accessKeyId, secret: first.secretAccessKey)] + others
     }
 
-    /// Who logs in with tokens at a cluster's engines, whose users nobody knows beforehand.
+    /// The keys and policies for token logins to a cluster's engines, whose database users are not known in advance.
     ///
-    /// - Parameter cluster: its resource ID
+    /// - Parameter cluster: the cluster's resource ID
     func logins(at cluster: String) -> TokenLogins {
         let (first, state) = (keys.current, keeper.state)
         let others = lastingKeys(in: state).map { holder, id, secret in

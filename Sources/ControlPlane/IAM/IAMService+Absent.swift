@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// What there is none of, for clients that ask before they delete somebody, and what is asked of the account as a whole.
+/// Stubs for unsupported features that clients query before deleting an identity, and account-level queries.
 extension IAMService {
     static let absentHandlers: [String: Handler] = [
         "ListAccountAliases": none("AccountAliases"),
@@ -31,7 +31,7 @@ extension IAMService {
         },
     ]
 
-    /// Answers an empty list, if whoever it would be of is there.
+    /// Returns an empty list, provided that the named identity exists.
     private static func none(_ member: String, of kind: Kind = .user) -> Handler {
         { service, input in
             if input.has("\(kind.noun)Name") { _ = try service.identity(kind, input, in: service.keeper.state) }

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// What users, groups and roles have in common: they are made, found, renamed and deleted in the same way.
+/// Operations that users, groups and roles share: create, look up, rename and delete.
 extension IAMService {
     static let identityHandlers: [String: Handler] = {
         var handlers: [String: Handler] = [:]
@@ -25,7 +25,7 @@ extension IAMService {
         return handlers
     }()
 
-    /// How many there may be of each kind.
+    /// The quota for each kind.
     private static let counts: [Kind: Int] = [.user: 5000, .group: 300, .role: 1000]
 
     func identity(_ kind: Kind, _ input: Input, in state: DesiredState) throws(AWSError) -> IdentityRecord {
@@ -34,7 +34,7 @@ extension IAMService {
         return found
     }
 
-    /// Changes the one that a call names.
+    /// Updates the identity that a call names.
     @discardableResult
     func change(
         _ kind: Kind, _ input: Input, _ body: @escaping @Sendable (inout IdentityRecord, DesiredState) throws -> Void
@@ -72,7 +72,7 @@ extension IAMService {
         }
     }
 
-    /// Gives a user or a group another name or path. What refers to him does so by his unique identifier.
+    /// Changes the name or path of a user or group. References to it use its unique identifier.
     func rename(_ kind: Kind, _ input: Input) async throws -> AWSValue {
         let newName =
             try input.has("New\(kind.noun)Name")
@@ -90,7 +90,7 @@ extension IAMService {
     }
 
     private func get(_ kind: Kind, _ input: Input) throws -> AWSValue {
-        // The first key is no user's; AWS answers the account for it.
+        // The first key belongs to no user. In that case AWS returns the account.
         if kind == .user, !input.has("UserName") {
             return [
                 "User": [

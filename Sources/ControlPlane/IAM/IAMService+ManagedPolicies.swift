@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Managed policies: those that the region's users make, in up to five versions, and AWS's own, which nobody changes.
+/// Managed policies: customer managed ones, with up to five versions, and the read-only AWS managed ones.
 extension IAMService {
     static let managedPolicyHandlers: [String: Handler] = [
         "CreatePolicy": { try await $0.createPolicy($1) },
@@ -74,7 +74,7 @@ extension IAMService {
         "VersionId": "v1", "IsDefaultVersion": true, "CreateDate": .timestamp(Timestamp(seconds: 0)),
     ]
 
-    /// One that the region's users have made.
+    /// The customer managed policy that `PolicyArn` names.
     private func managed(_ input: Input, in state: DesiredState) throws(AWSError) -> ManagedPolicyRecord {
         let arn = try input.required("PolicyArn")
         guard AWSManagedPolicy.all[arn] == nil else {
@@ -109,7 +109,7 @@ extension IAMService {
         return found
     }
 
-    /// A document that is not too long.
+    /// Parses `PolicyDocument` and enforces its size limit.
     private func document(_ input: Input) throws(AWSError) -> IAMPolicy {
         let policy = try policy(input.required("PolicyDocument"))
         guard Self.size(policy.text) <= Self.sizeMax else {

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// What only one of users, groups and roles has: access keys, members, and a trust policy.
+/// Operations specific to one kind of identity: users' access keys, groups' members and roles' trust policies.
 extension IAMService {
     static let userHandlers: [String: Handler] = [
         "UpdateUser": { try await $0.rename(.user, $1) },
@@ -19,7 +19,7 @@ extension IAMService {
     ]
 
     private func createKey(_ input: Input) async throws -> AWSValue {
-        // The first key stays the only one of its kind.
+        // A user is required: the account itself has only the first key.
         let name = try input.required("UserName")
         let made = try NewAccessKey(callers.box)
         try await change(.user, input) { user, _ in
@@ -37,7 +37,7 @@ extension IAMService {
     }
 
     private func listKeys(_ input: Input) throws -> AWSValue {
-        // Of the first key only the file tells.
+        // The first key appears only in its file and is never listed.
         guard input.has("UserName") else { return ["AccessKeyMetadata": [], "IsTruncated": false] }
         let user = try identity(.user, input, in: keeper.state)
         return try page(user.keys, as: "AccessKeyMetadata", input, key: \.id) { key in
@@ -122,7 +122,7 @@ extension IAMService {
         },
     ]
 
-    /// Takes from a call what it says of a role.
+    /// Applies the role settings that a call specifies.
     func setTerms(of role: inout IdentityRecord, _ input: Input) throws(AWSError) {
         if let document = input.string("AssumeRolePolicyDocument") {
             _ = try policy(document, kind: .trust)
@@ -141,7 +141,7 @@ extension IAMService {
     }
 }
 
-/// An access key that has just been made: the only time that its secret is there to be read.
+/// A newly created access key. This is the only time that its secret is revealed.
 struct NewAccessKey: Sendable {
     let key: IdentityRecord.Key
     let secret: String

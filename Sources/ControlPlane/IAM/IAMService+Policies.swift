@@ -30,7 +30,7 @@ extension IAMService {
         return handlers
     }()
 
-    /// What all inline policies together may have, without blanks.
+    /// The limit on the total size of an identity's inline policies, excluding whitespace.
     private static let sizes: [Kind: Int] = [.user: 2048, .group: 5120, .role: 10240]
 
     static func size(_ document: String) -> Int { document.count { !$0.isWhitespace } }
@@ -72,7 +72,7 @@ extension IAMService {
         return [:]
     }
 
-    // MARK: - Attached ones
+    // MARK: - Attached policies
 
     private func attach(_ kind: Kind, _ input: Input) async throws -> AWSValue {
         let arn = try input.required("PolicyArn")

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// `SimulatePrincipalPolicy`: what somebody's policies would say of a call.
+/// `SimulatePrincipalPolicy`: evaluates an identity's policies for a hypothetical call.
 extension IAMService {
     static let simulationHandlers: [String: Handler] = ["SimulatePrincipalPolicy": { try $0.simulate($1) }]
 

@@ -3,10 +3,10 @@
 package import AWSProtocol
 internal import Foundation
 
-/// AWS's Identity and Access Management: users with their access keys, groups, roles, and the policies that say what they may do.
+/// AWS Identity and Access Management: users and their access keys, groups, roles and policies.
 ///
-/// The calls are those of <https://docs.aws.amazon.com/IAM/latest/APIReference/API_Operations.html>. What policies mean is in
-/// `Authorization`. Users, groups and roles are one kind of record, so that most handlers are made for each of the three.
+/// The calls are those of <https://docs.aws.amazon.com/IAM/latest/APIReference/API_Operations.html>. `Authorization`
+/// enforces the policies. Users, groups and roles share one record type, so most handlers serve all three.
 package struct IAMService: HandlerService {
     typealias Kind = IdentityRecord.Kind
 
@@ -28,14 +28,14 @@ package struct IAMService: HandlerService {
         try await handle(operation, try named(input, operation, by: caller))
     }
 
-    /// A call without a caller: whether he may is decided before.
+    /// Performs a call without a caller identity. Authorization happens earlier.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
         try await handle(operation, Input(input))
     }
 
-    // MARK: - What a call is about
+    // MARK: - Resources of a call
 
-    /// Calls about a user that name none are about the caller himself.
+    /// Calls that apply to the caller if they name no user.
     private static let ownCalls: Set = [
         "GetUser", "CreateAccessKey", "ListAccessKeys", "UpdateAccessKey", "DeleteAccessKey", "ListMFADevices",
         "ListSSHPublicKeys", "ListSigningCertificates", "ListServiceSpecificCredentials",
@@ -60,7 +60,7 @@ package struct IAMService: HandlerService {
         }
         if operation == "CreatePolicy" { return [CallResource(arn: newARN("policy", input, "PolicyName"))] }
         if let arn = input.string("PolicySourceArn") { return [CallResource(arn: arn)] }
-        // A group's members are the group's matter, as at AWS.
+        // As on AWS, membership changes are authorized against the group only.
         let isMembership = ["AddUserToGroup", "RemoveUserFromGroup"].contains(operation)
         var found: [CallResource] = []
         for kind in isMembership ? [.group] : Kind.allCases {
@@ -70,7 +70,7 @@ package struct IAMService: HandlerService {
             } else {
                 found.append(CallResource(arn: newARN(kind.rawValue, input, "\(kind.noun)Name")))
             }
-            // Whoever gives a user another name has to be allowed to change the one that he becomes.
+            // A rename also requires permission on the new ARN.
             if input.has("New\(kind.noun)Name") || input.has("NewPath") {
                 let path = input.string("NewPath") ?? state.identity(kind, name)?.path ?? "/"
                 let name = input.string("New\(kind.noun)Name") ?? name
@@ -90,14 +90,14 @@ package struct IAMService: HandlerService {
         fault("NoSuchEntityException", "The \(what) with name \(name.prefix(200)) cannot be found.")
     }
 
-    /// A document that is to be stored.
+    /// Validates a policy document before it is stored.
     func policy(_ text: String, kind: IAMPolicy.Kind = .identity) throws(AWSError) -> IAMPolicy {
         do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: kind) } catch {
             throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
         }
     }
 
-    /// A name of something new.
+    /// Validates the name of a new entity.
     func name(_ input: Input, _ member: String, lengthMax: Int = 128) throws(AWSError) -> String {
         let name = try input.required(member)
         guard name.count <= lengthMax, name.wholeMatch(of: /[A-Za-z0-9+=,.@_\-]+/) != nil else {
@@ -128,7 +128,7 @@ package struct IAMService: HandlerService {
         try Page(input, Self.pages).answer(items.sorted { key($0) < key($1) }, as: name, key: key, value)
     }
 
-    /// Tags with those of a call; each key has one value.
+    /// Merges a call's tags into `old`, keeping one value per key.
     func tags(_ old: [Tag], with input: Input) throws(AWSError) -> [Tag] {
         guard let tags = TagChange(added: try input.tags()).applied(to: old) else {
             throw fault("LimitExceededException", "Cannot exceed quota for TagsPerResource: \(Quota.tagsPerResource)")

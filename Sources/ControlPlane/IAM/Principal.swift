@@ -2,31 +2,31 @@
 
 package import AWSProtocol
 
-/// Who calls, and what he may do at this moment.
+/// A caller's identity and current permissions.
 package struct Principal: Sendable {
     package enum Kind: Sendable, Equatable {
         /// The first key.
         case account
         case user
-        /// The session of a role, by its name.
+        /// A role session, with its name.
         case session(String)
     }
 
     package let kind: Kind
     package let arn: String
-    /// `GetCallerIdentity`'s.
+    /// As returned by `GetCallerIdentity`.
     package let userID: String
     /// The user, or the role of the session.
     let identity: IdentityRecord?
-    /// Under which a resource's policy may have him: his own, his role's, and everybody's.
+    /// The names that match the caller in a resource policy: its own ARN, its role's ARN and `*`.
     let names: Set<String>
-    /// Whether his key goes by itself.
+    /// Whether the caller's key expires.
     let isTemporary: Bool
-    /// When a temporary key was given out.
+    /// When a temporary key was issued.
     private let issued: Timestamp?
-    /// His own, or his role's; nil: he may do everything.
+    /// The user's or role's policies; nil means full access.
     private let policies: [IAMPolicy]?
-    /// What a session was limited to: these have to allow what he asks for as well. Nil: it is not limited.
+    /// The session policies, which must also allow each request; nil if there are none.
     private let limits: [IAMPolicy]?
 
     var isUnlimited: Bool { policies == nil && limits == nil }
@@ -43,7 +43,7 @@ package struct Principal: Sendable {
             return
         }
         if identity.type == .role {
-            // Without a token it is any of its sessions.
+            // Without a token, the principal stands for any session of the role.
             let session = token?.sessionName ?? ""
             kind = .session(session)
             arn = "arn:aws:sts::\(account.id):assumed-role/\(identity.name)/\(session)"
@@ -54,7 +54,7 @@ package struct Principal: Sendable {
         names = [arn, identity.arn(account), "*"]
     }
 
-    /// Whoever has the first key.
+    /// The holder of the first key.
     package static func owner(of account: Account) -> Principal { Principal(nil, in: DesiredState(), of: account) }
 
     package func decide(_ request: IAMPolicy.Request) -> IAMPolicy.Decision {
@@ -63,10 +63,10 @@ package struct Principal: Sendable {
         return decisions.allSatisfy { $0 == .allowed } ? .allowed : .notAllowed
     }
 
-    /// Whether his session lets him do something that is allowed to him by another policy than his own.
+    /// Whether the session policies allow a request. They also limit what a resource policy grants.
     func isWithinLimits(_ request: IAMPolicy.Request) -> Bool { limits?.decide(request) ?? .allowed == .allowed }
 
-    /// What condition keys say of him, whatever he does.
+    /// The condition key values that describe the caller, independent of the request.
     func context(in account: Account) -> [String: [String]] {
         var context = [
             "aws:principalarn": [identity?.arn(account) ?? arn], "aws:principalaccount": [account.id],
@@ -84,7 +84,7 @@ package struct Principal: Sendable {
         return context
     }
 
-    /// Which of a proxy's database users he may log in as with a token. The proxy is told that before he does.
+    /// Which of a proxy's database users the principal may log in as with a token. The proxy gets this list in advance.
     package func databaseUsers(_ names: [String], of proxy: String, in account: Account) -> [String] {
         let context = context(in: account)
         return names.filter { name in

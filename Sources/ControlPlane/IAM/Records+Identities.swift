@@ -3,17 +3,17 @@
 package import AWSProtocol
 package import Foundation
 
-/// A user, a group or a role of IAM: who may do what.
+/// An IAM user, group or role, and its permissions.
 package struct IdentityRecord: StateRecord {
     package static let kind = "identity"
 
     package enum Kind: String, Codable, Sendable, CaseIterable {
         case user, group, role
 
-        /// How calls name it: `User`.
+        /// The kind as spelled in API calls, such as `User`.
         var noun: String { rawValue.prefix(1).uppercased() + rawValue.dropFirst() }
         var nameLengthMax: Int { self == .group ? 128 : 64 }
-        /// What its identifiers begin with.
+        /// The prefix of this kind's unique identifiers.
         var prefix: String {
             switch self {
             case .user: "AIDA"
@@ -26,7 +26,7 @@ package struct IdentityRecord: StateRecord {
     /// An access key of a user.
     package struct Key: Codable, Equatable, Sendable {
         package var id: String
-        /// Sealed, for its identifier.
+        /// Sealed with `id` as the context.
         package var secret: Data
         package var created: Timestamp
         package var isActive = true
@@ -34,7 +34,7 @@ package struct IdentityRecord: StateRecord {
 
     package var type: Kind
     package var name: String
-    /// Another one for whoever gets the name later.
+    /// A later identity with the same name gets a different ID.
     package var uniqueID: String
     /// Begins and ends with a slash.
     package var path = "/"
@@ -44,19 +44,19 @@ package struct IdentityRecord: StateRecord {
     package var policies: [String: IAMPolicy] = [:]
     /// ARNs of managed policies, in the order in which they were attached.
     package var attached: [String] = []
-    /// A user's.
+    /// Only users have keys.
     package var keys: [Key] = []
     /// The unique identifiers of a user's groups.
     package var groups: [String] = []
     /// A role's policy that says who may assume it.
     package var trust: String?
     package var description: String?
-    /// The longest session of a role.
+    /// A role's maximum session duration.
     package var sessionSecondsMax = 3600
 
     package var id: String { Self.id(type, name) }
 
-    /// Names of a kind differ in more than the case of their letters.
+    /// Names are unique within a kind, ignoring case.
     static func id(_ type: Kind, _ name: String) -> String { "\(type.rawValue):\(name.lowercased())" }
 
     init(_ type: Kind, _ name: String) {
@@ -69,7 +69,7 @@ package struct IdentityRecord: StateRecord {
     func arn(_ account: Account) -> String { account.iamARN("\(type.rawValue)\(path)\(name)") }
 }
 
-/// A policy of the region's own that users, groups and roles may have by its ARN.
+/// A customer managed policy, which is attached to users, groups and roles by its ARN.
 package struct ManagedPolicyRecord: StateRecord {
     package static let kind = "managedPolicy"
 
@@ -90,9 +90,9 @@ package struct ManagedPolicyRecord: StateRecord {
     package var tags: [Tag]
     /// The oldest first.
     package var versions: [Version]
-    /// The number of the version that holds.
+    /// The number of the default version, which is the one in effect.
     package var standard: Int
-    /// Numbers are not used again.
+    /// Version numbers are never reused.
     package var lastVersion: Int
 
     package var id: String { name.lowercased() }
@@ -102,8 +102,8 @@ package struct ManagedPolicyRecord: StateRecord {
     func arn(_ account: Account) -> String { account.iamARN("policy\(path)\(name)") }
 }
 
-/// Notes that the users of earlier versions, who were in the file of access keys, are here now: a copy of that file, which another
-/// control plane may have, brings nobody back who was deleted since.
+/// Records that the users of earlier versions have been migrated from the access key file, so that another control
+/// plane's stale copy of that file cannot restore users who were deleted since.
 package struct MigrationRecord: StateRecord {
     package static let kind = "migration"
     static let users = MigrationRecord(id: "users")
@@ -128,7 +128,7 @@ extension DesiredState {
         identities.values.filter { $0.type == type }.sorted { $0.name < $1.name }
     }
 
-    /// The user of an access key that is good.
+    /// The user who owns an access key, if the key is active.
     func user(ofKey id: String) -> (user: IdentityRecord, key: IdentityRecord.Key)? {
         for identity in identities.values {
             if let key = identity.keys.first(where: { $0.id == id }) { return key.isActive ? (identity, key) : nil }
@@ -141,12 +141,12 @@ extension DesiredState {
         return managedPolicies[name].flatMap { $0.arn(account) == arn ? $0 : nil }
     }
 
-    /// What a managed policy says now, AWS's included.
+    /// The current document of a customer managed or AWS managed policy.
     func policy(_ arn: String, _ account: Account) -> IAMPolicy? {
         AWSManagedPolicy.all[arn]?.policy ?? managedPolicy(arn, account)?.current?.policy
     }
 
-    /// All policies that hold for somebody, with those of his groups.
+    /// All policies that apply to an identity, including those of its groups.
     func policies(of identity: IdentityRecord, _ account: Account) -> [IAMPolicy] {
         let groups = identity.groups.compactMap { self.identity(withID: $0) }
         return ([identity] + groups).flatMap { one in

@@ -2,24 +2,25 @@
 
 package import AWSProtocol
 
-/// The policy that a role, a key, a topic or a VPC endpoint has, and how it goes together with those of a caller.
+/// The policy of a role, key, topic or VPC endpoint, and how it combines with the caller's policies.
 ///
-/// Whichever of the two forbids something has the last word. They differ in what it takes to allow it:
+/// An explicit deny in either one wins. What it takes to allow a request depends on the resource type:
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic_policy-eval-denyallow.html>
 package struct ResourcePolicy: Sendable {
     package enum Owner: Sendable {
-        /// Both have to allow it.
+        /// Both the trust policy and the caller's policies must allow the request.
         case role
-        /// The key's has to: to the caller himself, which is enough, or to his account, which leaves it to his own.
+        /// The key policy must allow either the caller, which is sufficient, or the account, which defers to the
+        /// caller's policies.
         case key
-        /// His own are enough, and so is the topic's if it allows it to the caller himself.
+        /// The caller's policies are sufficient, and so is a topic policy that allows the caller directly.
         case topic
-        /// The endpoint's has to, to the caller or to his account. It gives him nothing that he may not do without it.
+        /// The endpoint policy must allow the caller or the account. It never grants additional permissions.
         case endpoint
     }
 
     private let owner: Owner
-    /// Nil: there is none, or none that is understood; that allows nothing.
+    /// Nil if the policy is absent or cannot be parsed, in which case it allows nothing.
     private let document: IAMPolicy?
 
     package init(of owner: Owner, _ text: String?) {
@@ -27,7 +28,7 @@ package struct ResourcePolicy: Sendable {
         document = text.flatMap { try? IAMPolicy($0, kind: owner == .role ? .trust : .resource) }
     }
 
-    /// Why a caller may not do something; nil: he may.
+    /// Why a request is denied; nil if it is allowed.
     package func refusal(of request: IAMPolicy.Request, to principal: Principal, in account: Account) -> Refusal? {
         let own = principal.decide(request)
         let toAccount = decide(request, principal.names.union([account.id, account.iamARN("root")]))
@@ -54,7 +55,7 @@ package enum Refusal: Sendable {
     case notAllowedByIdentity, forbiddenByIdentity, notAllowedByResource, forbiddenByResource, notTrusted
     case notAllowedByEndpoint, forbiddenByEndpoint
 
-    /// What a caller's own policies have decided; nil: he may.
+    /// Converts the decision of the caller's own policies; nil if they allow the request.
     init?(_ decision: IAMPolicy.Decision) {
         switch decision {
         case .allowed: return nil

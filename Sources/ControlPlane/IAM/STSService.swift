@@ -2,16 +2,16 @@
 
 internal import AWSProtocol
 
-/// STS, as far as clients use it to see who they are, and to have keys that go by themselves.
+/// The subset of STS that clients use to look up their identity and obtain temporary keys.
 struct STSService: AWSService {
-    /// The one call that takes the consent of what it is about. `Authorization` asks for it.
+    /// The only call that always needs its resource's policy to allow it. `Authorization` checks that.
     static let assumption = "sts:AssumeRole"
 
     private static let sessionSeconds = 900...129_600
     private static let usualSessionSeconds = 43_200
     private static let roleSecondsMin = 900
     private static let usualRoleSeconds = 3600
-    /// Of the first key's sessions, and of those that one role's session makes of another role.
+    /// The maximum duration of the first key's sessions and of chained role sessions.
     private static let shortSecondsMax = 3600
 
     let model = ServiceModel.sts
@@ -67,7 +67,7 @@ struct STSService: AWSService {
                 "The value of roleSessionName has 2 to 64 letters, digits and characters of =,.@-_+")
         }
         let state = callers.keeper.state
-        // That it was there a moment ago is known: the caller was allowed to assume it.
+        // The role existed a moment ago, when the caller was authorized to assume it.
         guard let role = role(arn, in: state) else {
             throw AWSError("AccessDenied", "Not authorized to perform \(Self.assumption)", status: 403)
         }

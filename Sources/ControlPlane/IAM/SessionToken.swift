@@ -5,21 +5,22 @@ internal import Foundation
 internal import PostgresWire
 internal import ProxyCore
 
-/// A temporary access key with all that is to be known of it. The client has it, sealed, and shows it with every call: so nobody
-/// stores it, and every control plane of the region takes it. In front of that is what engines and proxies need, a `KeySession`.
+/// A self-contained temporary access key. The client holds it in sealed form and presents it with every call, so it
+/// needs no storage and every control plane of the region accepts it. The sealed part is prefixed with a `KeySession`
+/// for engines and proxies.
 struct SessionToken: Codable, Sendable {
     private static let context = "session-token"
 
     var accessKeyId: String
     var secretAccessKey: String
-    /// Nil in those of earlier versions.
+    /// Nil in tokens issued by earlier versions.
     var issued: Timestamp?
     var expires: Timestamp
     /// The unique identifier of the user or the role; nil: the first key's session.
     var identity: String?
-    /// Of a role's session.
+    /// Set only for role sessions.
     var sessionName: String?
-    /// Policies that limit the session, as they were given and by their ARNs.
+    /// The session policies: one inline, and managed ones by ARN.
     var policy: IAMPolicy?
     var policyARNs: [String] = []
 
@@ -35,7 +36,7 @@ struct SessionToken: Codable, Sendable {
         self.sessionName = sessionName
     }
 
-    /// Nil for a text that this region has not given out.
+    /// Nil if this region did not issue the token.
     init?(_ text: String, _ box: SecretBox) {
         let rest = text.dropFirst(KeySession(token: text)?.prefix.count ?? 0)
         guard let sealed = Data(base64Encoded: String(rest)), let json = try? box.open(sealed, context: Self.context),
@@ -49,13 +50,14 @@ struct SessionToken: Codable, Sendable {
         return try box.seal(json, context: Self.context).base64EncodedString()
     }
 
-    /// The policies that limit it; nil: there are none. One that is gone allows nothing.
+    /// The session policies; nil if there are none. A deleted policy allows nothing.
     func limits(in state: DesiredState, _ account: Account) -> [IAMPolicy]? {
         guard isLimited else { return nil }
         return (policy.map { [$0] } ?? []) + policyARNs.compactMap { state.policy($0, account) }
     }
 
-    /// As STS answers. Engines and proxies know nothing of a session's limits, so one that has any gets a key that they do not take.
+    /// The credentials in an STS response. Engines and proxies are unaware of session policies, so a session that has
+    /// any gets a key that they reject.
     func credentials(_ callers: Callers) throws -> AWSValue {
         var (token, prefix) = (self, "")
         if !isLimited {

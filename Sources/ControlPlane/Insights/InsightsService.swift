@@ -8,7 +8,7 @@ internal import Keyring
 ///
 /// The calls are those of <https://docs.aws.amazon.com/performance-insights/latest/APIReference/API_Operations.html>.
 struct InsightsService: HandlerService {
-    /// The time that a call is about, in whole periods.
+    /// A call's time range, aligned to whole periods.
     private struct Window {
         let seconds: Range<Int>
         let period: Int
@@ -36,7 +36,7 @@ struct InsightsService: HandlerService {
 
     private static let metrics = ["db.load", "db.sampledload"]
     private static let periods = [1, 60, 300, 3600, 86400]
-    /// Without a period it is the shortest of which the time has no more than these.
+    /// The default period is the shortest one that yields at most this many points.
     private static let usualPointsMax = 350
     private static let pointsMax = 1500
     private static let valueLengthMax = 500
@@ -108,7 +108,7 @@ struct InsightsService: HandlerService {
         let partitions = partitioning?.top(of: load) ?? []
         let both = partitioning.map { load.shares(by: keys.dimensions + $0.dimensions) } ?? []
         let totals = Dictionary(uniqueKeysWithValues: both.map { ($0.values, $0.total) })
-        // Ranks of one length sort as texts.
+        // Ranks with the same number of digits sort correctly as strings.
         let ranked = zip(100..., keys.top(of: load)).map { (rank: "\($0)", share: $1) }
         let page = try Page(input, Self.pages).answer(ranked, as: "Keys", key: \.rank) { _, share in
             var key = ["Dimensions": keys.describe(share), "Total": .double(load.average(share.total))]
@@ -125,7 +125,7 @@ struct InsightsService: HandlerService {
         return .structure(answer)
     }
 
-    /// The whole text of a statement, which is looked for from the finest series to the one that goes furthest back.
+    /// Returns a statement's full text, searching from the finest series to the one with the longest retention.
     private func getDetails(_ input: Input) async throws -> AWSValue {
         let (instance, id) = (try instance(input), try input.required("GroupIdentifier"))
         try input.refuse("Group", otherThan: LoadDimension.statement.group)
@@ -149,7 +149,7 @@ struct InsightsService: HandlerService {
         }
     }
 
-    // MARK: - What there is
+    // MARK: - Available dimensions and metrics
 
     private func listDimensions(_ input: Input) throws -> AWSValue {
         _ = try instance(input)

@@ -2,22 +2,22 @@
 
 package import Engines
 
-/// An instance's load over some time: how often each kind of session was found active, and in how many looks.
+/// An instance's load over time: how often each kind of session was found active, and in how many samples (`looks`).
 ///
-/// The one divided by the other is the *average number of active sessions*, which Performance Insights is about:
+/// Their ratio is the *average number of active sessions*, the central metric of Performance Insights:
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/USER_PerfInsights.Overview.ActiveSessions.html>.
 package struct Load: Codable, Sendable {
-    /// Numbers by the beginning of their periods, seconds since 1970.
+    /// Counts keyed by the start of their period, in seconds since 1970.
     package typealias Counts = [Int: Int]
 
-    /// Sessions that have the same values of some dimensions.
+    /// The sessions that share the same values for a set of dimensions.
     package struct Share: Sendable {
         package var values: [String]
         package var counts: Counts
         package var total: Int
     }
 
-    /// So many kinds are kept whole, as many more without their statement, and as many without that and its digest.
+    /// How many kinds are kept at each level of detail: complete, without statement, and without statement or digest.
     private static let kindsMax = 200
 
     package private(set) var looks: Counts = [:]
@@ -30,7 +30,7 @@ package struct Load: Codable, Sendable {
         for session in sessions { found[session, default: [:]][second, default: 0] += 1 }
     }
 
-    /// Adds what another one has of some seconds, by periods of a length that its own divide.
+    /// Adds the counts of `other` within `seconds`, grouped by `period`, which must be a multiple of `other`'s period.
     package mutating func add(_ other: Load, in seconds: Range<Int>, period: Int) {
         func add(_ counts: Counts, to sums: inout Counts) {
             for (second, count) in counts where seconds.contains(second) {
@@ -43,7 +43,7 @@ package struct Load: Codable, Sendable {
         }
     }
 
-    /// Bounds its size: the rarer a kind of session, the less is kept of what it was. Every sum stays.
+    /// Bounds the size by dropping detail from the rarer kinds of session. Totals are preserved.
     package mutating func reduce() {
         guard found.count > 3 * Self.kindsMax else { return }
         var rest = found
@@ -68,14 +68,14 @@ package struct Load: Codable, Sendable {
         found.merge(rest) { $0.merging($1, uniquingKeysWith: +) }
     }
 
-    /// The same of some sessions.
+    /// The load of the matching sessions only.
     package func filter(_ admits: (ActiveSession) -> Bool) -> Load {
         var some = self
         some.found = found.filter { admits($0.key) }
         return some
     }
 
-    /// The greatest first. Without dimensions there is one of all sessions, if there are any.
+    /// Largest first. With no dimensions, a single share covers all sessions, if there are any.
     package func shares(by dimensions: [LoadDimension]) -> [Share] {
         var sums: [[String]: Counts] = [:]
         for (session, counts) in found {
@@ -86,7 +86,7 @@ package struct Load: Codable, Sendable {
         }
     }
 
-    /// The average number of active sessions that a count comes to over the whole time.
+    /// Converts a count to the average number of active sessions over the whole time range.
     package func average(_ count: Int) -> Double { Double(count) / Double(max(1, looks.total)) }
 }
 

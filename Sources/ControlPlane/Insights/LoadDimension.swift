@@ -5,13 +5,13 @@ internal import Crypto
 internal import Engines
 internal import Foundation
 
-/// Something by which load is divided, under the name that Performance Insights has for it.
+/// An attribute that load can be grouped by, named as in Performance Insights.
 package struct LoadDimension: Sendable {
     /// `db.wait_event`
     let group: String
     /// `db.wait_event.name`
     let name: String
-    /// Empty: it is not known.
+    /// Returns an empty string if the value is unknown.
     let value: @Sendable (ActiveSession) -> String
 
     private init(_ group: String, _ member: String, _ value: @escaping @Sendable (ActiveSession) -> String) {

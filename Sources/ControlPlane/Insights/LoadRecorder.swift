@@ -4,13 +4,14 @@ package import AWSProtocol
 internal import Engines
 package import Logging
 
-/// Looks once a second at the sessions of the instances that have Performance Insights, and keeps their load.
+/// Samples the sessions of each instance with Performance Insights once a second, and stores the load.
 ///
-/// Each minute, and before somebody reads, the new looks are added to three series: so a year is read as quickly as an hour.
+/// Every minute, and before each read, new samples are added to three series of different resolutions, so a year is as
+/// quick to read as an hour.
 package actor LoadRecorder {
     /// One of the series.
     private struct Resolution {
-        /// Of a period, and of a chunk.
+        /// The lengths of a period and of a chunk.
         let seconds: Int
         let chunkSeconds: Int
         let daysMax: Int
@@ -18,7 +19,7 @@ package actor LoadRecorder {
         func group(of instance: InstanceRecord) -> String { "\(instance.resourceID)/\(seconds)" }
     }
 
-    /// From the coarsest.
+    /// Coarsest first.
     private static let resolutions = [
         Resolution(seconds: 3600, chunkSeconds: 86400, daysMax: 731),
         Resolution(seconds: 60, chunkSeconds: 3600, daysMax: 62), Resolution(seconds: 1, chunkSeconds: 60, daysMax: 7),
@@ -29,10 +30,10 @@ package actor LoadRecorder {
     private let plane: any DataPlane
     private let store: SealedStore
     private let logger: Logger
-    /// By `DbiResourceId`, as are the next two.
+    /// Instances with a sample in flight. Keyed by `DbiResourceId`, like the next two properties.
     private var asked: Set<String> = []
     private var unstored: [String: Load] = [:]
-    /// Since the last of CloudWatch's samples.
+    /// Totals since the last CloudWatch sample.
     private var tallies: [String: (looks: Double, running: Double, waiting: Double)] = [:]
 
     package init(keeper: StateKeeper, plane: any DataPlane, store: SealedStore, logger: Logger) {
@@ -44,7 +45,7 @@ package actor LoadRecorder {
 
     private var watched: [InstanceRecord] { keeper.state.instances.values.filter { $0.monitoring?.insights != nil } }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
             var ticker = Ticker(keeper)
@@ -57,7 +58,7 @@ package actor LoadRecorder {
         }
     }
 
-    /// A second in which an engine does not answer has no look.
+    /// Takes one sample. If the engine does not respond, that second has none.
     package func look(at instance: InstanceRecord, second: Int) async {
         defer { asked.remove(instance.resourceID) }
         guard let sessions = try? await plane.inspect(instance.planeID, .sessions).sessions else { return }
@@ -83,7 +84,7 @@ package actor LoadRecorder {
 
     // MARK: - The store
 
-    /// Stores what is new, and lets go of what is too old or nobody's any more.
+    /// Stores new samples, and deletes data that has expired or whose instance is no longer monitored.
     package func storeAll(now: Timestamp) async {
         let instances = watched
         unstored = unstored.filter { id, _ in instances.contains { $0.resourceID == id } }
@@ -121,9 +122,9 @@ package actor LoadRecorder {
     }
 
     /// - Parameters:
-    ///   - seconds: since 1970, whole periods
-    ///   - period: seconds; 1, or whole minutes
-    /// - Throws: `KeyRefusal` while its key cannot be used
+    ///   - seconds: since 1970, aligned to whole periods
+    ///   - period: in seconds; 1 or a whole number of minutes
+    /// - Throws: `KeyRefusal` while the load's KMS key is unusable
     package nonisolated func load(of instance: InstanceRecord, in seconds: Range<Int>, period: Int) async throws -> Load
     {
         try await storeNew(of: instance)

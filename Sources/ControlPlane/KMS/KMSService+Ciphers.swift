@@ -4,7 +4,7 @@ internal import AWSProtocol
 internal import Foundation
 internal import Keyring
 
-/// Sealing and opening for customers. The key ring does it: no master key gets here.
+/// Encryption and decryption for customers. The key ring performs both, so master keys never reach this code.
 extension KMSService {
     static let cipherHandlers: [String: Handler] = [
         "Encrypt": { try await $0.encrypt($1) },
@@ -32,7 +32,7 @@ extension KMSService {
         return ["Plaintext": plain, "KeyId": key, "EncryptionAlgorithm": .string(Self.symmetric)]
     }
 
-    /// - Parameter isShown: whether the data key is given in the clear as well
+    /// - Parameter isShown: whether the data key is also returned in plaintext
     private func generateDataKey(_ input: Input, isShown: Bool) async throws -> AWSValue {
         let count = input.string("KeySpec").flatMap { Self.dataKeySpecs[$0] } ?? input.integer("NumberOfBytes") ?? 0
         guard input.has("KeySpec") != input.has("NumberOfBytes"), Self.dataKeyBytes.contains(count) else {
@@ -49,7 +49,7 @@ extension KMSService {
         .seal(Data(plain), under: try name(input, mayBeAlias: true), context: input.texts("EncryptionContext"))
     }
 
-    /// Has a key used, and gives its ARN and what came of it.
+    /// Performs a cryptographic operation and returns the key's ARN and the result.
     private func use(_ input: Input, _ order: KeyOrder) async throws -> (key: AWSValue, data: AWSValue) {
         guard (input.strings("GrantTokens") ?? []).isEmpty else {
             throw fault("InvalidGrantTokenException", "There are no grants in this region.")

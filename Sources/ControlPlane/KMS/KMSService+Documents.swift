@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Keyring
 
-/// What is kept with keys: tags, and the policies that `Authorization` goes by.
+/// Key tags, and the key policies that `Authorization` enforces.
 extension KMSService {
     static let documentHandlers: [String: Handler] = [
         "TagResource": { try await $0.change($1, .tag($0.tags($1))) },
@@ -14,7 +14,7 @@ extension KMSService {
         "ListKeyPolicies": { try await $0.listPolicies($1) },
     ]
 
-    /// The only one that a key has.
+    /// The name of a key's only policy.
     private static let policyName = "default"
     private static let policyBytesMax = 32_768
 
@@ -40,7 +40,7 @@ extension KMSService {
             tags.map { ($0.key, ["TagKey": .string($0.key), "TagValue": .string($0.value)]) }, as: "Tags", input)
     }
 
-    /// Nil: none is given.
+    /// The validated `Policy` parameter; nil if it is absent.
     func policy(_ input: Input) throws -> String? {
         guard let text = input.string("Policy") else { return nil }
         guard text.utf8.count <= Self.policyBytesMax else {

@@ -32,7 +32,7 @@ extension KMSService {
         "ListKeyRotations": { try await $0.listRotations($1) },
     ]
 
-    /// What says of which kind a new key is to be, and the kind that there is.
+    /// The parameters that select a new key's type, each with its only supported value.
     private static let kinds = [
         ("KeySpec", symmetric), ("CustomerMasterKeySpec", symmetric), ("KeyUsage", "ENCRYPT_DECRYPT"),
         ("Origin", "AWS_KMS"),
@@ -178,7 +178,7 @@ extension KMSService {
                 "KeyId": .string(found.id), "RotationDate": .timestamp(Timestamp(rotation.date)),
                 "RotationType": rotation.isOnDemand ? "ON_DEMAND" : "AUTOMATIC",
             ]
-            // So many digits that they are sorted as numbers are.
+            // A fixed number of digits makes the strings sort numerically.
             return ("\(1_000_000 + number)", value)
         }
         return try page(rotations, as: "Rotations", input)

@@ -3,12 +3,12 @@
 internal import AWSProtocol
 internal import Keyring
 
-/// AWS KMS over the region's key ring: symmetric keys with aliases, rotation and deletion, and encryption under them. There are no
-/// grants and no key stores.
+/// AWS KMS on top of the region's key ring: symmetric keys with aliases, rotation, deletion and encryption. Grants and
+/// key stores are not supported.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/kms/latest/APIReference/API_Operations.html>.
 struct KMSService: HandlerService {
-    /// The only spec that a key has here, and its only algorithm.
+    /// The only supported key spec and algorithm.
     static let symmetric = "SYMMETRIC_DEFAULT"
     private static let pages = Page.Style(
         size: "Limit", sizes: 1...1000, nextMarker: "NextMarker", truncation: "Truncated",
@@ -30,7 +30,7 @@ struct KMSService: HandlerService {
 
     func invalid(_ message: String) -> AWSError { AWSError("ValidationException", message) }
 
-    /// The key that a member names. What manages keys does not take an alias for one.
+    /// The key that a member names. Key management operations do not accept aliases.
     func name(_ input: Input, _ member: String = "KeyId", mayBeAlias: Bool = false) throws -> String {
         let text = try input.required(member)
         guard let name = account.keyName(text) else {
@@ -42,7 +42,7 @@ struct KMSService: HandlerService {
         return name
     }
 
-    /// Does something with one key.
+    /// Performs an operation on a single key.
     func key(_ order: KeyOrder) async throws -> KeyFacts {
         guard let key = try await keys.answer(order).keys.first else { throw AWSError.internalFailure }
         return key
@@ -50,9 +50,9 @@ struct KMSService: HandlerService {
 
     func arn(_ key: KeyFacts) -> AWSValue { .string(account.keyARN("key/\(key.id)")) }
 
-    /// One page of a list: `Limit` and `Marker`.
+    /// One page of a list, selected by `Limit` and `Marker`.
     ///
-    /// - Parameter items: each after a text that tells it from the others, and by which they are sorted
+    /// - Parameter items: pairs of a unique sort key and a value
     func page(_ items: [(String, AWSValue)], as name: String, _ input: Input) throws -> AWSValue {
         try Page(input, Self.pages).answer(items.sorted { $0.0 < $1.0 }, as: name, key: \.0, \.1)
     }

@@ -2,20 +2,20 @@
 
 package import Keyring
 
-/// Where the region's master keys are.
+/// Access to the region's master keys.
 package protocol KeyPlane: Sendable {
-    /// - Throws: `KeyRefusal` for what whoever asks can do something about
+    /// - Throws: `KeyRefusal` for errors that the caller can correct
     func answer(_ order: KeyOrder) async throws -> KeyAnswer
 }
 
 extension KeyPlane {
-    /// What a caller has to be allowed who lets a service use a key; nothing if that is no customer's.
+    /// The permissions that a caller needs to let a service use a key. Empty unless the key is customer managed.
     func resources(
         of name: String?, for actions: [String], via service: String, in account: Account
     ) async throws -> [CallResource] {
         guard let name, !name.isEmpty else { return [] }
         let key: KeyFacts?
-        // What is no key is refused by the call itself.
+        // The call's handler rejects an unknown key.
         do { key = try await answer(.describe(name)).keys.first } catch is KeyRefusal { return [] }
         guard let key, key.customersID != nil else { return [] }
         return actions.map { action in
@@ -33,7 +33,7 @@ extension Account {
     /// - Parameter resource: `key/ID` or `alias/NAME`
     func keyARN(_ resource: String) -> String { "arn:aws:kms:\(region):\(id):\(resource)" }
 
-    /// The id or the alias that a client names a key by: as it is, or in an ARN. Nil: that is an ARN of something else.
+    /// Extracts a key id or alias, given either directly or as an ARN. Nil for any other ARN.
     func keyName(_ text: String) -> String? {
         guard text.hasPrefix("arn:") else { return text }
         let (key, alias) = (keyARN("key/"), keyARN("alias/"))
@@ -43,10 +43,10 @@ extension Account {
 }
 
 extension KeyFacts {
-    /// Nil: it is the region's own.
+    /// Nil for the region's own key.
     var customersID: String? { terms == nil ? nil : id }
 
-    /// Where nobody has given one, it leaves all to the callers' own policies, in AWS's words.
+    /// The key policy. The default, worded as on AWS, defers to the callers' own policies.
     func policy(in account: Account) -> String {
         terms?.policy ?? """
             {"Version": "2012-10-17", "Id": "key-default-1", "Statement": [{"Sid": "Enable IAM User Permissions", "Effect": "Allow", \

@@ -3,12 +3,12 @@
 internal import Engines
 internal import Foundation
 
-/// The way to engines' log files. Those of this machine are read directly, so also while their instances are stopped.
+/// Access to engine log files. Local files are read directly, so they are available even while an instance is stopped.
 package struct InstanceLogs: Sendable {
     private let directory: String
     private let plane: any DataPlane
 
-    /// - Parameter directory: has one of each instance of this machine
+    /// - Parameter directory: contains a subdirectory for each local instance
     package init(directory: String, plane: any DataPlane) {
         self.directory = directory
         self.plane = plane

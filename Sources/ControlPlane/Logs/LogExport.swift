@@ -5,9 +5,9 @@ internal import Engines
 internal import Foundation
 internal import Logging
 
-/// Fills log groups: with the engines' logs that clusters export, and with the samples of Enhanced Monitoring.
+/// Writes exported engine logs and Enhanced Monitoring samples to log groups.
 ///
-/// How far a log has been read is stored together with its events, so each line is there once, whoever dies in between.
+/// A log's read position is stored together with its events, so each line is exported exactly once despite crashes.
 actor LogExport {
     private static let logSeconds = 2
 
@@ -16,13 +16,13 @@ actor LogExport {
     private let logs: InstanceLogs
     private let store: SealedStore
     private let logger: Logger
-    /// By the names of sources, as are the next two.
+    /// Keyed by source name, like the next two properties.
     private var receivers = Receivers()
-    /// The number of the interval in which each was last asked.
+    /// The number of the interval in which each source was last polled.
     private var turns: [String: Int64] = [:]
     private var samples: [String: MachineSample] = [:]
 
-    /// What leads from an instance to a stream.
+    /// A feed from an instance to a log stream.
     private struct Source {
         let instance: InstanceRecord
         let cluster: ClusterRecord
@@ -45,7 +45,7 @@ actor LogExport {
         self.logger = logger
     }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
             var ticker = Ticker(keeper)
@@ -99,7 +99,7 @@ actor LogExport {
         }
     }
 
-    /// The first sample is what the second is compared with.
+    /// The first sample serves only as the baseline for the second.
     private func sample(_ source: Source) async throws {
         guard let new = try await plane.inspect(source.instance.planeID, .machine).machine,
             let old = samples.updateValue(new, forKey: source.name),
@@ -110,7 +110,7 @@ actor LogExport {
             [event], to: SealedStore.Series(source.instance.resourceID, of: group.stored), under: group.masterKey)
     }
 
-    /// As at AWS, one that is not there is made.
+    /// As on AWS, a missing log group is created.
     private func group(_ name: String, retentionDays: Int? = nil) async throws -> LogGroupRecord {
         if let known = keeper.state.logGroups[name] { return known }
         return try await keeper.update { state in
@@ -120,13 +120,13 @@ actor LogExport {
         }
     }
 
-    /// Of events that are too old or have no group any more, and of what is known of instances that are gone.
+    /// Deletes expired events, the events of deleted groups and the state of deleted instances.
     private func letGo(now: Timestamp) async {
         let (state, names) = (keeper.state, Set(sources.map(\.name)))
         turns = turns.filter { names.contains($0.key) }
         samples = samples.filter { names.contains($0.key) }
         let groups = state.logGroups.values.map { ($0.stored, $0.oldest(now: now)) }
-        // An export that is turned on again goes on where it was.
+        // Keep all read positions, so that a re-enabled export resumes where it stopped.
         let notes = state.instances.values.flatMap { instance in
             EngineLog.allCases.map { Source.name(of: $0, instance) }
         }

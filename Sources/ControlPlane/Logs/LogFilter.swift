@@ -3,7 +3,7 @@
 package import AWSProtocol
 internal import Foundation
 
-/// A filter pattern of terms: `ERROR "duplicate key" -orders`, or `?ERROR ?FATAL` for any of them. Case counts.
+/// A case-sensitive filter pattern: `ERROR "duplicate key" -orders`, or `?ERROR ?FATAL` to match any of the terms.
 ///
 /// <https://docs.aws.amazon.com/AmazonCloudWatch/latest/logs/FilterAndPatternSyntax.html#matching-terms-unstructured-log-events>
 package struct LogFilter: Sendable {
@@ -32,7 +32,7 @@ package struct LogFilter: Sendable {
 
     package func admits(_ message: String) -> Bool {
         let has = { (term: String) in message.utf8.firstRange(of: term.utf8) != nil }
-        // As at AWS, alternatives count where nothing is required.
+        // As on AWS, alternatives apply only if there are no required terms.
         let isWanted =
             required.isEmpty ? alternatives.isEmpty || alternatives.contains(where: has) : required.allSatisfy(has)
         return isWanted && !excluded.contains(where: has)

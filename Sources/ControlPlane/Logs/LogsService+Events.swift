@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Keyring
 
-/// Streams and their events. An event's time is that at which it was stored.
+/// Log streams and their events. An event's timestamp is the time at which it was stored.
 extension LogsService {
     static let eventHandlers: [String: Handler] = [
         "DescribeLogStreams": { try await $0.describeStreams($1) },
@@ -11,12 +11,12 @@ extension LogsService {
         "FilterLogEvents": { try await $0.filterEvents($1) },
     ]
 
-    /// A call looks at no more than these, and gives no more than so many bytes of messages.
+    /// Per-call limits on the chunks and bytes searched, and on the message bytes returned.
     private static let chunksMax = 500
     private static let searchedBytesMax = 16 << 20
     private static let answerBytesMax = 1 << 20
 
-    /// The gap before an event of a chunk, or after its last.
+    /// A position before one of a chunk's events, or after its last event.
     private struct Mark: Comparable {
         var position: SealedStore.Position
         var index: Int
@@ -49,9 +49,9 @@ extension LogsService {
     }
 
     private struct Search {
-        /// In the order in which they were met.
+        /// In search order.
         var events: [Event] = []
-        /// Where it has ended; nil: it has looked at nothing.
+        /// Where the search stopped; nil if it examined no events.
         var end: Mark?
         var isMore = false
     }
@@ -73,7 +73,7 @@ extension LogsService {
         }
     }
 
-    /// At either end of a stream the token that was given comes back.
+    /// At either end of a stream, the response repeats the request's token.
     private func getEvents(_ input: Input) async throws -> AWSValue {
         let (group, stream) = (try group(input, in: keeper.state), try input.required("logStreamName"))
         guard try await store.series(of: group.stored).contains(where: { $0.name == stream }) else {
@@ -114,7 +114,7 @@ extension LogsService {
         return .structure(answer)
     }
 
-    /// - Parameter streams: nil: all
+    /// - Parameter streams: nil searches all streams
     private func search(
         _ group: LogGroupRecord, _ streams: [String]?, _ input: Input, endTimeCounts: Bool, from start: Mark?,
         isBackward: Bool

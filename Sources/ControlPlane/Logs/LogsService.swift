@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Keyring
 
-/// CloudWatch Logs, as far as it takes to read what `LogExport` writes, and to say for how long and under which key that is kept.
+/// The subset of CloudWatch Logs needed to read what `LogExport` writes, and to set its retention and KMS key.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/AmazonCloudWatchLogs/latest/APIReference/API_Operations.html>.
 struct LogsService: HandlerService {
@@ -45,7 +45,7 @@ struct LogsService: HandlerService {
 
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard let name = name(input) else { return [] }
-        // Policies end a group's ARN with `:*`, which is its streams as well.
+        // Policies end a group's ARN with `:*`, which also covers its streams.
         let stream = input.string("logStreamName") ?? ""
         let arn = account.logGroupARN(name) + (input.has("resourceArn") ? "" : ":log-stream:\(stream)")
         let key = try await keys.resources(
@@ -124,7 +124,7 @@ struct LogsService: HandlerService {
         return group
     }
 
-    /// Of the group that a call is about.
+    /// The name of the group that a call refers to.
     private func name(_ input: Input) -> String? {
         ["logGroupName", "logGroupIdentifier", "resourceIdentifier", "resourceArn"].compactMap(input.string).first.map(
             name)

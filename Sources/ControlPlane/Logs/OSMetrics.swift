@@ -4,11 +4,11 @@ internal import AWSProtocol
 internal import Engines
 internal import Foundation
 
-/// An event of Enhanced Monitoring: what a machine did between two samples. Sizes are KiB, and rates bytes a second.
+/// An Enhanced Monitoring event: a machine's activity between two samples. Sizes are in KiB, rates in bytes per second.
 ///
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/USER_Monitoring-Available-OS-Metrics.html>
 struct OSMetrics {
-    /// AWS's names, and the kernel's.
+    /// Maps AWS's names to the kernel's.
     private static let memory = [
         "total": "MemTotal", "free": "MemFree", "buffers": "Buffers", "cached": "Cached", "active": "Active",
         "inactive": "Inactive", "dirty": "Dirty", "writeback": "Writeback", "mapped": "Mapped", "slab": "Slab",
@@ -16,7 +16,7 @@ struct OSMetrics {
         "hugePagesRsvd": "HugePages_Rsvd", "hugePagesSurp": "HugePages_Surp", "hugePagesSize": "Hugepagesize",
     ]
     private static let swap = ["total": "SwapTotal", "free": "SwapFree", "cached": "SwapCached"]
-    /// And the places of their ticks.
+    /// Maps AWS's CPU states to indices in `ticks`.
     private static let processorStates = [
         "user": [0], "nice": [1], "system": [2], "idle": [3], "wait": [4], "irq": [5, 6], "steal": [7], "guest": [8],
     ]
@@ -26,7 +26,7 @@ struct OSMetrics {
     private let seconds: Double
     private let ticks: [Double]
 
-    /// Nil if no time has passed, or the machine was started in between.
+    /// Nil if no time has passed or the machine rebooted between the samples.
     init?(from old: MachineSample, to new: MachineSample) {
         self.old = old
         self.new = new
@@ -35,7 +35,7 @@ struct OSMetrics {
         guard seconds > 0, ticks.count == 9 else { return nil }
     }
 
-    /// JSON.
+    /// The event as JSON.
     func event(of instance: InstanceRecord, engine: EngineKind) throws -> String {
         var event: [String: Any] = [
             "engine": "Aurora", "instanceID": instance.id, "instanceResourceID": instance.resourceID,
@@ -67,7 +67,7 @@ struct OSMetrics {
     }
 
     private var processors: [String: Double] {
-        // A guest's time is in the user's as well.
+        // Guest time is already included in user time.
         let all = ticks.dropLast().reduce(0, +)
         var parts = Self.processorStates.mapValues { places in
             Self.percent(places.reduce(0) { $0 + ticks[$1] }, of: all)

@@ -57,7 +57,7 @@ extension RDSService {
 }
 
 extension EngineLog {
-    /// As Aurora's are called.
+    /// The file name that Aurora uses.
     fileprivate var fileName: String {
         switch self {
         case .postgresql: "error/postgresql.log"

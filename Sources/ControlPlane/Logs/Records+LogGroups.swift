@@ -6,13 +6,13 @@ internal import Engines
 /// A log group of CloudWatch Logs. Its events are in a `SealedStore`, with a series for each stream.
 package struct LogGroupRecord: StateRecord {
     package static let kind = "logGroup"
-    /// That of Enhanced Monitoring, with a stream for each `DbiResourceId`.
+    /// The Enhanced Monitoring group, which has one stream per `DbiResourceId`.
     static let osMetrics = "RDSOSMetrics"
 
     /// Its name.
     package var id: String
     package var created = Timestamp.now
-    /// Nil: for as long as there is room.
+    /// Nil keeps events for as long as there is space.
     package var retentionDays: Int?
     /// The id of the customer's key that new events are sealed under; nil: the region's own.
     package var masterKey: String?
@@ -20,10 +20,10 @@ package struct LogGroupRecord: StateRecord {
 }
 
 extension LogGroupRecord {
-    /// Its name in the store: a later one of the same name has none of its events.
+    /// The group's name in the store. A group recreated under the same name does not inherit the old events.
     var stored: String { "\(id)@\(created.milliseconds)" }
 
-    /// The time of the oldest events that it has, milliseconds since 1970.
+    /// The retention cutoff, in milliseconds since 1970.
     func oldest(now: Timestamp) -> Int64 { retentionDays.map { now.milliseconds - Int64($0) * 86_400_000 } ?? 0 }
 }
 
@@ -32,7 +32,7 @@ extension Account {
 }
 
 extension EngineLog {
-    /// The events of whole lines of it. As at AWS, the lines of one message are one event.
+    /// Splits complete log lines into events. As on AWS, a multi-line message is one event.
     package func events(in text: String) -> [String] {
         var events: [[UInt8]] = []
         var last: ArraySlice<UInt8> = []
@@ -50,7 +50,7 @@ extension EngineLog {
     private func begins(_ line: ArraySlice<UInt8>, after last: ArraySlice<UInt8>) -> Bool {
         switch self {
         case .postgresql, .error: return !line.starts(with: "\t".utf8)
-        // A date, which is left out while it stays the same.
+        // An entry starts with a timestamp, which is omitted if it is unchanged.
         case .general:
             return line.starts(with: "\t\t".utf8)
                 || String(decoding: line.prefix(9), as: UTF8.self).contains(/^\d{6} [ \d]\d/)

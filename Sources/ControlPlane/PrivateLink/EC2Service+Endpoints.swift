@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Interface endpoints of PrivateLink. `VPCEndpointListener` opens them, and `Authorization` holds calls to their policies.
+/// PrivateLink interface endpoints. `VPCEndpointListener` opens them, and `Authorization` enforces their policies.
 extension EC2Service {
     static let endpointHandlers: [String: Handler] = [
         "CreateVpcEndpoint": { try await $0.createEndpoint($1) },
@@ -17,7 +17,7 @@ extension EC2Service {
     private static let endpointType = "Interface"
     private static let policyBytesMax = 20_480
 
-    // MARK: - Making and changing
+    // MARK: - Creating and modifying
 
     private func createEndpoint(_ input: Input) async throws -> AWSValue {
         let name = try input.required("ServiceName")
@@ -77,7 +77,7 @@ extension EC2Service {
         }
     }
 
-    /// With what can be said when an endpoint is made, and later.
+    /// Applies the parameters that the create and modify calls share.
     private func change(_ record: inout VPCEndpointRecord, _ input: Input) throws(AWSError) {
         try input.refuse(["RouteTableIds", "AddRouteTableIds", "SubnetConfigurations"])
         try input.refuse("IpAddressType", otherThan: "ipv4")
@@ -92,7 +92,7 @@ extension EC2Service {
         }
     }
 
-    /// Its subnets and its security groups have to be those of its VPC.
+    /// An endpoint's subnets and security groups must belong to its VPC.
     private func check(_ record: VPCEndpointRecord, in state: DesiredState) throws(AWSError) {
         let known = (state.vpcs[record.vpc] ?? defaultVPC).subnets
         if let id = record.subnets.first(where: { id in !known.contains { $0.id == id } }) {
@@ -111,7 +111,7 @@ extension EC2Service {
         }
     }
 
-    /// Those that there are not are told, and are no error.
+    /// Unknown endpoints are listed in the response and do not fail the call.
     private func deleteEndpoints(_ input: Input) async throws -> AWSValue {
         try await keeper.update { state in
             let unknown = (input.strings("VpcEndpointIds") ?? []).filter {
@@ -131,7 +131,7 @@ extension EC2Service {
         AWSError(noEndpoint, "The Vpc Endpoint Id '\(id.prefix(100))' does not exist")
     }
 
-    // MARK: - Looking
+    // MARK: - Describing
 
     private func serviceName(of record: VPCEndpointRecord) -> String {
         account.endpointServices.first { $0.value == record.service }?.key ?? record.service

@@ -3,7 +3,7 @@
 package import AWSProtocol
 internal import NetworkModel
 
-/// An interface endpoint of PrivateLink: a way to one service of the API, with its own security groups and its own policy.
+/// A PrivateLink interface endpoint: an entry point to one API service, with its own security groups and policy.
 ///
 /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/vpc-interface-endpoints.html>
 package struct VPCEndpointRecord: StateRecord {
@@ -12,36 +12,36 @@ package struct VPCEndpointRecord: StateRecord {
     /// `vpce-` and 17 hexadecimal digits.
     package var id: String
     package var vpc: String
-    /// The name that its service's requests are signed for.
+    /// The service's signing name.
     package var service: String
-    /// Its own, at the API's addresses, for life. At AWS an endpoint has addresses of its own in the place of that.
+    /// A dedicated, permanent port on the API's addresses. On AWS, an endpoint has dedicated addresses instead.
     package var port: Int
     package var subnets: [String] = []
     package var securityGroups: [String] = []
     package var policy = VPCEndpointRecord.fullAccess
-    /// `PrivateDnsEnabled`. Endpoints have no names, so it is only kept and shown.
+    /// `PrivateDnsEnabled`. Endpoints have no DNS names, so it is only stored and reported.
     package var hasPrivateDNS = true
     package var created: Timestamp
-    /// `ClientToken` of the call that has made it.
+    /// The `ClientToken` of the call that created the endpoint.
     package var token: String?
     package var tags: [Tag] = []
 }
 
 extension VPCEndpointRecord {
     static let fullAccess = #"{"Statement":[{"Action":"*","Effect":"Allow","Principal":"*","Resource":"*"}]}"#
-    /// The port that rules of its security groups are about, whichever it has here: the one that it would have at AWS.
+    /// Security group rules are matched against the port that the endpoint would have on AWS, not its actual port.
     private static let nominalPort = 443
 
-    /// Whether its security groups let somebody connect.
+    /// Whether the endpoint's security groups allow a client to connect.
     ///
-    /// - Parameter client: his IP address; nil: he has gone again
+    /// - Parameter client: the client's IP address; nil if it has already disconnected
     func admits(_ client: String?, in state: DesiredState) -> Bool {
         AddressRange.admits(client, to: state.allowedClients(of: securityGroups, at: Self.nominalPort))
     }
 }
 
 extension Account {
-    /// What there can be endpoints for: the names that requests are signed for, by those that PrivateLink has.
+    /// The services that support endpoints, as a map from PrivateLink name to signing name.
     var endpointServices: [String: String] {
         let alike = [
             "rds", "rds-data", "secretsmanager", "kms", "sts", "sns", "monitoring", "cloudtrail", "config", "ec2",

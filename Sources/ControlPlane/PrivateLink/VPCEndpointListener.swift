@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Has the API listen at the port of each VPC endpoint, for as long as there is that endpoint.
+/// Serves the API on each VPC endpoint's port for as long as the endpoint exists.
 struct VPCEndpointListener: Sendable {
     let keeper: StateKeeper
     let ports: VPCEndpointPorts
-    /// The API as it is at each of its addresses.
+    /// The API's server for each of its addresses.
     let servers: [HTTPEndpoint]
 
     /// Runs until the task is cancelled.

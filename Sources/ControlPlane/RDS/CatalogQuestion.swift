@@ -2,9 +2,9 @@
 
 internal import Engines
 
-/// How an engine is asked what can be set, and what its answer means.
+/// The query that lists an engine's parameters, and the interpretation of its rows.
 struct CatalogQuestion {
-    /// Raised when the same answer comes to mean something else, so that engines are asked again.
+    /// Incremented when the interpretation of the rows changes, so that engines are queried again.
     static let revision = 2
 
     let kind: EngineKind
@@ -40,7 +40,7 @@ struct CatalogQuestion {
             id: offer.family, engineVersion: offer.version, parameters: parameters, revision: Self.revision)
     }
 
-    /// The engine does not know that it has these.
+    /// Parameters that Borealis adds, which the engine does not report.
     private var ownOfPostgres: [ParameterCatalogRecord.Parameter] {
         [(PostgresConfiguration.forceTLS, true), (PostgresConfiguration.resetAlterSystem, false)].map {
             parameter($0, value: "0", type: "boolean", allowed: "0,1", isDynamic: $1)
@@ -56,7 +56,7 @@ struct CatalogQuestion {
             allowed: row[2] == "bool" ? "0,1" : range ?? values, isDynamic: row[6] != "postmaster")
     }
 
-    /// Names of zones are in tables that a new volume's are empty of, and a server does not start with a name it does not know.
+    /// Offsets only: a new volume's time zone tables are empty, and an unknown zone name prevents startup.
     private static let timeZones: String = {
         let offsets = (-25...28).map { halves in
             let (sign, minutes) = (halves < 0 ? "-" : "+", abs(halves) * 30)
@@ -87,7 +87,7 @@ struct CatalogQuestion {
     ) -> ParameterCatalogRecord.Parameter {
         var value: String? = value.isEmpty ? nil : value
         if type == "boolean", let word = value?.lowercased() { value = ["on", "1", "true"].contains(word) ? "1" : "0" }
-        // What durability rests on is refused by the engine's adapter, whatever the value.
+        // The engine adapter rejects settings that durability depends on, whatever their value.
         let isModifiable = (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil
         return ParameterCatalogRecord.Parameter(
             name: name, value: value, dataType: type, allowed: allowed, isDynamic: isDynamic,

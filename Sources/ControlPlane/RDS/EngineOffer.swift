@@ -6,11 +6,11 @@ internal import Foundation
 /// An engine that the region offers, under the name by which AWS's clients ask for it.
 package struct EngineOffer: Sendable {
     package var kind: EngineKind
-    /// Of the programs that run: `15.14`, `10.11.11`.
+    /// The version of the installed binaries: `15.14`, `10.11.11`.
     package var version: String
     /// The directory of its programs.
     package var binaries: String
-    /// The shim, by which they have a name for an account that has none.
+    /// The shim, which gives the engine's programs a user name for an account that has none.
     package var shim: String?
 
     package init(kind: EngineKind, version: String, binaries: String, shim: String? = nil) {
@@ -44,7 +44,7 @@ package struct EngineOffer: Sendable {
     package static func version(of kind: EngineKind, binaries: String) throws -> String {
         let program = try server(of: kind, binaries: binaries)
         let output = try ProgramRun(program, arguments: ["--version"]).text()
-        // The program's own path, which MySQL's family prints first, may hold numbers, too.
+        // MySQL and MariaDB print the program's path first, and it may contain numbers too.
         let said = output.range(of: " Ver ").map { output[$0.upperBound...] } ?? output[...]
         guard let match = said.firstMatch(of: /\d+\.\d+(\.\d+)?/) else {
             throw ControlError("\(program) --version does not name a version", remedy: "install \(kind.package) again")
@@ -61,7 +61,7 @@ extension EngineKind {
         }
     }
 
-    /// `15`, `10.11`: what compatibility goes by.
+    /// The major version, which determines compatibility: `15`, `10.11`.
     func major(of version: String) -> String {
         version.split(separator: ".").prefix(self == .postgres ? 1 : 2).joined(separator: ".")
     }

@@ -92,7 +92,7 @@ struct EventKind: Sendable {
         EventKind("0035", "failure", "The engine does not start with the instance's parameters: \(reason)")
     }
 
-    /// AWS has no event of its own for it.
+    /// AWS has no dedicated event for this.
     static func activityWaits(_ reason: String) -> EventKind {
         EventKind(
             "0180", "notification", "The database activity stream gets nothing until its key can be used: \(reason)")
@@ -115,7 +115,7 @@ struct EventKind: Sendable {
         self.message = message
     }
 
-    /// The categories that each kind of source has at AWS. Of the last ones a region has none, so they have no events.
+    /// AWS's event categories by source type. The last few source types do not exist here, so they have no events.
     static let categories: [(sourceType: String, categories: [String])] = [
         (
             "db-cluster",
@@ -147,7 +147,7 @@ struct EventKind: Sendable {
 extension DesiredState {
     /// Events are kept for this long.
     static let eventSeconds: Int64 = 14 * 86400
-    /// Older ones go first beyond this number.
+    /// Beyond this number, the oldest events are dropped.
     private static let eventsMax = 5000
 
     mutating func note(_ kind: EventKind, cluster: ClusterRecord, account: Account, now: Timestamp) {
@@ -174,7 +174,7 @@ extension DesiredState {
         note(kind, sourceType: "db-proxy", source: proxy.id, arn: account.arn("db-proxy", proxy.resourceID), now: now)
     }
 
-    /// Notes it of every proxy that leads to a cluster.
+    /// Records the event for every proxy that targets the cluster.
     mutating func note(_ kind: EventKind, proxiesOf cluster: ClusterRecord?, account: Account, now: Timestamp) {
         guard let cluster else { return }
         for proxy in proxies.values.sorted(by: { $0.id < $1.id }) where proxy.target == .cluster(cluster.resourceID) {

@@ -6,7 +6,7 @@ internal import AWSProtocol
 struct Filters<Item> {
     private var tests: [(Item) -> Bool] = []
 
-    /// - Parameter properties: the names that are understood, each with what an item has there
+    /// - Parameter properties: the supported filter names, each with a function that returns an item's values
     init(_ input: Input, _ properties: [String: (Item) -> [String]]) throws(AWSError) {
         for filter in input.structures("Filters") ?? [] {
             let name = filter.string("Name") ?? ""

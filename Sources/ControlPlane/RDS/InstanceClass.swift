@@ -3,13 +3,13 @@
 package import Engines
 internal import Foundation
 
-/// What a DB instance class means here: the memory and the processors that the engine's settings are made for.
+/// A DB instance class. Here it is the memory and processor count that the engine's settings are sized for.
 package struct InstanceClass: Sendable, Equatable {
     let name: String
     let processors: Int
     package let memoryBytes: Int
 
-    /// Buffers get no more than this part of the machine's memory, whatever the class.
+    /// Buffers never exceed the machine's memory divided by this, whatever the class.
     private static let machineShare = 4
 
     static let all: [InstanceClass] =
@@ -34,10 +34,10 @@ package struct InstanceClass: Sendable, Equatable {
 
     package static func named(_ name: String) -> InstanceClass? { all.first { $0.name == name } }
 
-    /// The class that means what its cluster's scaling configuration says.
+    /// The class whose size comes from the cluster's scaling configuration.
     static let serverless = "db.serverless"
 
-    /// What an instance's class means in its cluster; nil if that is not known.
+    /// Resolves an instance's class in its cluster; nil if unknown.
     static func of(_ instance: InstanceRecord, in cluster: ClusterRecord) -> InstanceClass? {
         guard instance.instanceClass == serverless else { return named(instance.instanceClass) }
         guard let scaling = cluster.scaling else { return nil }
@@ -53,14 +53,14 @@ package struct InstanceClass: Sendable, Equatable {
         return (Self.parsed[engine] ?? [:]).compactMapValues { $0.value(variables).map(String.init) }
     }
 
-    /// Settings are asked for in every description of an instance, so their formulas are read once.
+    /// Every instance description needs the settings, so the formulas are parsed only once.
     private static let parsed = Dictionary(
         uniqueKeysWithValues: EngineKind.allCases.map { kind in
             (kind, formulas(for: kind).compactMapValues { ParameterFormula($0) })
         })
 
-    /// The formulas of those settings, which parameter groups show as values of the source `system`. The number of
-    /// connections is Aurora's.
+    /// The formulas for class-dependent settings, which parameter groups show with the source `system`. The connection
+    /// limit matches Aurora's.
     static func formulas(for engine: EngineKind) -> [String: String] {
         let machineBytes = MachineMemory.bytes / machineShare
         switch engine {
@@ -74,7 +74,7 @@ package struct InstanceClass: Sendable, Equatable {
                 "max_connections": "LEAST({DBInstanceClassMemory/9531392},5000)",
                 "max_parallel_workers": "{DBInstanceVCPU}",
                 "max_worker_processes": "GREATEST({DBInstanceVCPU},8)",
-                // As in Aurora. What `borealis up` makes is without it unless asked: libpq encrypts wherever it can.
+                // As in Aurora. `borealis up` leaves it off by default, since libpq encrypts whenever it can.
                 "ssl": "1",
             ]
         case .mariadb:

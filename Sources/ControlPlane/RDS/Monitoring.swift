@@ -4,7 +4,8 @@ internal import AWSProtocol
 internal import Engines
 internal import Keyring
 
-/// What is collected of an instance besides its metrics. A cluster's is what its instances begin with, and get when it is changed.
+/// The monitoring of an instance beyond its metrics. Instances inherit their cluster's settings at creation and
+/// whenever those change.
 package struct Monitoring: Codable, Equatable, Sendable {
     /// Performance Insights.
     package struct Insights: Codable, Equatable, Sendable {
@@ -16,7 +17,7 @@ package struct Monitoring: Codable, Equatable, Sendable {
     /// Enhanced Monitoring.
     package struct Enhanced: Codable, Equatable, Sendable {
         var intervalSeconds: Int
-        /// As it was given; it means nothing here.
+        /// Stored as given; has no effect.
         var role: String
     }
 
@@ -27,15 +28,15 @@ package struct Monitoring: Codable, Equatable, Sendable {
     package var insights: Insights?
     package var enhanced: Enhanced?
 
-    /// Nil: nothing is collected.
+    /// Applies a request to the settings. Returns nil if all monitoring is off.
     ///
-    /// - Parameter input: with the id of the key that it names, as `RDSService.checkingInsights` gives it
+    /// - Parameter input: the request with its key resolved to an id by `RDSService.checkingInsights`
     static func changing(_ old: Monitoring?, by input: Input) throws(AWSError) -> Monitoring? {
         let new = Monitoring(insights: try insights(old?.insights, input), enhanced: try enhanced(old?.enhanced, input))
         return new == Monitoring() ? nil : new
     }
 
-    /// An instance's, after its cluster's has changed: it gets the part that is new.
+    /// An instance's settings after a change to its cluster's. Only the parts that changed are inherited.
     static func following(_ own: Monitoring?, from old: Monitoring?, to new: Monitoring?) -> Monitoring? {
         let changed = Monitoring(
             insights: (new?.insights == old?.insights ? own : new)?.insights,
@@ -44,7 +45,7 @@ package struct Monitoring: Codable, Equatable, Sendable {
     }
 
     private static func insights(_ old: Insights?, _ input: Input) throws(AWSError) -> Insights? {
-        // Terraform writes these for what it leaves out.
+        // Terraform sends 0 and an empty string for unset values.
         let days = input.integer(retentionParameter).flatMap { $0 == 0 ? nil : $0 }
         let key = input.string(keyParameter).flatMap { $0.isEmpty ? nil : $0 }
         let flag = input.boolean("EnablePerformanceInsights")
@@ -82,7 +83,7 @@ package struct Monitoring: Codable, Equatable, Sendable {
 }
 
 extension RDSService {
-    /// The same input with the id of its key for Performance Insights, which has to be usable.
+    /// Returns the input with its Performance Insights key resolved to an id. Throws if the key is unusable.
     func checkingInsights(_ input: Input, of engine: EngineKind) async throws -> Input {
         let flag = input.boolean("EnablePerformanceInsights")
         if flag == true, let offer = offers.first(where: { $0.kind == engine }), offer.isMySQL {
@@ -92,7 +93,7 @@ extension RDSService {
         return input.with(Monitoring.keyParameter, .string(try await usableKey(key).customersID ?? ""))
     }
 
-    /// What is told of a cluster's or an instance's.
+    /// The monitoring fields in the description of a cluster or instance.
     func describe(_ monitoring: Monitoring?) -> [String: AWSValue] {
         let (insights, enhanced) = (monitoring?.insights, monitoring?.enhanced)
         var fields: [String: AWSValue] = [
@@ -107,11 +108,11 @@ extension RDSService {
 }
 
 extension EngineOffer {
-    /// Whether MySQL's server is in MariaDB's place. An instance has no session of its own with that.
+    /// Whether the server is MySQL rather than MariaDB. An instance keeps no session of its own with MySQL.
     var isMySQL: Bool { !kind.hasReaders(binaries: binaries) }
 }
 
 extension InstanceRecord {
-    /// Whether there is a process to be asked, as far as is known.
+    /// Whether the instance is believed to have a process that can be queried.
     var mayRun: Bool { isPaused != true && ![.creating, .stopped, .deleting].contains(status) }
 }

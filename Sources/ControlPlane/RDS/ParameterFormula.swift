@@ -27,7 +27,7 @@ package struct ParameterFormula: Sendable {
             case "dbinstanceclassmemory": Double(memoryBytes)
             case "dbinstancevcpu": Double(processors)
             case "endpointport": Double(port)
-            // A volume grows by itself; AWS says 1 GiB for one that does.
+            // Volumes grow automatically, and AWS reports 1 GiB for such volumes.
             case "allocatedstorage": Double(1 << 30)
             default: nil
             }
@@ -44,7 +44,7 @@ package struct ParameterFormula: Sendable {
 
     private let root: Node
     private static let depthMax = 32
-    /// Each factor is a level of the tree that is evaluated.
+    /// Bounds the recursion of `evaluate`: each factor adds a level to the tree.
     private static let lengthMax = 1000
 
     /// Whether a value is meant as a formula.
@@ -52,7 +52,7 @@ package struct ParameterFormula: Sendable {
         text.contains("{") || text.firstMatch(of: /^(GREATEST|LEAST|SUM|IF|log)\(/) != nil
     }
 
-    /// Nil for what is not one, or longer than a thousand characters.
+    /// Returns nil if `text` is not a formula or is longer than a thousand characters.
     package init?(_ text: String) {
         guard text.utf8.count <= Self.lengthMax else { return nil }
         var parser = Parser(rest: Substring(text))
@@ -60,7 +60,7 @@ package struct ParameterFormula: Sendable {
         self.root = root
     }
 
-    /// Nil when it divides by zero or leaves the integers.
+    /// Returns nil on division by zero or integer overflow.
     package func value(_ variables: Variables) -> Int? {
         guard let number = Self.evaluate(root, variables), number.isFinite, abs(number) < 9e18 else { return nil }
         return Int(number.rounded(.towardZero))

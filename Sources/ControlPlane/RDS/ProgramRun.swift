@@ -23,7 +23,7 @@ package struct ProgramRun {
         self.limit = limit
     }
 
-    /// What it printed. Throws what it complained about when its exit code is not 0. Blocks.
+    /// Blocks until the program exits and returns its output. On a nonzero exit code, throws its last stderr line.
     package func text() throws -> String {
         let process = Process()
         let (output, errors, standardInput) = (Pipe(), Pipe(), Pipe())

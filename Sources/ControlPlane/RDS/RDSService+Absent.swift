@@ -2,10 +2,10 @@
 
 internal import AWSProtocol
 
-/// Lists of what a region has none of. Clients look there while they are about something else, so the truth is an empty list;
-/// making one is refused.
+/// Resource types that do not exist here. Clients list them in the course of other work, so listing returns an empty
+/// result. Creating one is refused.
 extension RDSService {
-    /// An operation that lists, the member that names one, the fault when that is not found, and the answer's list.
+    /// A list operation, its identifier member, its not-found fault, and the response member that holds the list.
     private struct Listing {
         let operation: String
         let identifier: String?

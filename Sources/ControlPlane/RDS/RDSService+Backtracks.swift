@@ -4,7 +4,7 @@ internal import AWSProtocol
 internal import Engines
 internal import Foundation
 
-/// Going back to an earlier moment in place, which AWS has for Aurora MySQL.
+/// Backtrack rewinds a cluster in place to an earlier time. AWS offers it for Aurora MySQL.
 extension RDSService {
     static let backtrackHandlers: [String: Handler] = [
         "BacktrackDBCluster": { try await $0.backtrackCluster($1) },
@@ -25,7 +25,7 @@ extension RDSService {
         let name = try input.required("DBClusterIdentifier")
         guard let wanted = input.timestamp("BacktrackTo") else { throw AWSError.missingParameter("BacktrackTo") }
         guard wanted <= .now else { throw AWSError.invalidValue("BacktrackTo \(wanted.iso8601) is in the future.") }
-        // Its engine would not start again.
+        // Without a usable key, the engine could not restart.
         try await checkKey(of: cluster(name, in: state))
         return try await update { state in
             var record = try cluster(name, in: state)
@@ -34,7 +34,7 @@ extension RDSService {
             }
             guard record.backtrackWindow != nil else { throw refuse("backtrack is not enabled for it") }
             try checkAvailable(record)
-            // They would get what it has afterwards.
+            // A snapshot or copy in progress would get the data from after the backtrack.
             guard !state.isInUse(record) else { throw refuse("a snapshot or another cluster is being made of it") }
             let members = state.members(of: record.id)
             guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
@@ -47,7 +47,7 @@ extension RDSService {
                 throw refuse("binary logging is enabled, whose consumers would not go back with it; specify Force")
             }
             guard let earliest = record.earliestBacktrack() else { throw refuse("it has just been made") }
-            // Clients know the earliest one to the millisecond, and mean it.
+            // Compare in milliseconds, so that clients can pass the earliest time exactly as it was reported.
             guard wanted >= Timestamp(earliest) || input.boolean("UseEarliestTimeOnPointInTimeUnavailable") == true
             else {
                 throw AWSError.invalidValue(
@@ -57,7 +57,7 @@ extension RDSService {
             let backtrack = BacktrackRecord(
                 id: UUID().uuidString.lowercased(), cluster: record.resourceID, moment: max(wanted.date, earliest),
                 asked: .now)
-            // They are known for as long as events are.
+            // Backtrack records are kept as long as events.
             let oldest = Timestamp.now.seconds - DesiredState.eventSeconds
             state.backtracks = state.backtracks.filter { $0.value.asked.seconds > oldest }
             state.backtracks[backtrack.id] = backtrack

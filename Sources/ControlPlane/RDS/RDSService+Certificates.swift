@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// What is to be known of the region's certificate authority.
+/// Details of the region's certificate authority.
 package struct CertificateFacts: Sendable {
     /// SHA-1 of the certificate, hexadecimal.
     package var thumbprint: String
@@ -22,7 +22,7 @@ extension RDSService {
         "DescribeCertificates": { try $0.describeCertificates($1) }
     ]
 
-    /// The names that AWS's clients may choose from. The region has one authority, so all of them are that one.
+    /// The CA names that AWS clients may choose from. All of them refer to the region's single authority.
     static let authorities = ["rds-ca-rsa2048-g1", "rds-ca-rsa4096-g1", "rds-ca-ecc384-g1"]
 
     private func describeCertificates(_ input: Input) throws -> AWSValue {

@@ -15,7 +15,7 @@ extension RDSService {
         "FailoverDBCluster": { try await $0.failoverCluster($1) },
     ]
 
-    /// Ways to get a cluster, and properties of one, that the region does not have.
+    /// Cluster creation options and properties that are unsupported here.
     private static let unsupported = [
         "ReplicationSourceIdentifier",
         "EnableGlobalWriteForwarding", "EnableLocalWriteForwarding",
@@ -25,13 +25,13 @@ extension RDSService {
         "RdsCustomClusterConfiguration", "PreSignedUrl", "PubliclyAccessible", "AwsBackupRecoveryPointArn",
         "AllowEngineModeChange", "EnableInternetAccessGateway",
     ]
-    /// Properties that have one value here.
+    /// Properties with only one supported value.
     private static let fixed: [(name: String, value: String, others: [String])] = [
         ("DatabaseInsightsMode", "standard", ["advanced"]), ("ClusterScalabilityType", "standard", ["limitless"]),
         ("MasterUserAuthenticationType", "password", ["iam-db-auth"]),
     ]
     private static let ioOptimized = "aurora-iopt1"
-    /// A cluster changes to it once in so long, and back at any time.
+    /// The minimum interval between switches to I/O-Optimized. Switching back is always allowed.
     private static let ioOptimizedPauseSeconds: Int64 = 30 * 86400
     private static let lifecycles = [
         "open-source-rds-extended-support", "open-source-rds-extended-support-disabled",
@@ -45,7 +45,7 @@ extension RDSService {
         cluster.masterKey = try await masterKey(input)
         let global = try globalCluster(for: cluster, input)
         if let global, global.primary != nil, global.primary != account.region {
-            // It has its users and its data from the primary cluster.
+            // A secondary cluster gets its users and data from the primary.
             cluster.isDatabaseMade = true
             cluster.globalCluster = try await join(global, cluster)
             return try await add(cluster)
@@ -58,7 +58,7 @@ extension RDSService {
         return try await add(cluster, managesPassword: password == nil)
     }
 
-    /// With what can be said of every new cluster, wherever its data come from.
+    /// Builds a record from the parameters common to all new clusters, whatever the source of their data.
     func newCluster(_ input: Input, _ offer: EngineOffer) async throws -> ClusterRecord {
         let id = try input.identifier("DBClusterIdentifier")
         try input.refuse(Self.unsupported)
@@ -79,9 +79,9 @@ extension RDSService {
         return cluster
     }
 
-    /// Has a new cluster made.
+    /// Adds a new cluster to the desired state.
     ///
-    /// - Parameter managesPassword: whether it gets a master password of the region's, with a secret
+    /// - Parameter managesPassword: whether the region generates the master password and keeps it in a secret
     func add(_ cluster: ClusterRecord, managesPassword: Bool = false) async throws -> AWSValue {
         try await update { state in
             var record = cluster
@@ -91,7 +91,7 @@ extension RDSService {
             guard state.clusters.count < Quota.clusters else {
                 throw fault("DBClusterQuotaExceededFault", "The quota of \(Quota.clusters) DB clusters is reached.")
             }
-            // One of them may have been deleted since it was looked for.
+            // A security group may have been deleted since the earlier check.
             try checkSecurityGroups(record.securityGroups, of: record.vpcID, in: state)
             record.planeID = state.planeID(for: record.id, taken: state.clusters.values.map(\.planeID))
             if case .clone(let source)? = record.origin { record.cloneGroup = state.cloneGroup(of: source) }
@@ -113,7 +113,7 @@ extension RDSService {
                 "MasterUsername \(name.prefix(100)) is not valid: a letter first, then letters, digits and underscores, at most \(lengthMax)."
             )
         }
-        // `rdsrepladmin` is whom readers log in as: each writer makes it anew when it starts.
+        // Readers log in as `rdsrepladmin`, which each writer recreates at startup.
         let names = ["rdsadmin", "rdsrepladmin", "mysql", "mariadb.sys", "borealis"]
         let reserved = names + (engine == .postgres ? ["admin"] : [])
         let isSystem = engine == .postgres && name.lowercased().hasPrefix("pg_")
@@ -125,7 +125,7 @@ extension RDSService {
 
     static func databaseName(_ input: Input, _ engine: EngineKind) throws(AWSError) -> String? {
         guard let name = input.string("DatabaseName"), !name.isEmpty else { return nil }
-        // PostgreSQL cuts longer names off.
+        // PostgreSQL truncates longer names.
         let lengthMax = engine == .postgres ? 63 : 64
         let isValid =
             name.utf8.count <= lengthMax && name.first.map { $0.isASCII && $0.isLetter } == true
@@ -134,7 +134,7 @@ extension RDSService {
             throw .invalidValue(
                 "DatabaseName must begin with a letter and contain only alphanumeric characters, at most \(lengthMax).")
         }
-        // The schemas and templates of the engine. `postgres` is no such name: it is there, as at AWS, and stays as it is.
+        // The engine's system schemas and templates. `postgres` is allowed: as at AWS, it exists and is left unchanged.
         let reserved =
             switch engine {
             case .postgres: ["template0", "template1", "rdsadmin"]
@@ -188,7 +188,7 @@ extension RDSService {
         }
         if let group = input.string("DBClusterParameterGroupName") {
             guard let found = state.parameterGroup(.cluster, group, offers) else {
-                // Operations on clusters have a code of their own for it.
+                // Cluster operations use their own error code for a missing group.
                 throw fault("DBClusterParameterGroupNotFoundFault", "DBClusterParameterGroup not found: \(group)")
             }
             guard found.family == cluster.family else {
@@ -220,7 +220,7 @@ extension RDSService {
         }
     }
 
-    /// A cluster that is being made may have one of its windows from here, which then stays out of the other one's way.
+    /// If only one window is given for a new cluster, the other moves from its default as needed to avoid an overlap.
     private func changeWindows(of cluster: inout ClusterRecord, _ input: Input) throws {
         let backup = try input.window("PreferredBackupWindow", isWeekly: false)
         let maintenance = try input.window("PreferredMaintenanceWindow", isWeekly: true)
@@ -441,11 +441,11 @@ extension RDSService {
                     "Cluster cannot be deleted, it still contains DB instances in non-deleting state.")
             }
             if let snapshot {
-                // Of a cluster that was to be new nothing is lost.
+                // An unfilled cluster with no origin or backups has no data to lose.
                 if record.origin != nil || record.restorable != nil { try checkFilled(record) }
                 try makeSnapshot(snapshot, of: record, tags: [], in: &state)
             }
-            // Whoever has made the cluster does not know of these.
+            // Delete the auto-scaled instances, which the cluster's creator does not know about.
             for member in members where member.status != .deleting {
                 state.instances[member.id]?.status = .deleting
                 state.instances[member.id]?.deleted = .now
@@ -461,7 +461,7 @@ extension RDSService {
         }
     }
 
-    /// The name of what a deleted cluster leaves; nil: it leaves nothing.
+    /// The name of the final snapshot, or nil if it is skipped.
     private static func finalSnapshot(_ input: Input) throws(AWSError) -> String? {
         let isSkipped = input.boolean("SkipFinalSnapshot") == true
         guard input.has("FinalDBSnapshotIdentifier") else {
@@ -497,7 +497,7 @@ extension RDSService {
     private func startCluster(_ input: Input) async throws -> AWSValue {
         let record = try cluster(input.required("DBClusterIdentifier"), in: state)
         try await checkKey(of: record)
-        // At AWS it has to be asked for when the key can be used again; here that is enough.
+        // AWS requires this call once the key is usable again. Here the cluster recovers on its own.
         if record.isLocked == true { return ["DBCluster": describe(record, state)] }
         return try await turn(input, from: .stopped, to: .starting) { state, id in state.start(membersOf: id) }
     }
@@ -505,7 +505,7 @@ extension RDSService {
     private func failoverCluster(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBClusterIdentifier")
         let wanted = input.string("TargetDBInstanceIdentifier")
-        // The old writer would not come back as a reader.
+        // Without a usable key, the old writer could not restart as a reader.
         try await checkKey(of: cluster(name, in: state))
         return try await update { state in
             var record = try cluster(name, in: state)

@@ -61,7 +61,7 @@ extension RDSService {
         return try await update { state in
             var record = try endpoint(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
-            // An instance of its lists that comes or goes changes it for a moment, and Terraform does not try again.
+            // Adding or deleting a listed instance briefly makes the endpoint `modifying`; Terraform does not retry.
             try check(record, is: .available, .modifying, for: "deleted")
             record.status = .deleting
             state.endpoints[record.id] = record
@@ -86,7 +86,7 @@ extension RDSService {
         }
     }
 
-    /// The two lists: only one of them may name anybody.
+    /// Updates the static and excluded member lists. At most one may be non-empty.
     private func change(
         _ record: inout ClusterEndpointRecord, _ input: Input, in state: DesiredState
     ) throws(AWSError) {
@@ -94,7 +94,7 @@ extension RDSService {
         let excluded = try instances("ExcludedMembers", of: record.cluster, input, in: state)
         if let members { record.members = members }
         if let excluded { record.excluded = excluded }
-        // Naming one list anew replaces the other.
+        // Setting one list clears the other.
         if let members, !members.isEmpty, excluded == nil { record.excluded = [] }
         if let excluded, !excluded.isEmpty, members == nil { record.members = [] }
         guard record.members.isEmpty || record.excluded.isEmpty else {
@@ -127,7 +127,7 @@ extension RDSService {
         return found
     }
 
-    /// An endpoint as it is listed; those that a cluster has by itself have no name.
+    /// An entry in the endpoint listing. A cluster's built-in endpoints have no name.
     private struct Listed {
         let key: String
         let type: String
@@ -143,7 +143,7 @@ extension RDSService {
         if let name = input.string("DBClusterIdentifier"), !name.isEmpty { clusters = [try cluster(name, in: state)] }
         var listed = clusters.flatMap { self.listed($0, state) }
         if let name = input.string("DBClusterEndpointIdentifier"), !name.isEmpty {
-            // One that is not there is no fault here, as at AWS: an empty list tells clients that it is gone.
+            // As at AWS, a missing endpoint is not an error: clients take an empty list to mean that it is gone.
             let key = state.endpoints[name.lowercased()].map(Self.key)
             listed = listed.filter { $0.key == key }
         }
@@ -164,7 +164,7 @@ extension RDSService {
 
     private func listed(_ cluster: ClusterRecord, _ state: DesiredState) -> [Listed] {
         let standard = [("WRITER", cluster.host), ("READER", cluster.readerHost ?? "")].filter { !$0.1.isEmpty }
-        // An endpoint that leads nowhere for a known reason is inactive.
+        // Endpoints are inactive while the cluster is known to be down.
         let isActive = ![.stopped, .stopping, .starting].contains(cluster.status)
         let status = cluster.status == .deleting ? "deleting" : isActive ? "available" : "inactive"
         let own = standard.enumerated().map { number, found in

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Events, and who wants to be told of which.
+/// Events and event subscriptions.
 extension RDSService {
     static let eventHandlers: [String: Handler] = [
         "DescribeEvents": { try $0.describeEvents($1) },
@@ -81,7 +81,7 @@ extension RDSService {
         if let type = input.string("SourceType") { record.sourceType = type }
         if let categories = input.strings("EventCategories") { record.categories = categories }
         if let flag = input.boolean("Enabled") {
-            // What happened while nobody wanted to be told is not told later.
+            // Skip the events that occurred while the subscription was disabled.
             if flag, !record.isEnabled { record.delivered = state.events.keys.max() }
             record.isEnabled = flag
         }
@@ -149,7 +149,7 @@ extension RDSService {
         }
     }
 
-    /// A source has to be there when it is added.
+    /// A source must exist when it is added.
     private func check(
         _ source: String, of record: EventSubscriptionRecord, in state: DesiredState
     ) throws(AWSError) {

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Whether the Data API (`DataAPIService`) leads to a cluster.
+/// Enables and disables the Data API (`DataAPIService`) for a cluster.
 extension RDSService {
     static let httpEndpointHandlers: [String: Handler] = [
         "EnableHttpEndpoint": { try await $0.setHTTPEndpoint($1, isEnabled: true) },

@@ -20,7 +20,7 @@ extension RDSService {
         "EnableCustomerOwnedIp", "AdditionalStorageVolumes", "DBCapacityReservationIdentifier", "DBSystemId",
         "NcharCharacterSetName", "CharacterSetName", "Timezone", "AwsBackupRecoveryPointArn", "DBSecurityGroups",
     ]
-    /// Properties that an Aurora instance has from its cluster.
+    /// Properties that an Aurora instance inherits from its cluster.
     private static let ofCluster = [
         "MasterUsername", "MasterUserPassword", "BackupRetentionPeriod", "PreferredBackupWindow", "DBName",
         "VpcSecurityGroupIds", "KmsKeyId", "Port", "DBPortNumber", "DeletionProtection", "AllocatedStorage",
@@ -48,7 +48,7 @@ extension RDSService {
                     "The engine name requested for your DB instance (\(offer.name)) doesn't match the engine name of your DB "
                         + "cluster (\(cluster.engine.awsName)).")
             }
-            // The cluster's own is good whatever has become of the package since.
+            // The cluster's own version is always accepted, even if the installed package has changed.
             if version != cluster.engineVersion { _ = try self.offer(offer.name, version: version) }
             guard state.instances[id] == nil else {
                 throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
@@ -96,7 +96,7 @@ extension RDSService {
         }
     }
 
-    /// The zone that was asked for, or the one with the fewest of the cluster's instances among those of its subnet group.
+    /// The requested zone, or else the subnet group's zone with the fewest of the cluster's instances.
     private func zone(
         _ input: Input, _ cluster: ClusterRecord, _ members: [InstanceRecord], in state: DesiredState
     ) throws -> String {
@@ -242,7 +242,7 @@ extension RDSService {
             "IAMDatabaseAuthenticationEnabled": .boolean(cluster.hasTokenLogins == true),
             "DeletionProtection": .boolean(cluster.isDeletionProtected),
             "AssociatedRoles": [], "TagList": AWSValue(tags: instance.tags), "NetworkType": "IPV4",
-            // The engine's own certificate is renewed by the supervisor; when it ends is not known here.
+            // The supervisor renews the engine's certificate, so its expiry is not known here.
             "CertificateDetails": ["CAIdentifier": .string(instance.certificateAuthority)],
         ]
         fields.merge(encryption(of: cluster)) { $1 }
@@ -254,7 +254,7 @@ extension RDSService {
         if let group = state.subnetGroup(cluster.subnetGroup, account) {
             fields["DBSubnetGroup"] = describe(group)
         }
-        // As at AWS, an instance has an address once it is there.
+        // As at AWS, an instance reports an address only once it has been created.
         if instance.applied != nil, let host = instance.host {
             fields["Endpoint"] = ["Address": .string(host), "Port": .integer(Int64(instance.port ?? cluster.port))]
         }
@@ -281,7 +281,7 @@ extension RDSService {
             }
             try change(&record, cluster, input, in: state)
             let newClass = try input.string("DBInstanceClass").map { try checkedClass($0, of: cluster) }
-            // What waits for its time comes with a request that waits for nothing, and goes by one for the class that it has.
+            // `ApplyImmediately` also applies a pending class change. Requesting the current class cancels it.
             let isImmediate = input.boolean("ApplyImmediately") == true
             if newClass == record.instanceClass {
                 record.pendingClass = nil
@@ -313,7 +313,7 @@ extension RDSService {
 
     private func rebootInstance(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBInstanceIdentifier")
-        // As at AWS, an engine that somebody stops needs its key for the next start.
+        // As at AWS, an engine stopped on request needs its key to start again.
         if let cluster = try state.clusters[instance(name, in: state).cluster] { try await checkKey(of: cluster) }
         return try await update { state in
             var record = try instance(name, in: state)
@@ -345,19 +345,19 @@ extension RDSService {
             guard record.status != .deleting else {
                 throw fault("InvalidDBInstanceStateFault", "Instance \(record.id) is already being deleted.")
             }
-            // What an Aurora instance has is in its cluster's volume, which is kept.
+            // An Aurora instance's data is in the cluster's volume, which is kept.
             if input.string("FinalDBSnapshotIdentifier") != nil {
                 throw AWSError.invalidCombination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a cluster instance.")
             }
             let heirs = state.members(of: cluster.id).filter { $0.id != record.id && $0.status != .deleting }
-            // Its new volume has no data before an instance has run on it.
+            // A backtracking cluster's new volume has no data until an instance has run on it.
             guard !heirs.isEmpty || cluster.status != .backtracking else {
                 throw fault(
                     "InvalidDBClusterStateFault",
                     "The last instance of \(cluster.id) cannot be deleted while that is backtracking.")
             }
-            // A writer hands over first, and where instances are being stopped or started nobody can take over.
+            // A writer must fail over first, which is impossible while the cluster is stopping, stopped or starting.
             guard
                 heirs.isEmpty || !state.isWriter(record, of: cluster)
                     || ![.stopping, .stopped, .starting].contains(cluster.status)

@@ -11,7 +11,7 @@ extension RDSService {
         return try await usableKey(text).id
     }
 
-    /// Throws while the key that somebody has named for a cluster cannot be used.
+    /// Throws if the cluster has a user-specified key that is unusable.
     func checkKey(of cluster: ClusterRecord) async throws {
         if let key = cluster.masterKey { _ = try await usableKey(key) }
     }
@@ -28,8 +28,9 @@ extension RDSService {
         }
     }
 
-    /// The customers' keys that a call has the region use: the one that it names, and that of what it restores or copies. As at AWS,
-    /// the caller has to be allowed to let RDS do so: <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/Overview.Encryption.Keys.html>
+    /// The customer keys that a call uses: those that it names, and the key of the source that it restores or copies.
+    /// As at AWS, the caller needs permission to grant RDS their use:
+    /// <https://docs.aws.amazon.com/AmazonRDS/latest/AuroraUserGuide/Overview.Encryption.Keys.html>
     func keyResources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let named = ["KmsKeyId", Monitoring.keyParameter].map { input.string($0).flatMap(account.keyName) }
         var found: [CallResource] = []
@@ -41,7 +42,7 @@ extension RDSService {
         return found
     }
 
-    /// What is told of how a cluster's data are encrypted.
+    /// The response fields that describe a cluster's encryption.
     func encryption(of cluster: ClusterRecord) -> [String: AWSValue] {
         var fields: [String: AWSValue] = ["StorageEncrypted": true, "StorageEncryptionType": "sse-rds"]
         if let key = cluster.masterKey {
@@ -53,7 +54,7 @@ extension RDSService {
 }
 
 extension ClusterRecord {
-    /// The cluster's status, or an instance's, as clients read it.
+    /// The status of the cluster or one of its instances, as shown to clients.
     func shown(_ status: ResourceStatus) -> String {
         isLocked == true && status == .available
             ? "inaccessible-encryption-credentials-recoverable" : status.rawValue

@@ -200,7 +200,7 @@ extension RDSService {
         guard ["immediate", "pending-reboot"].contains(method) else {
             throw AWSError.invalidValue("ApplyMethod is immediate or pending-reboot.")
         }
-        // Some of what Aurora MySQL takes at once takes a reboot here. While nobody has the group, there is no difference.
+        // Some parameters that are dynamic in Aurora MySQL need a reboot here. For an unused group that is irrelevant.
         let isAlike = group.family.hasPrefix(EngineKind.mariadb.awsName) && !isUsed(group, in: state)
         guard method == "pending-reboot" || parameter.isDynamic || isAlike else {
             throw AWSError.invalidCombination(
@@ -209,7 +209,7 @@ extension RDSService {
         return method
     }
 
-    /// What a formula gives for some instance class; any other text is itself.
+    /// Evaluates a formula for a sample instance class. Any other text is returned unchanged.
     private static func sample(
         of value: String, _ parameter: ParameterCatalogRecord.Parameter
     ) throws(AWSError) -> String {
@@ -250,7 +250,8 @@ extension RDSService {
             }
         default:
             guard let choices = parameter.allowed?.lowercased().split(separator: ",") else { return }
-            // MariaDB's lists may be empty or a number, and have `all`, `default` and switches, as in `index_merge=off`.
+            // A MariaDB list may be empty or a number, and may contain `all`, `default` and switches such as
+            // `index_merge=off`.
             let isList = parameter.dataType == "list"
             let chosen = isList ? value.split(separator: ",").map { $0.prefix { $0 != "=" } } : [value[...]]
             for choice in chosen.map({ $0.lowercased() }) where !choices.contains(choice[...]) {
@@ -259,7 +260,7 @@ extension RDSService {
         }
     }
 
-    /// Has a family's engine say what it can be told, where none has run yet.
+    /// Gets a family's parameter catalog from a scratch engine, unless a current one is stored.
     private func learnCatalog(_ family: String) async {
         guard let offer = offers.first(where: { $0.family == family }),
             state.catalogs[family]?.isCurrent(for: offer) != true, let catalog = try? await scratch.catalog(of: offer)
@@ -267,8 +268,8 @@ extension RDSService {
         try? await update { $0.catalogs[family] = catalog }
     }
 
-    /// What the engine of a family can be told, under the names that groups have, in the order of pages. It says so itself;
-    /// its order is its collation's.
+    /// A family's parameter catalog, with names in lower case as in groups. It is sorted again for pagination, because
+    /// the engine sorts by its own collation.
     private func catalog(_ family: String, _ state: DesiredState) throws -> ParameterCatalogRecord {
         guard var found = state.catalogs[family] else {
             throw fault(
@@ -283,7 +284,7 @@ extension RDSService {
         return found
     }
 
-    /// What parameters of a family are unless a group says something else, where that depends on the instance's class.
+    /// The defaults of a family's parameters that depend on the instance class.
     private func systemValues(_ family: String) -> [String: String] {
         offers.first { $0.family == family }.map { InstanceClass.formulas(for: $0.kind) } ?? [:]
     }

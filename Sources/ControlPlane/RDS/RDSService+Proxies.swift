@@ -109,7 +109,7 @@ extension RDSService {
         return family
     }
 
-    /// What AWS has and this region does not.
+    /// Rejects AWS options that are unsupported here.
     private func refuseUnknown(_ input: Input) throws(AWSError) {
         try input.refuse(["DebugLogging"])
         for name in ["EndpointNetworkType", "TargetConnectionNetworkType"] { try input.refuse(name, otherThan: "IPV4") }
@@ -132,8 +132,8 @@ extension RDSService {
         }
     }
 
-    /// Who may log in; nil when the request does not say. An entry without a secret is the target's master user, which AWS
-    /// does not have.
+    /// The logins in `Auth`, or nil if it is absent. As an extension to AWS, an entry without a secret stands for the
+    /// target's master user.
     private func logins(
         _ input: Input, _ family: ProxyRecord.Family, _ state: DesiredState
     ) throws(AWSError) -> [ProxyRecord.Login]? {
@@ -210,7 +210,7 @@ extension RDSService {
         let state = state
         var proxies = state.proxies.values.sorted { $0.id < $1.id }
         if let name = input.string("DBProxyName"), !name.isEmpty { proxies = [try proxy(name, in: state)] }
-        // AWS takes the parameter and knows no filter yet.
+        // AWS accepts the parameter but supports no filters yet.
         _ = try Filters<ProxyRecord>(input, [:])
         return try Page(input).answer(proxies, as: "DBProxies", key: \.id) { describe($0) }
     }

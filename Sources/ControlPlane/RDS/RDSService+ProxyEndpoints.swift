@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Further endpoints of DB proxies, and the one that each has by itself.
+/// The default and additional endpoints of DB proxies.
 extension RDSService {
     static let proxyEndpointHandlers: [String: Handler] = [
         "CreateDBProxyEndpoint": { try await $0.createProxyEndpoint($1) },

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// What DB proxies lead to: each has one target group, `default`, with one cluster or one instance in it.
+/// DB proxy targets. Each proxy has one target group, `default`, which holds one cluster or one instance.
 extension RDSService {
     static let proxyTargetHandlers: [String: Handler] = [
         "RegisterDBProxyTargets": { try await $0.registerTargets($1) },
@@ -41,7 +41,7 @@ extension RDSService {
                 throw fault("InvalidDBProxyStateFault", "The proxy \(record.id) is being deleted.")
             }
             let target = try target(input, in: state)
-            // A target that is gone has left the group.
+            // A deleted target no longer counts as registered.
             guard state.cluster(of: record) == nil else {
                 throw fault(
                     "DBProxyTargetAlreadyRegisteredFault",

@@ -2,12 +2,12 @@
 
 internal import AWSProtocol
 
-/// What calls of RDS are about.
+/// The resources that RDS calls are authorized against.
 ///
-/// The types are those of <https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonrds.html>. Everything that
-/// a parameter names counts, a cluster's new name as well.
+/// The types are those of <https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonrds.html>.
+/// Every resource that a parameter names counts, including a cluster's new name.
 extension RDSService {
-    /// The parameters that name something, by its type in ARNs.
+    /// The parameters that name a resource, by ARN resource type.
     private static let parameters: [(type: String, names: [String])] = [
         (
             "cluster",
@@ -49,7 +49,7 @@ extension RDSService {
         ("es", ["SubscriptionName"]),
     ]
 
-    /// What a list is of that is asked for without a name.
+    /// The resource type that each operation lists when called without a name.
     private static let lists = [
         "DescribeDBClusters": "cluster", "DescribeDBInstances": "db", "DescribeDBClusterSnapshots": "cluster-snapshot",
         "DescribeDBClusterParameterGroups": "cluster-pg", "DescribeDBParameterGroups": "pg",
@@ -67,14 +67,15 @@ extension RDSService {
                 found += texts.filter { !$0.isEmpty }.map { resource(type, $0, in: state) }
             }
         }
-        // Not by names, for a cluster may be named as another one's resource ID. Of one that is gone there may be backups.
+        // Match by resource ID only: a cluster's name may equal another's resource ID. Deleted clusters count too,
+        // since they may have backups.
         for id in ["DbClusterResourceId", "SourceDbClusterResourceId"].compactMap({ input.string($0)?.lowercased() })
         where !id.isEmpty {
             let clusters = state.clusters.values + state.retainedBackups.values.map(\.cluster)
             let owner = clusters.first { $0.resourceID.lowercased() == id }
             found.append(CallResource(arn: account.arn("cluster", owner?.id ?? id), tags: owner?.tags ?? []))
         }
-        // Tags are of whatever has an ARN.
+        // Tag operations accept the ARN of any resource.
         if let arn = input.string("ResourceName") {
             let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
             found.append(parts.count == 7 ? resource(parts[5], parts[6], in: state) : CallResource(arn: arn))
@@ -83,7 +84,7 @@ extension RDSService {
         return try await found + keyResources(of: operation, input)
     }
 
-    /// Looks for it as the operations do, so that no way of naming something leads past what is said of it.
+    /// Resolves a resource as the operations do, so that no alternative name bypasses a policy.
     private func resource(_ type: String, _ text: String, in state: DesiredState) -> CallResource {
         if let (name, tags) = find(type, text, in: state) {
             return CallResource(arn: account.arn(type, name), tags: tags)
@@ -92,7 +93,7 @@ extension RDSService {
         return CallResource(arn: name.hasPrefix("arn:") ? name : account.arn(type, name))
     }
 
-    /// Its name in an ARN, and its tags.
+    /// The resource's name as it appears in its ARN, and its tags.
     private func find(_ type: String, _ text: String, in state: DesiredState) -> (name: String, tags: [Tag])? {
         let id = text.lowercased()
         switch type {

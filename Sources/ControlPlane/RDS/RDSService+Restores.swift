@@ -4,8 +4,8 @@ internal import AWSProtocol
 internal import Engines
 internal import Foundation
 
-/// New clusters with the data of others, and what there is to restore but for snapshots. As at AWS, such a cluster has
-/// the master user of its source, and no instance until somebody makes one.
+/// Restores, clones and automated backups. As at AWS, a restored cluster has its source's master user and starts with
+/// no instances.
 extension RDSService {
     static let restoreHandlers: [String: Handler] = [
         "RestoreDBClusterFromSnapshot": { try await $0.restoreFromSnapshot($1) },
@@ -17,7 +17,8 @@ extension RDSService {
     private static let clone = "copy-on-write"
     private static let restoreTypes = ["full-copy", clone]
 
-    /// The cluster whose data a call restores or copies, as it was then; nil: the call does no such thing, or there is none.
+    /// The cluster whose data a call restores or copies, as recorded at the time. Nil for other calls, or if the source
+    /// is not found.
     func original(of operation: String, _ input: Input) -> ClusterRecord? {
         let ofSnapshot = { (member: String) in try? snapshot(input.required(member), in: state).cluster }
         switch operation {
@@ -53,17 +54,17 @@ extension RDSService {
         cluster.masterKey = try await masterKey(input) ?? source.masterKey
         cluster.masterUsername = source.masterUsername
         if !input.has("BackupRetentionPeriod") { cluster.backupRetentionDays = source.backupRetentionDays }
-        // The source's are among its data; one that is asked for is made if it is not.
+        // The source's databases come with its data. A requested database is created if it is missing.
         let database = try Self.databaseName(input, source.engine)
         cluster.databaseName = database ?? source.databaseName
         cluster.isDatabaseMade = database == nil
         return try await add(cluster)
     }
 
-    // MARK: - To a moment
+    // MARK: - To a point in time
 
     private func restoreToPointInTime(_ input: Input) async throws -> AWSValue {
-        // Terraform writes an empty one for none.
+        // Terraform sends an empty string for an unset type.
         if let type = input.string("RestoreType"), !type.isEmpty, !Self.restoreTypes.contains(type) {
             throw AWSError.invalidValue("Invalid value \(type.prefix(100)) for RestoreType.")
         }
@@ -76,12 +77,12 @@ extension RDSService {
             origin = .clone(of: source.name)
         }
         var cluster = try await newCluster(input, offer(source.cluster.engine.awsName, version: nil))
-        // As at AWS, a copy inherits it as well.
+        // As at AWS, a full copy also inherits the clone group.
         cluster.cloneGroup = source.cluster.cloneGroup
         return try await add(cluster, like: source.cluster, from: origin, input)
     }
 
-    /// A clone shares what the source's volume has, so that has to be there, and somebody who knows where its log ends.
+    /// A clone shares the source's volume, so the source must exist and have an instance that knows where the log ends.
     private func checkClonable(_ source: Source) throws(AWSError) {
         let cluster = source.cluster
         guard !source.isRetained else {
@@ -96,14 +97,14 @@ extension RDSService {
         }
     }
 
-    /// A cluster of which there may be backups.
+    /// A cluster that may have backups.
     private struct Source {
         let cluster: ClusterRecord
-        /// The data plane's, of the cluster or of the backups that it has left.
+        /// The data plane's name for the cluster, or for its retained backups.
         let name: String
         /// Nil before its first backup.
         let window: RestoreWindow?
-        /// Whether only its backups are there.
+        /// Whether the cluster has been deleted and only its backups remain.
         let isRetained: Bool
     }
 
@@ -144,7 +145,7 @@ extension RDSService {
         return found
     }
 
-    /// The moment that is wanted; nil: as it is now, or was last.
+    /// The requested restore time, or nil for the latest state.
     private func moment(_ input: Input, _ source: Source) throws(AWSError) -> Date? {
         let isNewest = input.boolean("UseLatestRestorableTime") == true
         guard let moment = input.timestamp("RestoreToTime") else {
@@ -161,14 +162,14 @@ extension RDSService {
             throw fault(
                 "InvalidRestoreFault", "\(source.cluster.id) has no backup yet: specify UseLatestRestorableTime.")
         }
-        // What a cluster has written since its newest backup is backed up when it is asked for.
+        // Writes since a live cluster's last backup are backed up on demand.
         let (earliest, latest) = (Timestamp(window.earliest), source.isRetained ? Timestamp(window.latest) : .now)
         guard earliest <= moment, moment <= latest else {
             throw fault(
                 "InvalidRestoreFault",
                 "\(source.cluster.id) can be restored to every moment from \(earliest.iso8601) to \(latest.iso8601).")
         }
-        // Clients know the earliest one to the millisecond, and mean it.
+        // Clients see the earliest time truncated to milliseconds, so clamp to the exact value.
         return max(moment.date, window.earliest)
     }
 
@@ -192,7 +193,7 @@ extension RDSService {
             as: "DBClusterAutomatedBackups", key: \.cluster.resourceID, describe)
     }
 
-    /// Snapshots stay, and what they need.
+    /// Snapshots and the data that they need are kept.
     private func deleteAutomatedBackup(_ input: Input) async throws -> AWSValue {
         let id = try input.required("DbClusterResourceId")
         return try await update { state in

@@ -2,9 +2,9 @@
 
 internal import AWSProtocol
 
-/// Which security groups clusters and proxies are in. `EC2Service` has what can be done with these.
+/// The security group membership of clusters and proxies. `EC2Service` manages the groups themselves.
 extension RDSService {
-    /// Those that a member of a request names; the VPC's default one if it names none.
+    /// The groups listed in a request member, or the VPC's default group if there are none.
     func securityGroups(
         _ input: Input, _ name: String, of vpc: String, in state: DesiredState
     ) throws(AWSError) -> [String] {

@@ -2,7 +2,7 @@
 
 internal import AWSProtocol
 
-/// Snapshots of clusters: each is kept until somebody deletes it, also when its cluster is gone, but for automated ones.
+/// Cluster snapshots. A manual snapshot is kept until it is deleted, even after its cluster is gone.
 extension RDSService {
     static let snapshotHandlers: [String: Handler] = [
         "CreateDBClusterSnapshot": { try await $0.createSnapshot($1) },
@@ -37,7 +37,7 @@ extension RDSService {
         }
     }
 
-    /// Asks for a snapshot of what a cluster has now; of one that is being deleted, of what it has last, if anything.
+    /// Requests a snapshot of a cluster's current data or, for a cluster being deleted, of its final data, if any.
     @discardableResult
     func makeSnapshot(
         _ id: String, of cluster: ClusterRecord, tags: [Tag], in state: inout DesiredState
@@ -49,7 +49,7 @@ extension RDSService {
         return snapshot
     }
 
-    /// What it has takes no room a second time, and stays until both are deleted.
+    /// The copy shares the source's data, which is kept until both snapshots are deleted.
     private func copySnapshot(_ input: Input) async throws -> AWSValue {
         let id = try input.identifier("TargetDBClusterSnapshotIdentifier")
         let name = try input.required("SourceDBClusterSnapshotIdentifier")
@@ -82,7 +82,7 @@ extension RDSService {
     private func add(_ snapshot: SnapshotRecord, to state: inout DesiredState) throws(AWSError) {
         let id = snapshot.id
         if let known = state.snapshots[id] {
-            // After this fault, with this text, Terraform tries again: it does not wait for a deletion before it makes the next one.
+            // Terraform recreates a snapshot without waiting for its deletion, and retries on this fault and message.
             throw known.status == .deleting
                 ? fault(
                     "InvalidDBClusterStateFault",
@@ -122,7 +122,7 @@ extension RDSService {
         if let name = input.string("DBClusterSnapshotIdentifier"), !name.isEmpty {
             snapshots = [try snapshot(name, in: state)]
         }
-        // The cluster may be gone: then this is how its last snapshot is found.
+        // Do not require the cluster to exist: this is how clients find a deleted cluster's final snapshot.
         if let name = input.string("DBClusterIdentifier")?.lowercased(), !name.isEmpty {
             snapshots = snapshots.filter { names(of: $0.cluster).contains(name) }
         }
@@ -161,7 +161,7 @@ extension RDSService {
         return .structure(backedUpProperties(snapshot.cluster).merging(more) { $1 })
     }
 
-    /// What snapshots and backups tell of the cluster that they are of.
+    /// The source cluster's fields in the description of a snapshot or backup.
     func backedUpProperties(_ cluster: ClusterRecord) -> [String: AWSValue] {
         let properties: [String: AWSValue] = [
             "AvailabilityZones": AWSValue(account.zones), "DBClusterIdentifier": .string(cluster.id),
@@ -177,7 +177,7 @@ extension RDSService {
         return properties.merging(encryption(of: cluster)) { $1 }
     }
 
-    /// What a filter may call a cluster.
+    /// The names by which a filter can refer to a cluster.
     func names(of cluster: ClusterRecord) -> [String] { [cluster.id, account.arn("cluster", cluster.id)] }
 
     private func describeSnapshotAttributes(_ input: Input) throws -> AWSValue {

@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Subnet groups. A name that is no subnet's is taken for one of the default VPC, in the next zone.
+/// Subnet groups. Unknown subnet ids are assumed to be in the default VPC and are assigned to zones round-robin.
 extension RDSService {
     static let subnetHandlers: [String: Handler] = [
         "CreateDBSubnetGroup": { try await $0.createSubnetGroup($1) },
@@ -20,7 +20,7 @@ extension RDSService {
         return ids
     }
 
-    /// The VPC that all of them have to be in.
+    /// The subnets' VPC. Throws unless they are all in the same one.
     func vpc(ofSubnets ids: [String], in state: DesiredState) throws(AWSError) -> String {
         guard Set(ids.map { state.vpc(withSubnet: $0)?.id }).count <= 1 else {
             throw fault("InvalidSubnet", "The subnets \(ids.joined(separator: ", ")) are not all in the same VPC.")
@@ -94,7 +94,7 @@ extension RDSService {
         }
     }
 
-    /// A zone that an instance is in keeps its subnet.
+    /// Every zone that has an instance must keep a subnet.
     private func checkInstances(of group: SubnetGroupRecord, in state: DesiredState) throws(AWSError) {
         let zones = group.subnets.map(\.zone)
         for cluster in state.clusters.values where cluster.subnetGroup == group.id {

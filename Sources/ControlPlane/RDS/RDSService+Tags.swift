@@ -55,7 +55,7 @@ extension RDSService {
         }
     }
 
-    /// A further endpoint of a proxy, or the one that each has by itself.
+    /// Looks up a proxy's additional or default endpoint.
     private func taggedEndpoint(_ name: String, in state: DesiredState) throws(AWSError) -> Tagged {
         if let record = state.proxyEndpoints.values.first(where: { $0.resourceID == name.lowercased() }) {
             return Tagged(tags: record.tags) { $0.proxyEndpoints[record.id]?.tags = $1 }
@@ -64,7 +64,7 @@ extension RDSService {
         return Tagged(tags: record.endpointTags ?? []) { $0.proxies[record.id]?.endpointTags = $1 }
     }
 
-    /// The proxy that a target group or an endpoint called `default` belongs to: its identifier is the proxy's with that name.
+    /// The proxy that owns a default target group or endpoint, whose id is the proxy's resource ID plus `-default`.
     private func taggedProxy(
         _ name: String, in state: DesiredState, fault shape: String
     ) throws(AWSError) -> ProxyRecord {

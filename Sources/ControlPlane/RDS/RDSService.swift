@@ -39,7 +39,7 @@ package struct RDSService: HandlerService {
         self.regions = regions
     }
 
-    /// A call without a caller: whether he may is decided before.
+    /// Runs an operation without a caller identity. Any authorization must happen beforehand.
     package func perform(_ operation: String, _ input: AWSValue) async throws -> AWSValue {
         try await handle(operation, Input(input))
     }
@@ -103,7 +103,7 @@ package struct RDSService: HandlerService {
         return found
     }
 
-    /// A name or an ARN of the type, in lower case.
+    /// The lower-case resource name from a name or an ARN of the given type.
     private static func bareName(_ text: String, _ type: String) -> String {
         let parts = text.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false)
         guard parts.count == 7, parts[0] == "arn", parts[5] == type else { return text.lowercased() }

@@ -3,37 +3,37 @@
 package import AWSProtocol
 package import Foundation
 
-/// That somebody has asked for a cluster to go back to an earlier moment.
+/// A request to rewind a cluster to an earlier time.
 package struct BacktrackRecord: StateRecord {
     package static let kind = "backtrack"
 
-    /// What clients read.
+    /// The status shown to clients.
     package enum Status: String, Codable, Sendable { case applying, completed, failed }
 
-    /// A UUID. The data plane knows by it that it is asked twice.
+    /// A UUID, which the data plane uses as an idempotency key.
     package var id: String
     /// The cluster's resource ID.
     package var cluster: String
     package var moment: Date
     package var asked: Timestamp
-    /// When it went back.
+    /// When the cluster was rewound.
     package var from: Timestamp?
     package var status = Status.applying
-    /// The data plane's name of what the cluster has since then; nil: it has not gone back yet.
+    /// The data plane's name for the cluster's new volume; nil until the cluster has been rewound.
     package var volume: String?
 }
 
 extension ClusterRecord {
-    /// An actual window that is shorter than the wanted one by no more than this is as wanted.
+    /// The actual window may fall short of the target by this much without counting as short.
     private static let backtrackMargin: TimeInterval = 60
 
-    /// The earliest moment that it can go back to; nil: to none, or it is not known.
+    /// The earliest backtrack time; nil if backtrack is disabled or the time is unknown.
     func earliestBacktrack(now: Date = .now) -> Date? {
         guard let window = backtrackWindow, let from = backtrackFrom else { return nil }
         return max(from, now.addingTimeInterval(-Double(window)))
     }
 
-    /// Whether it cannot go back as far as it is to, although it is old enough.
+    /// Whether the actual window is shorter than the target, allowing for the cluster's age.
     func isBacktrackShort(now: Date = .now) -> Bool {
         guard let window = backtrackWindow, let from = backtrackFrom else { return false }
         let wanted = max(created.date, now.addingTimeInterval(-Double(window)))
@@ -42,7 +42,7 @@ extension ClusterRecord {
 }
 
 extension DesiredState {
-    /// The one that is under way.
+    /// The cluster's backtrack in progress, if any.
     func backtrack(of cluster: ClusterRecord) -> BacktrackRecord? {
         backtracks.values.first { $0.cluster == cluster.resourceID && $0.status == .applying }
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A custom endpoint, as somebody asked for it.
+/// The desired state of a custom endpoint.
 package struct ClusterEndpointRecord: StateRecord {
     package static let kind = "clusterEndpoint"
 
@@ -16,10 +16,10 @@ package struct ClusterEndpointRecord: StateRecord {
     package var cluster: String
     package var type: Kind
     package var status = ResourceStatus.creating
-    /// Instances that it has; empty: all but `excluded`. Names of instances that are gone stay in both lists.
+    /// The member instances; empty for all except `excluded`. Names of deleted instances stay in both lists.
     package var members: [String] = []
     package var excluded: [String] = []
-    /// Where it listens, once the data plane has said so.
+    /// The endpoint's address, once the data plane reports it.
     package var host: String?
     package var tags: [Tag]
 
@@ -33,7 +33,7 @@ package struct ClusterEndpointRecord: StateRecord {
 }
 
 extension DesiredState {
-    /// Lets the endpoints' lists follow an instance that is renamed.
+    /// Updates the endpoints' member lists when an instance is renamed.
     mutating func renameMember(_ old: String, to new: String) {
         for endpoint in endpoints.values {
             func renamed(_ names: [String]) -> [String] { names.map { $0 == old ? new : $0 } }
@@ -44,8 +44,8 @@ extension DesiredState {
         tellEndpoints(of: new)
     }
 
-    /// Has the data plane, where instances have names of their own, told anew whom endpoints lead to that list a name which
-    /// now stands for another instance, or for none.
+    /// Marks the endpoints that list `instance` to be resent to the data plane, which has its own instance names.
+    /// Needed when the name now refers to another instance, or to none.
     mutating func tellEndpoints(of instance: String) {
         for endpoint in endpoints.values
         where endpoint.status == .available && (endpoint.members + endpoint.excluded).contains(instance) {
@@ -53,7 +53,7 @@ extension DesiredState {
         }
     }
 
-    /// Lets event subscriptions follow a source that is renamed. One that is gone stays in their lists, as at AWS.
+    /// Updates event subscriptions when a source is renamed. A deleted source stays in their lists, as at AWS.
     mutating func renameSource(_ type: String, from old: String, to new: String) {
         for subscription in subscriptions.values where subscription.sourceType == type {
             let sources = subscription.sources.map { $0 == old ? new : $0 }

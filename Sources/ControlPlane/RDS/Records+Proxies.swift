@@ -3,7 +3,7 @@
 package import AWSProtocol
 internal import Engines
 
-/// A DB proxy, as somebody asked for it. Its one target group is called `default`.
+/// The desired state of a DB proxy. Its only target group is called `default`.
 package struct ProxyRecord: StateRecord {
     package static let kind = "dbProxy"
 
@@ -12,16 +12,17 @@ package struct ProxyRecord: StateRecord {
         case postgres = "POSTGRESQL"
 
         var engine: EngineKind { self == .mysql ? .mariadb : .postgres }
-        /// AWS's proxies listen on these and no others.
+        /// AWS's proxies listen only on these ports.
         var port: Int { self == .mysql ? 3306 : 5432 }
     }
 
-    /// Somebody who may log in to the proxy, as an entry of `Auth` says it.
+    /// An `Auth` entry: a user who may log in to the proxy.
     package struct Login: Codable, Equatable, Sendable {
-        /// The ARN of a secret with name and password; nil is the target's master user, whose password the region has.
+        /// The ARN of a secret with a user name and password; nil for the target's master user, whose password the
+        /// region knows.
         package var secret: String?
         package var isIAM = false
-        /// One of the API's names for a password exchange; nil is the engine's usual one.
+        /// The API's name for a password authentication method; nil for the engine's default.
         package var passwordType: String?
         package var description: String?
     }
@@ -36,7 +37,7 @@ package struct ProxyRecord: StateRecord {
         package var updated: Timestamp
     }
 
-    /// What it leads to, by the resource identifier, which a change of name leaves as it is.
+    /// The proxy's target, by resource identifier, which a rename does not change.
     package enum Target: Codable, Equatable, Sendable {
         case cluster(String)
         case instance(String)
@@ -60,19 +61,19 @@ package struct ProxyRecord: StateRecord {
     package var idleClientSeconds: Int
     package var pool: Pool
     package var target: Target?
-    /// Where it listens, once the data plane has said so.
+    /// The proxy's address, once the data plane reports it.
     package var host: String?
-    /// The same for other machines; nil: they do not reach it.
+    /// The address for other machines; nil if they cannot reach the proxy.
     package var networkHost: String?
     package var tags: [Tag]
-    /// Of the endpoint that it has by itself.
+    /// The default endpoint's tags.
     package var endpointTags: [Tag]?
-    /// Of its target group.
+    /// The target group's tags.
     package var groupTags: [Tag]?
 }
 
 extension ProxyRecord {
-    /// Before secrets there was one login, the master user's.
+    /// Records that predate secrets have a single login, the master user's.
     package static func upgrade(_ fields: inout [String: Any]) {
         guard fields["logins"] == nil, let only = fields.removeValue(forKey: "authentication") else { return }
         fields["logins"] = [only]
@@ -80,7 +81,7 @@ extension ProxyRecord {
     }
 }
 
-/// A further endpoint of a proxy.
+/// An additional endpoint of a proxy.
 package struct ProxyEndpointRecord: StateRecord {
     package static let kind = "dbProxyEndpoint"
 
@@ -98,10 +99,10 @@ package struct ProxyEndpointRecord: StateRecord {
 }
 
 extension ProxyRecord {
-    /// Who may log in: without `Auth` the target's master user.
+    /// The permitted logins. Without `Auth`, only the target's master user may log in.
     var allowedLogins: [Login] { logins.isEmpty ? [Login()] : logins }
 
-    /// Whom an entry of `Auth` lets in.
+    /// The user that an `Auth` entry admits.
     enum User: Equatable {
         /// Its secret is gone, or does not name a user.
         case nobody
@@ -121,7 +122,7 @@ extension DesiredState {
         proxyEndpoints.values.filter { $0.proxy == proxy.id }.sorted { $0.id < $1.id }
     }
 
-    /// The cluster whose instances a proxy leads to.
+    /// The cluster whose instances a proxy routes to.
     func cluster(of proxy: ProxyRecord) -> ClusterRecord? {
         switch proxy.target {
         case .cluster(let id): clusters.values.first { $0.resourceID == id }
@@ -130,7 +131,7 @@ extension DesiredState {
         }
     }
 
-    /// The instances that a proxy leads to.
+    /// The instances that a proxy routes to.
     func targets(of proxy: ProxyRecord) -> [InstanceRecord] {
         switch proxy.target {
         case .cluster: cluster(of: proxy).map { members(of: $0.id).filter { $0.status != .deleting } } ?? []

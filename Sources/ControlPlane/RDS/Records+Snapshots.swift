@@ -6,19 +6,19 @@ internal import Foundation
 /// A snapshot of a cluster.
 package struct SnapshotRecord: StateRecord {
     package static let kind = "clusterSnapshot"
-    /// How the names of automated ones begin, and no others.
+    /// The name prefix reserved for automated snapshots.
     private static let automatedPrefix = "rds:"
 
     package var id: String
-    /// Its name in the data plane, where others make snapshots as well: the same if that was free.
+    /// The name in the data plane, which also has snapshots created outside the API. Equals `id` if that was free.
     package var planeID: String
-    /// What it is a copy of, and the name that this had; nil: it is made of its cluster.
+    /// For a copy, its origin and the source snapshot's name; nil for a snapshot taken directly from a cluster.
     package var origin: ClusterOrigin?
     package var source: String?
-    /// As it was when the snapshot was asked for; it may be gone.
+    /// The cluster's record when the snapshot was requested. The cluster may have been deleted since.
     package var cluster: ClusterRecord
     package var status = ResourceStatus.creating
-    /// What it has: the cluster as it was then; until it is there, when it was asked for.
+    /// The point in time that the snapshot captures or, until it is available, the time of the request.
     package var created: Timestamp
     package var tags: [Tag]
 
@@ -31,7 +31,7 @@ package struct SnapshotRecord: StateRecord {
         self.tags = tags
     }
 
-    /// The automated one of a day: nothing is stored of it, as it is a moment that can be restored.
+    /// A daily automated snapshot. It is only a restorable point in time, so nothing is stored for it.
     init(automaticallyOf cluster: ClusterRecord, at moment: Timestamp) {
         let time = String(moment.iso8601.prefix(16).map { "T:".contains($0) ? "-" : $0 })
         self.init(
@@ -44,16 +44,16 @@ package struct SnapshotRecord: StateRecord {
     var isAutomated: Bool { id.hasPrefix(Self.automatedPrefix) }
     var type: String { isAutomated ? "automated" : "manual" }
 
-    /// Where clusters and copies that are made of it have their data from.
+    /// The origin for clusters and copies created from this snapshot.
     var content: ClusterOrigin { isAutomated ? .backups(of: planeID, at: created.date) : .snapshot(planeID) }
 
-    /// Whether the data plane has made that one for this record: not another cluster's, and none that is older than the request.
+    /// Whether `found` was created for this record: it must be of the same cluster and not predate the request.
     func isMeant(by found: ObservedBackups.Snapshot) -> Bool {
         let time = Timestamp(found.time)
         return found.cluster == cluster.planeID && (origin == nil ? time >= created : time == created)
     }
 
-    /// Takes a name that nobody has, for what the cluster has from now on.
+    /// Picks a new random data plane name. Unless this is a copy, also resets the request time to now.
     mutating func takeAnotherName() {
         let words = id.prefix(54).split(separator: "-").joined(separator: "-")
         planeID = "\(words)-\(String(UInt32.random(in: .min ... .max), radix: 16))"
@@ -61,19 +61,19 @@ package struct SnapshotRecord: StateRecord {
     }
 }
 
-/// The backups that a deleted cluster has left.
+/// The retained backups of a deleted cluster.
 package struct RetainedBackupRecord: StateRecord {
     package static let kind = "retainedBackup"
 
-    /// As it was last.
+    /// The cluster's final record.
     package var cluster: ClusterRecord
-    /// Whether somebody has deleted them: no client sees them any more, and the record stays until the data plane
-    /// knows. Nil: nobody has.
+    /// Whether deletion was requested; nil means false. The backups are then hidden from clients, but the record stays
+    /// until the data plane has been told.
     package var isDeleted: Bool?
 
     package var id: String { cluster.resourceID }
 
-    /// What can be restored still: moments expire as if the cluster were there. Nil: none.
+    /// The window that is still restorable, if any. Backups expire as if the cluster still existed.
     var window: RestoreWindow? {
         guard var window = cluster.restorable else { return nil }
         let oldest = Date.now.addingTimeInterval(-86400 * Double(cluster.backupRetentionDays))
@@ -83,12 +83,12 @@ package struct RetainedBackupRecord: StateRecord {
 }
 
 extension ClusterRecord {
-    /// Whether it cannot go yet: its backups, which are retained, have not got all of it.
+    /// Whether deletion must wait because the backups to be retained do not have all of the cluster's data yet.
     var lacksLastBackup: Bool { keepsBackups == true && hasLastBackup != true }
 }
 
 extension ClusterOrigin {
-    /// Whose data they are, unless they are a snapshot's.
+    /// The source cluster or volume; nil for a snapshot.
     var source: String? {
         switch self {
         case .snapshot: nil
@@ -98,7 +98,7 @@ extension ClusterOrigin {
 }
 
 extension DesiredState {
-    /// One a day of each cluster, from the beginning of its backup window, as long as that can be restored.
+    /// One snapshot per cluster and day, at the start of the backup window, for as long as that time is restorable.
     var automatedSnapshots: [SnapshotRecord] {
         clusters.values.flatMap { cluster -> [SnapshotRecord] in
             guard cluster.status != .deleting, let restorable = cluster.restorable,
@@ -109,20 +109,20 @@ extension DesiredState {
         }
     }
 
-    /// Whether a snapshot or another cluster is being made of a cluster, which has to stay for so long.
+    /// Whether a snapshot or another cluster is being created from this cluster, which must exist until that is done.
     func isInUse(_ cluster: ClusterRecord) -> Bool {
         snapshots.values.contains { $0.status == .creating && $0.cluster.planeID == cluster.planeID }
             || isRestoringBackups(of: cluster.planeID)
     }
 
-    /// Whether a cluster is being made of backups, or of what a cluster has.
+    /// Whether a cluster is being restored or cloned from `source`.
     ///
-    /// - Parameter source: the data plane's name of the cluster that they are of, or of the volume that it has left
+    /// - Parameter source: the data plane's name for the source cluster, or for a deleted cluster's volume
     func isRestoringBackups(of source: String) -> Bool {
         clusters.values.contains { $0.status == .creating && $0.origin?.source == source }
     }
 
-    /// Whether a cluster or a copy is being made of a snapshot.
+    /// Whether the snapshot is being restored or copied.
     func isInUse(_ snapshot: SnapshotRecord) -> Bool {
         clusters.values.contains { $0.status == .creating && $0.origin == .snapshot(snapshot.planeID) }
             || snapshots.values.contains { $0.status == .creating && $0.origin == .snapshot(snapshot.planeID) }

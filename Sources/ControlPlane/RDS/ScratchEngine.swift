@@ -4,19 +4,19 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 
-/// An engine on an empty directory that is thrown away, without a network: it says what can be set before there is a cluster
-/// to ask. Takes a second or two.
+/// A throwaway engine in an empty directory, with networking off. It reports the parameter catalog before there is a
+/// cluster to query. Takes a second or two.
 struct ScratchEngine {
     private static let patience: Duration = .seconds(60)
 
     let offer: EngineOffer
 
-    /// Blocks until the engine has answered and ended.
+    /// Blocks until the engine has answered and exited.
     func parameterCatalog() throws -> ParameterCatalogRecord {
         let account = getuid() == 0 ? try EngineAccount(named: offer.kind.standardAccount, for: offer.kind) : nil
         let base = try makeBase(for: account)
         defer { try? FileManager.default.removeItem(atPath: base) }
-        // What is in here is the engine's, and may be a link by the time that it is looked at.
+        // The engine owns this directory, so any file in it may have been replaced with a link.
         let directory = "\(base)/engine"
         try makeDirectory(directory, for: account)
         defer { EngineFile.removeDirectory(directory, of: account) }
@@ -41,7 +41,7 @@ struct ScratchEngine {
         String(decoding: (try? EngineFile.handle(forReadingAtPath: path)?.readToEnd()) ?? Data(), as: UTF8.self)
     }
 
-    /// One a line.
+    /// One statement per line.
     private func statements(_ sql: String, _ directory: String) -> String {
         switch offer.kind {
         case .postgres: "COPY (\(sql)) TO '\(Self.answer(directory))';\n"
@@ -62,7 +62,7 @@ struct ScratchEngine {
             directory, account)
     }
 
-    /// MariaDB runs the statements of its init file; the last one ends it.
+    /// MariaDB runs the statements in its init file. The last one shuts it down.
     private func runMaria(_ statements: String, in directory: String, _ account: EngineAccount?) throws {
         let server = try EngineOffer.server(of: offer.kind, binaries: offer.binaries)
         let base =
@@ -121,7 +121,7 @@ struct ScratchEngine {
     }
 }
 
-/// Asks engines that have not run yet, each once however many requests want to know.
+/// Gets catalogs from scratch engines. Concurrent requests for a family share one run.
 actor ScratchCatalogs {
     private var asked: [String: Task<ParameterCatalogRecord, any Error>] = [:]
 

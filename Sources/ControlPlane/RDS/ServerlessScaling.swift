@@ -2,19 +2,19 @@
 
 internal import AWSProtocol
 
-/// `ServerlessV2ScalingConfiguration`: what a cluster's instances of the class `db.serverless` may have, in units of 2 GiB.
+/// `ServerlessV2ScalingConfiguration`: the capacity range of a cluster's `db.serverless` instances, in units of 2 GiB.
 ///
-/// Here an instance has the maximum or, while it is paused, nothing; nothing in between.
+/// Here an instance always has the maximum capacity, or zero while it is paused.
 package struct ServerlessScaling: Codable, Equatable, Sendable {
     private static let unitsMax = 256.0
     private static let pauseRange = 300...86_400
 
     var minimum: Double
     var maximum: Double
-    /// For how long nobody has used the instances when they are paused; nil with a minimum above 0: they never are.
+    /// The idle time before the instances pause; nil if the minimum is above 0, which disables pausing.
     var pauseSeconds: Int?
 
-    /// - Parameter old: what there was; it counts where nothing is said
+    /// - Parameter old: the previous configuration, which supplies omitted values
     init(_ input: Input, changing old: ServerlessScaling?) throws(AWSError) {
         guard let minimum = input.double("MinCapacity") ?? old?.minimum,
             let maximum = input.double("MaxCapacity") ?? old?.maximum
@@ -47,7 +47,7 @@ package struct ServerlessScaling: Codable, Equatable, Sendable {
         }
     }
 
-    /// What the region's engines can have.
+    /// The capacity range that the region's engines support.
     static let support: AWSValue = ["MinCapacity": .double(0), "MaxCapacity": .double(unitsMax)]
 
     var described: AWSValue {
@@ -58,7 +58,7 @@ package struct ServerlessScaling: Codable, Equatable, Sendable {
 }
 
 extension ClusterRecord {
-    /// For how long nobody has used it when it is paused; 0: never. As at AWS, instances of other classes keep it awake.
+    /// The idle time before the cluster pauses, or 0 for never. As at AWS, any non-serverless instance keeps it awake.
     func pauseSeconds(with members: [InstanceRecord]) -> Int {
         guard !members.isEmpty, members.allSatisfy({ $0.instanceClass == InstanceClass.serverless }) else { return 0 }
         return scaling?.pauseSeconds ?? 0
@@ -66,7 +66,7 @@ extension ClusterRecord {
 }
 
 extension DesiredState {
-    /// What serverless instances have of what they may have, for CloudWatch; of a paused one there are no other metrics.
+    /// The CloudWatch capacity metrics of serverless instances. A paused instance has no other metrics.
     package func capacities(of observed: [ObservedCluster]) -> [MetricReading] {
         observed.flatMap { found -> [MetricReading] in
             guard let cluster = clusters.values.first(where: { $0.planeID == found.id }), let scaling = cluster.scaling

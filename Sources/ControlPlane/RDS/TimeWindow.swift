@@ -2,8 +2,8 @@
 
 package import AWSProtocol
 
-/// A window in UTC that comes every week, as `PreferredMaintenanceWindow` has it (`sun:05:30-sun:06:00`), or every day, as
-/// `PreferredBackupWindow` has it (`03:00-03:30`). It may end in the next week, or on the next day.
+/// A recurring window in UTC: weekly like `PreferredMaintenanceWindow` (`sun:05:30-sun:06:00`), or daily like
+/// `PreferredBackupWindow` (`03:00-03:30`). It may wrap into the next week or day.
 package struct TimeWindow: Sendable, Equatable {
     private static let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
     private static let dayMinutes = 1440
@@ -20,7 +20,7 @@ package struct TimeWindow: Sendable, Equatable {
 
     private var period: Int { isWeekly ? Self.weekMinutes : Self.dayMinutes }
 
-    /// Nil for any other text.
+    /// Returns nil if `text` is in neither format.
     package init?(_ text: String) {
         let ends = text.split(separator: "-", omittingEmptySubsequences: false).map(Self.minute)
         guard ends.count == 2, let first = ends[0], let last = ends[1], first.isWeekly == last.isWeekly else {
@@ -45,7 +45,7 @@ package struct TimeWindow: Sendable, Equatable {
         return (true, day * dayMinutes + hour * 60 + minute)
     }
 
-    /// The first minute is in it, the last one is not.
+    /// The start is inclusive and the end exclusive.
     package func contains(_ moment: Timestamp) -> Bool {
         // 1970-01-01 was a Thursday.
         contains(minute: Int(moment.seconds / 60) + 3 * Self.dayMinutes)
@@ -53,7 +53,7 @@ package struct TimeWindow: Sendable, Equatable {
 
     private func contains(minute: Int) -> Bool { ((minute - start) % period + period) % period < length }
 
-    /// When a daily one begins between two moments, both included.
+    /// The start times of a daily window from `first` through `last`.
     package func beginnings(from first: Timestamp, to last: Timestamp) -> [Timestamp] {
         let day = Self.dayMinutes * 60
         let midnight = Int(first.seconds) / day * day
@@ -63,14 +63,15 @@ package struct TimeWindow: Sendable, Equatable {
 
     /// Whether there is a minute that is in both.
     package func overlaps(_ other: TimeWindow) -> Bool {
-        // Where two windows meet, one of them begins.
+        // If two windows overlap, one of them starts inside the other.
         starts.contains(where: other.contains(minute:)) || other.starts.contains(where: contains(minute:))
     }
 
-    /// When it begins in the course of a week.
+    /// The window's start times within a week, in minutes.
     private var starts: [Int] { stride(from: start, to: Self.weekMinutes, by: period).map { $0 } }
 
-    /// One of the shortest length and of the other kind that begins when this one ends; a weekly one is on Sunday.
+    /// The shortest window of the other kind (daily or weekly) that starts when this one ends. A weekly one is on
+    /// Sunday.
     package var successor: TimeWindow {
         let end = (start + length) % Self.dayMinutes
         let first = isWeekly ? end : 6 * Self.dayMinutes + end

@@ -3,10 +3,10 @@
 internal import Foundation
 internal import Glibc
 
-/// Lets tests end the control plane between two steps.
+/// Lets tests crash the control plane between two steps.
 ///
-/// The file that $BOREALIS_CONTROL_CRASH names holds the name of a step; whoever passes that step removes the file and
-/// exits at once, as if killed. Without the variable a step costs one comparison.
+/// The file named by $BOREALIS_CONTROL_CRASH holds the name of a step. On passing that step, the process removes the
+/// file and exits immediately, as if killed. Without the variable a step costs one comparison.
 package struct CrashPoint: Sendable {
     private let file: String?
 

@@ -4,98 +4,98 @@ package import Engines
 package import Foundation
 package import NetworkModel
 
-/// What the control plane asks of whoever runs volumes and engines.
+/// The control plane's interface to the processes that run volumes and engines.
 ///
-/// Every call can be repeated with the same effect, returns before what it starts has ended, and throws when it could not
-/// be handed over; what has become of it is seen by `observe`.
+/// Every call is idempotent, returns before the work that it starts has finished, and throws if the request could not
+/// be submitted. `observe` reports the outcome.
 package protocol DataPlane: KeyPlane {
     func observe() async throws -> [ObservedCluster]
     /// In Prometheus' text format.
     func metrics() async throws -> String
-    /// What can be said in numbers of clusters, instances and proxies, now.
+    /// The current metrics of clusters, instances and proxies.
     func measure() async throws -> [MetricReading]
-    /// Makes a cluster's volume known. Gives the address at which its writer is reached, now and after any failover.
+    /// Registers a cluster's volume. Returns the writer's address, which stays valid across failovers.
     ///
-    /// With an origin it may take long: until there is a backup that has what is wanted, or all storage nodes are
-    /// there, which a clone needs.
+    /// With an origin this can be slow: it waits for a backup that has the requested data or, for a clone, for all
+    /// storage nodes to be up.
     func ensureCluster(_ wish: ClusterWish) async throws -> String
-    /// Sees that there is a backup of all that a cluster without instances has; throws until there is.
+    /// Requests a complete backup of a cluster that has no instances. Throws until the backup exists.
     ///
-    /// - Returns: what can be restored; nil if that is not known
+    /// - Returns: the restorable window, or nil if unknown
     func retainBackups(of cluster: String) async throws -> RestoreWindow?
-    /// Forgets a cluster that has no instance any more; its backups go with it, or when their time is over.
+    /// Removes a cluster that has no instances left. Its backups are either deleted too or kept until they expire.
     func removeCluster(_ id: String, keepsBackups: Bool) async throws
-    /// Has the backups that a removed cluster has left go before their time is over, but for what snapshots and new
-    /// clusters need.
+    /// Deletes a removed cluster's backups before they expire, except for data that snapshots and new clusters need.
     ///
     /// - Parameter volume: as in `RestoreWindow`
     func removeBackups(of volume: String) async throws
     func setBackupDays(_ days: Int, of cluster: String) async throws
-    /// Has a cluster's endpoints let these clients in, and no others any more; nil: everybody. Who is connected stays.
+    /// Restricts a cluster's endpoints to these clients; nil allows all. Existing connections stay open.
     func setAllowed(_ allowed: [AddressRange]?, of cluster: String) async throws
-    /// Has a cluster's engines let these in with IAM tokens, and no others any more; nil: nobody.
+    /// Replaces the IAM token logins that a cluster's engines accept; nil allows none.
     func setLogins(_ logins: TokenLogins?, of cluster: String) async throws
-    /// Has a cluster paused once nobody has used it for so long, and resumed for whoever connects.
+    /// Sets the idle time after which a cluster pauses. It resumes when a client connects.
     ///
-    /// - Parameter seconds: 0: it is not paused any more
+    /// - Parameter seconds: 0 disables pausing
     func setPause(after seconds: Int, of cluster: String) async throws
-    /// Has what is needed kept so that a cluster can go back to every moment for so long.
+    /// Retains the history needed to backtrack a cluster to any time within the window.
     ///
-    /// - Parameter seconds: 0: nobody wants that
+    /// - Parameter seconds: 0 disables backtrack
     func setBacktrack(window seconds: Int, of cluster: String) async throws
-    /// Takes a cluster back to what it was at a moment, in place. It may take as long as the copy of a backup until that
-    /// has begun, and this returns.
+    /// Rewinds a cluster in place to `moment`. Returns once the backtrack has begun, which can take as long as copying
+    /// a backup.
     ///
-    /// - Parameter id: whoever calls again with the same one gets it once
-    /// - Returns: what `ObservedCluster.volume` is then
-    /// - Throws: `BacktrackRefusal` if it cannot be
+    /// - Parameter id: an idempotency key
+    /// - Returns: the new value of `ObservedCluster.volume`
+    /// - Throws: `BacktrackRefusal` if the backtrack is impossible
     func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String
-    /// Gives a cluster its part in a global cluster; with a source it is to have that one's data.
+    /// Sets a cluster's role in a global cluster. If `part` has a source, the cluster replicates from it.
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws
     /// How other regions replicate from a cluster.
     func globalSource(of cluster: String) async throws -> GlobalSource
-    /// A cluster's files as a tar archive, of a moment from which another region's can replicate. They are read as they are asked for.
+    /// Streams a cluster's files as a tar archive, as of a point from which another region can start replicating. The
+    /// files are read on demand.
     func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error>
-    /// What can be restored, as far as that is known without a question to the object store.
+    /// What can be restored, as far as is known without querying the object store.
     func backups() async throws -> ObservedBackups
-    /// Has a snapshot made of what a cluster has now, unless there is one of that name.
+    /// Starts a snapshot of a cluster's current data, unless a snapshot of that name exists.
     func ensureSnapshot(_ name: String, of cluster: String) async throws
-    /// Makes a snapshot of what there is already: another one, or a moment of a cluster.
+    /// Creates a snapshot from another snapshot, or from a cluster's backups at a point in time.
     ///
-    /// - Parameter masterKey: under which it can be restored; nil: that of its origin
+    /// - Parameter masterKey: the key needed to restore the copy; nil for the origin's key
     func copySnapshot(_ origin: ClusterOrigin, to name: String, under masterKey: String?) async throws
     func removeSnapshot(_ name: String) async throws
-    /// A paused cluster is resumed for an instance that is to run.
+    /// Resumes a paused cluster if the instance should be running.
     func ensureInstance(_ wish: InstanceWish) async throws
-    /// What clients of an instance did, the oldest first; none: there is nothing new.
+    /// An instance's client activity, oldest first; empty if there is nothing new.
     ///
-    /// - Parameter done: the names of batches that are elsewhere by now, and go
+    /// - Parameter done: the names of batches that have been delivered and can be deleted
     func activity(of instance: String, without done: [String]) async throws -> [ActivityBatch]
-    /// Throws if the instance has no process, or that does not answer within seconds.
+    /// Throws if the instance has no process, or if the process does not respond within a few seconds.
     func inspect(_ instance: String, _ question: InstanceQuestion) async throws -> InstanceFacts
-    /// Has endpoints lead nobody new to a reader that is about to be removed.
+    /// Stops endpoints from routing new connections to a reader that is about to be removed.
     func retireInstance(_ id: String) async throws
     func removeInstance(_ id: String) async throws
-    /// Gives a running engine other settings, without a restart, and the next start the same.
+    /// Changes a running engine's settings without a restart. They also apply to its next start.
     func configureInstance(_ id: String, settings: [String: String]) async throws
-    /// Notes a master password that the engine has taken already.
+    /// Records a master password that is already set in the engine.
     func setPassword(_ password: String, of cluster: String) async throws
-    /// Makes a reader the writer: `target`, or nil for the one that an unplanned failover would take. With `target` being
-    /// the writer already it does nothing. Refused, with the reason, when there is no reader that could be it.
+    /// Promotes `target` or, if nil, the reader that an unplanned failover would choose. Does nothing if `target` is
+    /// already the writer. Throws, with the reason, if no reader can be promoted.
     ///
-    /// The data plane fails over by itself when the writer is lost, whether or not the control plane runs.
+    /// The data plane fails over automatically when the writer is lost, even if the control plane is down.
     func failover(cluster: String, to target: String?, reason: String) async throws
-    /// Makes a custom endpoint, or changes one, and gives its address.
+    /// Creates or updates a custom endpoint and returns its address.
     func ensureEndpoint(_ wish: EndpointWish) async throws -> String
     func removeEndpoint(_ id: String) async throws
-    /// An address for a proxy's endpoint, which is nobody else's.
+    /// Allocates a unique address for a proxy endpoint.
     func proxyHost(_ id: String, port: Int) async throws -> String
-    /// The address at which other machines reach a proxy's endpoint: the same one each time; nil: they do not. Where the proxy runs it
-    /// listens there as well.
+    /// The stable address at which other machines reach a proxy endpoint, or nil if they cannot. A running proxy also
+    /// listens there.
     func networkHost(ofProxy id: String, port: Int) async throws -> String?
-    /// The endpoint is gone, and its address another's from now on.
+    /// Frees the address of a deleted proxy endpoint for reuse.
     func releaseNetworkHost(ofProxy id: String) async throws
-    /// Has a proxy run so; says whether it listens. Other targets reach a running one without a restart.
+    /// Runs a proxy as specified and returns whether it is listening. Changing its targets does not restart it.
     func ensureProxy(_ wish: ProxyWish) async throws -> Bool
     func removeProxy(_ id: String) async throws
 }
@@ -105,7 +105,7 @@ package struct EndpointWish: Sendable {
     package var id: String
     package var cluster: String
     package var kind: ClusterEndpointRecord.Kind
-    /// Instances that it has; nil is all but `excluded`.
+    /// The member instances; nil for all except `excluded`.
     package var members: [String]?
     package var excluded: [String]
 }
@@ -115,24 +115,24 @@ package struct ClusterWish: Sendable {
     package var engine: EngineKind
     package var port: Int
     package var masterUsername: String
-    /// Nil: that of its origin.
+    /// Nil keeps the origin's password.
     package var password: String?
-    /// For how many days its backups are kept.
+    /// The backup retention period in days.
     package var backupDays: Int
-    /// The clients that its endpoints let in from the start; nil: everybody.
+    /// The clients that the endpoints initially admit; nil allows all.
     package var allowed: [AddressRange]?
-    /// What its volume's data key is sealed under; nil: that of its origin, or else the region's own.
+    /// The key that seals the volume's data key; nil for the origin's key, or else the region's own.
     package var masterKey: String?
-    /// Nil: it is a new database.
+    /// Nil for a new database.
     package var origin: ClusterOrigin?
 }
 
-/// Where the data of a new cluster come from, and with them its master user; or what a snapshot is a copy of.
+/// The source of a new cluster's data and master user, or of a snapshot copy.
 package enum ClusterOrigin: Codable, Equatable, Sendable {
     case snapshot(String)
-    /// Those of a cluster, or of a volume whose cluster may be gone; without a moment it is as it is now.
+    /// The backups of a cluster, or of a volume whose cluster may have been deleted. A nil time means the latest state.
     case backups(of: String, at: Date?)
-    /// What a cluster has now, which the two share from then on.
+    /// A cluster's current data, which the clone shares from then on.
     case clone(of: String)
 }
 
@@ -140,17 +140,17 @@ package struct InstanceWish: Sendable {
     package var id: String
     package var cluster: String
     package var isRunning: Bool
-    /// An engine of an older one is restarted.
+    /// An engine of an older generation is restarted.
     package var generation: Int
-    /// Nil: as they are.
+    /// Nil leaves the settings unchanged.
     package var settings: [String: String]?
-    /// The letter of its availability zone, `a` to `c`; nil: the data plane chooses when it is made. Fixed from then on.
+    /// The availability zone's letter, `a` to `c`; nil lets the data plane choose. Fixed at creation.
     package var zone: String?
     /// 0 is promoted first, 15 last.
     package var promotionTier = 1
-    /// Of its class: the larger one is promoted among those of a tier. 0 is not known.
+    /// The instance class's memory, or 0 if unknown. Within a tier, the larger instance is promoted first.
     package var memoryBytes = 0
-    /// Nil: as it is.
+    /// Nil leaves the class unchanged.
     package var instanceClass: String?
 }
 
@@ -162,36 +162,36 @@ package struct ObservedCluster: Sendable {
         package var id: String
         package var generation: Int
         package var isAvailable: Bool
-        /// With the master password, at the instance's own address.
+        /// The connection URL for the instance's own address. Includes the master password.
         package var url: String
-        /// PostgreSQL: where it lets the master user in without one, if it is on this machine.
+        /// For PostgreSQL on this machine: the directory of the socket that admits the master user without a password.
         package var socketDirectory: String?
         package var reason: String?
-        /// That it has by the metadata; a process may still be on its way there.
+        /// The role according to the metadata. The process may not have assumed it yet.
         package var role = Role.writer
-        /// Its address. In a region of one machine it has one of its own, which it keeps for life.
+        /// The instance's address. In a single-machine region, each instance has its own permanent address.
         package var host = ""
-        /// Where its engine listens there; nil: on the cluster's port.
+        /// The engine's port; nil for the cluster's port.
         package var port: Int?
         package var zone = ""
         package var promotionTier = 1
-        /// A reader's distance from the writer, milliseconds, end to end; nil while it is not known.
+        /// A reader's end-to-end lag behind the writer; nil while unknown.
         package var lagMilliseconds: Int?
-        /// In a secondary cluster: how far it has replayed the primary one's log; nil: it takes writes.
+        /// In a secondary cluster, the replay position in the primary's log; nil if the instance accepts writes.
         package var replayed: UInt64?
-        /// The DB instance class that somebody asked for.
+        /// The requested DB instance class.
         package var instanceClass: String?
-        /// The engine's first process; nil while it has none.
+        /// The PID of the engine's main process; nil while there is none.
         package var enginePID: Int32?
-        /// What it does: the phases of `borealis status`, such as `attaching`, `available`, `stopped`.
+        /// The phase shown by `borealis status`, such as `attaching`, `available` or `stopped`.
         package var phase = ""
-        /// Whether it has no engine because nobody uses it; who connects is served all the same.
+        /// Whether the engine was stopped for being idle. Clients that connect are still served.
         package var isPaused: Bool { phase == "paused" }
-        /// Whether nobody asked for its engine's newest end.
+        /// Whether the engine's last exit was unexpected.
         package var endedByItself = false
         /// Whether its local copy of the volume is encrypted; nil while it does not run.
         package var isCacheEncrypted: Bool?
-        /// Whether its engine's account on the machine is its cluster's alone; nil while it does not run.
+        /// Whether the engine's OS account is dedicated to its cluster; nil while the instance is not running.
         package var hasOwnAccount: Bool?
         /// Whether its engine refuses clients without TLS.
         package var demandsTLS = false
@@ -207,12 +207,12 @@ package struct ObservedCluster: Sendable {
 
     /// The newest change of a cluster's writer.
     package struct Failover: Sendable {
-        /// 1 is the first of a cluster's life.
+        /// A cluster's failovers are numbered from 1.
         package var number: Int
         package var from: String
         package var to: String
         package var reason: String
-        /// Whether somebody asked for it.
+        /// Whether the failover was requested.
         package var isPlanned: Bool
         /// Whether the new writer has accepted connections since.
         package var isComplete: Bool
@@ -233,33 +233,33 @@ package struct ObservedCluster: Sendable {
     package var host: String
     package var port: Int
     package var masterUsername: String
-    /// Known to the data plane, whether or not it runs.
+    /// All instances known to the data plane, running or not.
     package var instanceIDs: [String]
-    /// Nil while it has no process.
+    /// Nil while the writer has no process.
     package var writer: Instance?
-    /// By name; also those that have no process, with the phase `stopped` or `starting`.
+    /// Sorted by name. Includes readers without a process, whose phase is `stopped` or `starting`.
     package var readers: [Instance] = []
     package var failover: Failover?
     package var endpoints: [Endpoint] = []
-    /// For how many days its backups are kept, as it is; nil: not known.
+    /// The backup retention period in effect, in days; nil if unknown.
     package var backupDays: Int?
-    /// The data plane's name of what it has its data in: another one once it has gone back.
+    /// The data plane's name for the cluster's volume. A backtrack changes it.
     package var volume = ""
     /// Whether its first writer has filled its volume.
     package var isFilled = true
-    /// What its volume's data key is sealed under; nil: the region's own.
+    /// The key that seals the volume's data key; nil for the region's own.
     package var masterKey: String?
-    /// Whether its writer is not started because that cannot be used.
+    /// Whether the writer cannot start because the master key is unusable.
     package var isLocked = false
     /// Whether it listens where other machines may reach it.
     package var isPublic = false
-    /// The clients that its endpoints let in; nil: everybody.
+    /// The clients that the endpoints admit; nil allows all.
     package var allowed: [AddressRange]?
 
     package struct Endpoint: Sendable {
         package enum Role: Sendable, Equatable {
             case writer, reader
-            /// One that was wished for.
+            /// An endpoint created from an `EndpointWish`.
             case custom(String)
         }
 
@@ -275,7 +275,7 @@ package struct ObservedCluster: Sendable {
         }
     }
 
-    /// The most that a cluster has, its writer included.
+    /// The maximum number of instances in a cluster, including the writer.
     package static let instancesMax = 16
 
     package init(
@@ -293,12 +293,12 @@ package struct ObservedCluster: Sendable {
 }
 
 extension ObservedCluster {
-    /// Those of which something is known.
+    /// The instances with a reported state.
     var instances: [Instance] { (writer.map { [$0] } ?? []) + readers }
 
     func instance(_ id: String) -> Instance? { instances.first { $0.id == id } }
 
-    /// Whether who connects to an instance is served.
+    /// Whether the instance serves clients that connect.
     func serves(_ id: String) -> Bool { instance(id).map { $0.isAvailable || $0.isPaused } == true }
 
     func endpoint(_ role: Endpoint.Role) -> Endpoint? { endpoints.first { $0.role == role } }

@@ -2,11 +2,11 @@
 
 internal import Engines
 
-/// What an instance's engine should run with, and what of that has to wait for a reboot.
+/// The settings that an instance's engine should have, and which of them must wait for a reboot.
 struct InstanceSettings {
     /// The values for the engine's next start.
     let wanted: [String: String]
-    /// The names of those that the running engine can be given now, or do without.
+    /// The names of the settings that can be changed or reset in the running engine now.
     let changesNow: Set<String>
     let clusterStatus: String
     let instanceStatus: String
@@ -63,7 +63,7 @@ struct InstanceSettings {
 }
 
 extension InstanceSettings {
-    /// A formula's value for the instance; any other text is itself.
+    /// Evaluates a formula for the instance. Any other text is returned unchanged.
     private static func resolve(_ text: String, _ variables: ParameterFormula.Variables) -> String {
         guard ParameterFormula.isFormula(text), let value = ParameterFormula(text)?.value(variables) else {
             return text
@@ -73,7 +73,7 @@ extension InstanceSettings {
 }
 
 extension ClusterRecord {
-    /// The parameter group family of what it runs.
+    /// The parameter group family of the cluster's engine.
     var family: String {
         EngineOffer(kind: engine, version: engineVersion, binaries: "").family
     }

@@ -5,7 +5,7 @@ package import Foundation
 
 /// Every moment from `earliest` to `latest` can be restored, both included.
 package struct RestoreWindow: Codable, Equatable, Sendable {
-    /// The data plane's name of what is backed up, by which it is found also when its cluster is gone.
+    /// The data plane's name for the backed-up volume. It identifies the backups even after the cluster is deleted.
     package var volume: String
     package var earliest: Date
     package var latest: Date
@@ -22,18 +22,18 @@ package struct ObservedBackups: Sendable {
     package struct Snapshot: Sendable {
         /// Unique in the region.
         package var name: String
-        /// The data plane's name; there may be another cluster of that name by now.
+        /// The source cluster's data plane name, which another cluster may have reused since.
         package var cluster: String
-        /// That cluster's, as in `RestoreWindow`.
+        /// The source cluster's volume, as in `RestoreWindow`.
         package var volume: String
         package var engine: EngineKind
         package var port: Int
         package var masterUsername: String
-        /// Else it is being made.
+        /// False while the snapshot is being created.
         package var isAvailable: Bool
-        /// What it has: the cluster as it was then; while it is being made, when that was asked for.
+        /// The point in time that the snapshot captures or, while it is being created, the time of the request.
         package var time: Date
-        /// Why it was not made: it is not tried again by itself.
+        /// Why the snapshot failed. The data plane does not retry on its own.
         package var reason: String?
         /// The master key under which it can be restored; nil: the region's own.
         package var masterKey: String?
@@ -54,10 +54,10 @@ package struct ObservedBackups: Sendable {
         }
     }
 
-    /// By the name of a cluster that is there and has been backed up.
+    /// The windows of existing clusters that have a backup, by cluster name.
     package var windows: [String: RestoreWindow]
     package var snapshots: [Snapshot]
-    /// Since when clusters can go back to every moment, by name; those of which that is known.
+    /// The earliest backtrack times, where known, by cluster name.
     package var backtrackFrom: [String: Date] = [:]
 
     package init(windows: [String: RestoreWindow], snapshots: [Snapshot]) {

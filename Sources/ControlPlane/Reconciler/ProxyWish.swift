@@ -5,13 +5,13 @@ internal import NetworkModel
 
 /// What the data plane is to run for a DB proxy.
 package struct ProxyWish: Sendable {
-    /// The proxy's resource identifier, which stays when it is renamed.
+    /// The proxy's resource identifier, unchanged by a rename.
     package var id: String
     /// The configuration of `borealis proxy`, in JSON, without certificates and without targets.
     package var configuration: Data
     /// The addresses it listens on.
     package var hosts: [String]
-    /// Where its instances are now; a running proxy takes other ones without being restarted.
+    /// The target instances' current addresses. A running proxy picks up changes without a restart.
     package var targets: [Target]
 
     package struct Target: Codable, Sendable, Equatable {
@@ -28,7 +28,7 @@ struct ProxySettings: Encodable {
         var port: Int
         var role: String
         var requireTls: Bool
-        /// The clients that it lets in; nil: everybody.
+        /// The clients that the listener admits; nil allows all.
         var allowed: [AddressRange]?
     }
     struct User: Encodable {
@@ -50,7 +50,7 @@ struct ProxySettings: Encodable {
         struct Key: Encodable {
             var id: String
             var secret: String
-            /// Whom it may log in as; nil: everyone.
+            /// The users that the key may log in as; nil allows all.
             var users: [String]?
         }
         var region: String

@@ -3,16 +3,16 @@
 internal import AWSProtocol
 internal import Engines
 
-/// Engines begin and end to tell what their clients do with a restart, for which each has its maintenance window.
+/// Starting or stopping an activity stream restarts each engine, by default in its maintenance window.
 extension Reconciler {
-    /// Whether an instance that runs is to be restarted for its cluster's activity stream now.
+    /// Whether a running instance must restart now to match its cluster's activity stream.
     func isActivityDue(of instance: InstanceRecord, in cluster: ClusterRecord) -> Bool {
         guard instance.activity != cluster.activity(of: instance) else { return false }
-        // Without a stream there is nobody to ask: it has ended.
+        // If the stream has already ended, restart immediately.
         return cluster.activity?.isUrgent ?? true || TimeWindow(instance.maintenanceWindow)?.contains(.now) == true
     }
 
-    /// Notes that a cluster's stream has started or ended, once all instances are so.
+    /// Marks a cluster's stream as started or stopped once all instances have switched.
     func followActivity(of cluster: ClusterRecord, _ members: [InstanceRecord]) async throws {
         guard let stream = cluster.activity else { return }
         let tells = members.map { $0.status == .available && $0.activity != nil }
@@ -21,7 +21,7 @@ extension Reconciler {
         if stream.isWanted, !stream.isStarted, !members.isEmpty, tells.allSatisfy({ $0 }) {
             crash.pass("activity-started")
             try await keeper.update { state in
-                // A request may have come in between: it decides.
+                // A concurrent API request takes precedence.
                 guard state.clusters[cluster.id]?.activity == stream else { return }
                 state.clusters[cluster.id]?.activity?.isStarted = true
                 state.note(.activityStarted, cluster: cluster, account: account, now: .now)

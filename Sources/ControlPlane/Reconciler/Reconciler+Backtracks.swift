@@ -3,16 +3,16 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// The data plane does not take a cluster back, and asking again would not change that.
+/// The data plane refused a backtrack, and retrying would not help.
 package struct BacktrackRefusal: Error, CustomStringConvertible {
     package let description: String
 
     package init(_ description: String) { self.description = description }
 }
 
-/// Taking clusters back to an earlier moment. What that takes goes on beside the passes, for it may have to wait.
+/// Backtracks. The data plane call can be slow, so it runs concurrently with the reconciler's passes.
 extension Reconciler {
-    /// Takes a cluster one step further that is going back.
+    /// Advances a backtracking cluster by one step.
     func goBack(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
         guard let backtrack = keeper.state.backtrack(of: cluster) else {
             return try await settle(cluster, .available, nil) { _ in }
@@ -54,7 +54,7 @@ extension Reconciler {
 }
 
 extension DesiredState {
-    /// Takes over since when a cluster can go back, and says when that is not as far as it is to be, or is again.
+    /// Records the earliest backtrack time. Emits an event when the window falls short of its target or recovers.
     mutating func noteBacktrackWindow(of id: String, from earliest: Date?, _ account: Account) {
         guard var record = clusters[id], record.backtrackWindow != nil, let earliest else { return }
         record.backtrackFrom = earliest

@@ -3,11 +3,11 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Backups: what can be restored, and snapshots. An object store that does not answer keeps nobody else waiting.
+/// Restore windows and snapshots. They have their own loop, so an unresponsive object store blocks nothing else.
 extension Reconciler {
     private static let snapshotInterval: Duration = .milliseconds(200)
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func watchBackups() async {
         while !Task.isCancelled {
             let seen = keeper.version
@@ -17,7 +17,7 @@ extension Reconciler {
         }
     }
 
-    /// What the data plane says is asked anew before each round of steps, so it is never older than the last step.
+    /// Queries the data plane before each round of steps, so the observation is never older than the last step.
     private func followBackups() async throws {
         let found = try await plane.backups()
         let offers = offers
@@ -38,7 +38,7 @@ extension Reconciler {
         try await keeper.update { $0.retainedBackups[backup.id] = nil }
     }
 
-    /// Takes a snapshot one step further.
+    /// Advances a snapshot by one step.
     private func step(_ snapshot: SnapshotRecord, _ found: ObservedBackups.Snapshot?) async throws {
         switch snapshot.status {
         case .creating:
@@ -51,7 +51,7 @@ extension Reconciler {
                 return try await plane.copySnapshot(
                     origin, to: snapshot.planeID, under: snapshot.cluster.masterKey)
             }
-            // A cluster that is to go has its last data when its instances are gone.
+            // The data of a cluster being deleted is final only once its instances are gone.
             let state = keeper.state
             let cluster = state.clusters.values.first { $0.planeID == snapshot.cluster.planeID }
             if let cluster, cluster.status == .deleting {
@@ -76,7 +76,7 @@ extension Reconciler {
     private func settle(_ snapshot: SnapshotRecord, _ found: ObservedBackups.Snapshot) async throws {
         let account = account
         try await keeper.update { state in
-            // A request may have come in between: it decides.
+            // A concurrent API request takes precedence.
             guard var record = state.snapshots[snapshot.id], record.status == .creating else { return }
             record.status = .available
             record.created = Timestamp(found.time)
@@ -87,13 +87,13 @@ extension Reconciler {
 }
 
 extension DesiredState {
-    /// Takes over up to when clusters can be restored, and which snapshots `borealis backup` has made and deleted.
+    /// Imports the clusters' restore windows, and the snapshots that `borealis backup` has created or deleted.
     fileprivate mutating func compare(with found: ObservedBackups, _ offers: [EngineOffer], _ account: Account) {
         for cluster in clusters.values {
             noteBacktrackWindow(of: cluster.id, from: found.backtrackFrom[cluster.planeID], account)
         }
         for cluster in clusters.values where cluster.hasLastBackup != true {
-            // A region that has just started does not know yet.
+            // A region that has just started reports no window yet, so keep the old one.
             if let window = found.windows[cluster.planeID] { clusters[cluster.id]?.restorable = window }
         }
         for backup in retainedBackups.values where backup.window == nil { retainedBackups[backup.id] = nil }
@@ -108,7 +108,7 @@ extension DesiredState {
         }
     }
 
-    /// Of a snapshot that nobody asked for here, of a cluster that may be gone.
+    /// Builds the record of a snapshot created outside the API. Its cluster may no longer exist.
     private func record(of snapshot: ObservedBackups.Snapshot, _ offer: EngineOffer) -> SnapshotRecord {
         let created = Timestamp(snapshot.time)
         var other = ClusterRecord(id: snapshot.cluster, planeID: snapshot.cluster, offer: offer, port: snapshot.port)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension Reconciler {
-    /// Takes a custom endpoint one step further.
+    /// Advances a custom endpoint by one step.
     func step(_ endpoint: ClusterEndpointRecord, _ observed: [ObservedCluster]) async throws {
         guard let cluster = keeper.state.clusters[endpoint.cluster] else {
             return try await keeper.update { $0.endpoints[endpoint.id] = nil }
@@ -15,10 +15,10 @@ extension Reconciler {
             let host = try await plane.ensureEndpoint(wish)
             crash.pass("endpoint-known")
             let found = observed.first { $0.id == cluster.planeID }?.endpoint(.custom(endpoint.resourceID))
-            // Where there is no instance to lead to, nobody listens.
+            // The endpoint does not listen while the cluster has no instances.
             let isIdle = keeper.state.members(of: cluster.id).isEmpty
             guard found?.isListening == true || endpoint.status == .modifying || isIdle else { return }
-            // An instance that its lists name may have come or gone meanwhile.
+            // A listed instance may have been created or deleted in the meantime.
             guard planeIDs(endpoint.members + endpoint.excluded) == (wish.members ?? []) + wish.excluded else { return }
             try await settle(endpoint, .available) { $0.host = host }
         case .deleting:
@@ -36,7 +36,7 @@ extension Reconciler {
         _ change: @escaping @Sendable (inout ClusterEndpointRecord) -> Void
     ) async throws {
         try await keeper.update { state in
-            // A request may have come in between: it decides.
+            // A concurrent API request takes precedence.
             guard var record = state.endpoints[endpoint.id], record == endpoint else { return }
             record.status = status
             change(&record)

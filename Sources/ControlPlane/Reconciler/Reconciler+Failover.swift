@@ -2,15 +2,15 @@
 
 internal import AWSProtocol
 
-/// Failovers: those that somebody asks for, and those that the data plane does by itself.
+/// Failovers, both requested and automatic.
 ///
-/// The data plane numbers a cluster's failovers. A number that is higher than the one that was noted is one that has
-/// begun; whether it was asked for makes no difference from there on.
+/// The data plane numbers a cluster's failovers. A number above the recorded one means that a new failover has begun.
+/// From then on, both kinds are handled alike.
 extension Reconciler {
-    /// A failover that does not begin for this long has failed.
+    /// A requested failover fails if it has not begun within this time.
     private static let beginSecondsMax: Int64 = 60
 
-    /// Takes over what the data plane decides by itself: who the writer is, and where everything is reached.
+    /// Records what the data plane decides on its own: which instance is the writer, and all addresses.
     func follow(_ found: ObservedCluster) async throws {
         guard let cluster = keeper.state.clusters.values.first(where: { $0.planeID == found.id }) else { return }
         let (account, offer) = (account, offers.first { $0.kind == found.engine })
@@ -20,7 +20,7 @@ extension Reconciler {
             if !record.host.isEmpty, let host = found.endpoint(.reader)?.host { record.readerHost = host }
             record.localHost = found.host
             record.writer = found.writerID ?? record.writer
-            // Somebody has changed it with `borealis up --backup-days`, unless a change from here is on its way there.
+            // Adopt a change made with `borealis up --backup-days`, unless an API change is still pending.
             if let days = found.backupDays, record.backupRetentionDays == record.appliedBackupDays ?? 1 {
                 (record.backupRetentionDays, record.appliedBackupDays) = (days, days)
             }
@@ -29,7 +29,7 @@ extension Reconciler {
             if isFilled { record.origin = nil }
             record.masterKey = found.masterKey ?? record.masterKey
             record.isLocked = found.isLocked ? true : nil
-            // A package's minor version may have changed under a cluster. What does not run is what it was.
+            // The installed package's minor version may have changed. A cluster that is not running keeps its version.
             if let offer, record.family == offer.family, found.instances.contains(where: \.isAvailable) {
                 record.engineVersion = offer.version
             }
@@ -54,7 +54,7 @@ extension Reconciler {
     /// Hands a failover that was asked for to the data plane, once.
     func failOver(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
         guard let wish = cluster.failoverWish, let found else { return }
-        // From the moment that its number is seen, `follow` does the rest.
+        // Once the new failover number is observed, `follow` does the rest.
         guard (found.failover?.number ?? 0) <= wish.after else { return }
         do {
             try await plane.failover(cluster: cluster.planeID, to: wish.target, reason: "requested")
@@ -67,7 +67,7 @@ extension Reconciler {
 }
 
 extension DesiredState {
-    /// An instance that nobody uses has no engine, and another one when somebody comes. That is no restart.
+    /// Records pauses and resumes. The new engine process after a resume does not count as a restart.
     fileprivate mutating func notePause(
         of instance: InstanceRecord, _ found: ObservedCluster.Instance, _ account: Account
     ) {
@@ -78,14 +78,14 @@ extension DesiredState {
         for event in events { note(event, instance: instance, account: account, now: .now) }
     }
 
-    /// An engine that goes down without anybody having asked for it recovers, and is back as another process.
+    /// Records the recovery of an engine that exited unexpectedly, and its restart as a new process.
     fileprivate mutating func noteRestart(
         of instance: InstanceRecord, _ found: ObservedCluster.Instance, _ account: Account
     ) {
-        // Whoever brings an instance up says what has become of it.
+        // `bringUp` emits the events for an instance that is coming up.
         guard let current = instances[instance.id], current.status == .available else { return }
         let isNew = found.isAvailable && found.enginePID != nil && found.enginePID != current.enginePID
-        // One that was back before anybody looked is told of as well.
+        // Also report an engine that exited and recovered between two observations.
         let isLost = found.endedByItself && current.enginePID != nil && (isNew || !found.isAvailable)
         if isLost && current.isRecovering != true {
             instances[instance.id]?.isRecovering = true
@@ -101,7 +101,7 @@ extension DesiredState {
         if current.enginePID != nil { note(.instanceRestarted, instance: current, account: account, now: .now) }
     }
 
-    /// Instances that somebody adds or removes with `borealis instance` are so here as well.
+    /// Mirrors instances that were added or removed with `borealis instance`.
     fileprivate mutating func compare(
         with found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
     ) {
@@ -118,7 +118,7 @@ extension DesiredState {
         }
     }
 
-    /// Notes how far the newest failover is, with the events of what is new.
+    /// Records the latest failover's progress and emits events for any changes.
     fileprivate mutating func note(
         _ failover: ObservedCluster.Failover?, of cluster: ClusterRecord, _ account: Account
     ) {
@@ -132,7 +132,7 @@ extension DesiredState {
                 .failoverStarted(to: name, crossesZones: old?.zone != target?.zone), cluster: record, account: account,
                 now: .now)
             if record.status == .available { record.status = .failingOver }
-            // Both are started anew, as what they are from now on; the others go on.
+            // The old and new writers restart in their new roles. The other instances keep running.
             for member in members(of: record.id)
             where [failover.from, failover.to].contains(member.planeID) && member.status == .available {
                 instances[member.id]?.status = .rebooting

@@ -5,18 +5,18 @@ internal import Engines
 internal import Foundation
 
 extension Reconciler {
-    /// Without a setting that says more, an engine takes so many connections.
+    /// The connection limit assumed for an engine without a `max_connections` setting.
     private static let connectionsDefault = 100
-    /// Where a proxy answers Prometheus, on its own address.
+    /// The port of a proxy's Prometheus metrics, on the proxy's own address.
     private static let metricsPort = 9127
 
-    /// Has every proxy run as it was asked for, with the instances that its target has now.
+    /// Runs a proxy as configured, with its target's current instances.
     func step(_ proxy: ProxyRecord, _ observed: [ObservedCluster]) async throws {
         guard proxy.status != .deleting else { return try await remove(proxy) }
         let host = try await address(of: proxy)
         let endpoints = try await addresses(of: proxy)
         guard let wish = try wish(proxy, host: host, endpoints: endpoints, observed) else {
-            // Nothing to lead to, or nobody to log in as yet: no process is all that there is to have.
+            // With no target or no credentials yet, the desired state is to run no process.
             try await plane.removeProxy(proxy.resourceID)
             return try await settle(proxy, endpoints, isRunning: true)
         }
@@ -48,7 +48,7 @@ extension Reconciler {
         return host
     }
 
-    /// The proxy's further endpoints with their addresses; those to be deleted are left out.
+    /// The proxy's additional endpoints and their addresses, excluding those being deleted.
     private func addresses(of proxy: ProxyRecord) async throws -> [(endpoint: ProxyEndpointRecord, host: String)] {
         var found: [(ProxyEndpointRecord, String)] = []
         for endpoint in keeper.state.endpoints(of: proxy) where endpoint.status != .deleting {
@@ -76,7 +76,7 @@ extension Reconciler {
         addressed.insert(id)
     }
 
-    // MARK: - What it is to do
+    // MARK: - Configuration
 
     private func wish(
         _ proxy: ProxyRecord, host: String, endpoints: [(endpoint: ProxyEndpointRecord, host: String)],
@@ -122,8 +122,9 @@ extension Reconciler {
             id: proxy.resourceID, configuration: try settings.json(), hosts: listeners.map(\.host), targets: targets)
     }
 
-    /// MariaDB's log-in tells nothing of the server, so its certificate has to, and it always has one. PostgreSQL has TLS by a
-    /// setting, which may change while it runs; without it, the server shows by SCRAM that it knows the password.
+    /// MariaDB's login does not authenticate the server, so its certificate must, and it always has one. PostgreSQL's
+    /// TLS depends on a setting that can change at run time. Without TLS, SCRAM proves that the server knows the
+    /// password.
     private func targetTLS(_ family: ProxyRecord.Family, _ members: [InstanceRecord]) -> String {
         switch family {
         case .mysql: "verify-full"
@@ -140,8 +141,8 @@ extension Reconciler {
             requireTls: proxy.requiresTLS, allowed: keeper.state.allowedClients(of: groups, at: proxy.family.port))
     }
 
-    /// Who may log in now. A secret that is gone, or is no user's any more, lets nobody in; of two with the same name the
-    /// first counts.
+    /// The users who may currently log in. Secrets that are deleted or no longer name a user are skipped. If two name
+    /// the same user, the first wins.
     private func users(of proxy: ProxyRecord, master: (name: String, password: String)) -> [ProxySettings.User] {
         var users: [ProxySettings.User] = []
         for login in proxy.allowedLogins {
@@ -169,8 +170,8 @@ extension Reconciler {
             initQuery: proxy.pool.initQuery, sessionPinningFilters: proxy.pool.pinningFilters)
     }
 
-    /// Good are tokens that an access key of the region has signed for an address and port of the proxy's own, if its user's policies
-    /// allow `rds-db:connect`.
+    /// A token is valid if one of the region's access keys signed it for one of the proxy's addresses and ports, and
+    /// the policies of the key's user allow `rds-db:connect`.
     private func iam(
         _ proxy: ProxyRecord, _ listeners: [ProxySettings.Listener], _ users: [ProxySettings.User]
     ) -> ProxySettings.IAM {
@@ -180,7 +181,7 @@ extension Reconciler {
             accessKeys: callers.proxyKeys(names, of: proxy.resourceID))
     }
 
-    // MARK: - What has become of it
+    // MARK: - Recording the outcome
 
     private func settle(
         _ proxy: ProxyRecord, _ endpoints: [(endpoint: ProxyEndpointRecord, host: String)], isRunning: Bool
@@ -191,7 +192,7 @@ extension Reconciler {
         for endpoint in leaving { try await plane.releaseNetworkHost(ofProxy: endpoint.resourceID) }
         let account = account
         try await keeper.update { state in
-            // A request may have come in between: it decides.
+            // A concurrent API request takes precedence.
             if state.proxies[proxy.id]?.status == proxy.status { state.proxies[proxy.id]?.status = .available }
             for (endpoint, _) in fresh where state.proxyEndpoints[endpoint.id]?.status == endpoint.status {
                 state.proxyEndpoints[endpoint.id]?.status = .available

@@ -6,27 +6,28 @@ internal import Foundation
 package import Logging
 internal import NetworkModel
 
-/// Drives what runs to what was asked for.
+/// Drives the data plane to the desired state.
 ///
-/// A pass looks at what there is, takes the next step of everything that is not settled, and notes what was reached. Every
-/// step can be repeated, and a step's success is noted only after it, so a control plane that dies anywhere goes on where
-/// it was: at worst it takes one step twice. No step waits for an engine; the next pass looks again. What waits for backups goes on
-/// beside the passes.
+/// A pass observes the data plane, takes the next step for every unsettled resource, and records the result. Every step
+/// is idempotent and is recorded only after it succeeds, so the control plane can crash anywhere and resume: at worst
+/// it repeats one step. No step waits for an engine; the next pass checks again. Work that waits for backups runs
+/// concurrently with the passes.
 package actor Reconciler {
     private static let busyInterval: Duration = .milliseconds(50)
-    /// Without anything to do, what runs is looked at this often.
+    /// The polling interval when there is nothing to do.
     static let idleInterval: Duration = .seconds(1)
-    /// A step that fails rests for 100 ms, and twice as long each time, but never longer than this.
+    /// A failed step backs off for 100 ms, doubling with each failure up to this limit.
     private static let restMax: Duration = .seconds(5)
-    /// An engine that keeps ending for this long has parameters that it does not take.
+    /// An engine that keeps exiting for this long is considered to have incompatible parameters.
     private static let failingSecondsMax: Int64 = 20
     private static let stoppedSecondsMax: Int64 = 7 * 86400
-    /// Statements that run on a PostgreSQL reader may go on for so long after its deletion was asked for, as at AWS.
+    /// The grace period for statements running on a PostgreSQL reader after its deletion is requested, as at AWS.
     private static let graceSecondsMax: Int64 = 180
     private static let graceInterval: Duration = .milliseconds(500)
-    /// So many clusters wait for backups at once: each keeps one of the region's connections, of which others need some as well.
+    /// The maximum number of clusters waiting for backups at once. Each holds one of the region's connections, which
+    /// other calls also need.
     private static let waitingMax = 8
-    /// Why a cluster cannot be restored is among its events once in so long.
+    /// The minimum interval between events that report why a cluster cannot be restored.
     private static let troubleSeconds: Int64 = 600
 
     let keeper: StateKeeper
@@ -38,18 +39,19 @@ package actor Reconciler {
     let crash: CrashPoint
     private let logger: Logger
     private var failingSince: [String: Timestamp] = [:]
-    /// Steps that failed when they were taken last: for how long each rests, until when, and why.
+    /// Steps whose last attempt failed, with the length and end of their backoff and the error.
     private var resting: [String: (time: Duration, end: ContinuousClock.Instant, error: String)] = [:]
     private var catalogsFailed: Set<String> = []
-    /// Clusters that are being made of a backup.
+    /// Clusters that are being created from a backup.
     private var waiting: Set<String> = []
-    /// What tells the data plane that clusters go back, of those that it is being told.
+    /// The ids of backtracks whose data plane call is in flight.
     var goingBack: Set<String> = []
-    /// Endpoints of proxies whose address for other machines is noted: it changes only with a start of the region, and so of this process.
+    /// Proxy endpoints whose network address has been recorded. The address changes only when the region restarts,
+    /// which restarts this process too.
     var addressed: Set<String> = []
-    /// Who logs in with tokens, as the data plane was told by this process, by its names of clusters.
+    /// The token logins that this process last sent to the data plane, by the cluster's data plane name.
     private var toldLogins: [String: TokenLogins?] = [:]
-    /// When a reader that is to go was last looked at, by name.
+    /// When each reader being deleted was last checked for running statements, by name.
     private var looked: [String: ContinuousClock.Instant] = [:]
 
     package init(
@@ -66,7 +68,7 @@ package actor Reconciler {
         self.logger = logger
     }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     package func run() async {
         async let backups: Void = watchBackups()
         while !Task.isCancelled {
@@ -91,7 +93,7 @@ package actor Reconciler {
         if state.endpoints.values.contains(where: { !$0.status.isSettled }) { return true }
         if state.proxies.values.contains(where: { !$0.status.isSettled }) { return true }
         if state.proxyEndpoints.values.contains(where: { !$0.status.isSettled }) { return true }
-        // For those there is nothing to do but wait, maybe for hours: the state changes when the backup is there.
+        // These clusters can only wait, possibly for hours. The state changes when the backup is ready.
         let idle = Set(state.clusters.values.filter { waitsForBackup($0, in: state) }.map(\.id))
         return state.clusters.values.contains { !$0.status.isSettled && !idle.contains($0.id) }
             || state.instances.values.contains {
@@ -118,7 +120,7 @@ package actor Reconciler {
         for cluster in keeper.state.clusters.values.sorted(by: { $0.id < $1.id }) {
             await attempt("cluster", cluster.id) { try await self.step(cluster, observed) }
         }
-        // The data plane makes the first of a cluster that it hears of the writer: the one that was asked for first.
+        // Oldest first: the first instance of a cluster to reach the data plane becomes the writer.
         for instance in keeper.state.instances.values.sorted(by: { $0.isOlder(than: $1) }) {
             await attempt("instance", instance.id) { try await self.step(instance, observed) }
         }
@@ -133,7 +135,7 @@ package actor Reconciler {
         }
     }
 
-    /// Takes a step, unless it rests after a failure.
+    /// Runs a step, unless it is backing off after a failure.
     func attempt(_ kind: String, _ id: String, _ body: () async throws -> Void) async {
         let step = "\(kind) \(id)"
         if let rest = resting[step], ContinuousClock.now < rest.end { return }
@@ -144,7 +146,7 @@ package actor Reconciler {
             let last = resting[step]
             let time = min(Self.restMax, (last?.time ?? Self.busyInterval) * 2)
             resting[step] = (time: time, end: ContinuousClock.now + time, error: "\(error)")
-            // An object store may be away for days.
+            // Log a repeated error only once: an object store may be down for days.
             guard last?.error != "\(error)" else { return }
             logger.warning(
                 "a step towards the desired state failed; it is tried again",
@@ -152,9 +154,9 @@ package actor Reconciler {
         }
     }
 
-    // MARK: - What was there before
+    // MARK: - Adopting existing clusters
 
-    /// Makes records of clusters that the region runs without having been asked for here: those of `borealis up`.
+    /// Creates records for clusters that were created outside the API, by `borealis up`.
     private func adopt(_ observed: [ObservedCluster]) async throws {
         let known = Set(keeper.state.clusters.values.map(\.planeID))
         for found in observed where !known.contains(found.id) {
@@ -183,7 +185,7 @@ package actor Reconciler {
         return (cluster, found.instanceIDs.map { record(of: $0, found, cluster, offer, account) })
     }
 
-    /// Of an instance that nobody asked for here; its engine keeps what it was started with.
+    /// Builds the record of an instance created outside the API. Its engine keeps its original settings.
     static func record(
         of id: String, _ found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
     ) -> InstanceRecord {
@@ -219,7 +221,7 @@ package actor Reconciler {
                 try await plane.setBackupDays(cluster.backupRetentionDays, of: cluster.planeID)
                 try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
             }
-            // Nobody could replicate from a paused one, nor would it hear what has become of it.
+            // A paused member of a global cluster could neither serve replication nor learn of a role change.
             let pauseSeconds = cluster.globalCluster == nil ? cluster.pauseSeconds(with: members) : 0
             if cluster.appliedPauseSeconds ?? 0 != pauseSeconds {
                 try await plane.setPause(after: pauseSeconds, of: cluster.planeID)
@@ -235,7 +237,7 @@ package actor Reconciler {
         try await followActivity(of: cluster, members)
         switch cluster.status {
         case .creating where cluster.origin != nil: createAside(cluster)
-        // It has all from its primary cluster: `GlobalReconciler`.
+        // `GlobalReconciler` creates a secondary cluster from its primary.
         case .creating where keeper.state.isSecondary(cluster, in: account.region): break
         case .creating: try await create(cluster)
         case .deleting where !members.isEmpty || waiting.contains(cluster.id) || keeper.state.isInUse(cluster): break
@@ -250,12 +252,12 @@ package actor Reconciler {
         case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
             try await startByItself(cluster)
         case .resettingMasterCredentials: try await resetPassword(of: cluster, members, observed)
-        // Its users are those of the primary cluster.
+        // A secondary cluster's users come from the primary.
         case .available where keeper.state.isSecondary(cluster, in: account.region): break
         case .available where cluster.password != nil: try await changePassword(of: cluster, members, observed, nil)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available, nil) { _ in }
-        // It is completed once somebody has given the writer other parameters, which he has to be able to.
+        // The failover cannot complete until the user fixes the writer's parameters, so allow modifications again.
         case .failingOver where members.contains { isWriter($0, cluster) && $0.status == .incompatibleParameters }:
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         case .failingOver: try await failOver(cluster, observed.first { $0.id == cluster.planeID })
@@ -264,7 +266,7 @@ package actor Reconciler {
         }
     }
 
-    /// Whenever users, their keys or policies are others than those that it was told of.
+    /// Sends the token logins to the data plane whenever users, keys or policies have changed.
     private func tellLogins(of cluster: ClusterRecord, areWanted: Bool) async throws {
         let logins = areWanted ? callers.logins(at: cluster.resourceID) : nil
         if let told = toldLogins[cluster.planeID], told == logins { return }
@@ -272,7 +274,7 @@ package actor Reconciler {
         toldLogins.updateValue(logins, forKey: cluster.planeID)
     }
 
-    /// Makes a cluster of backups: nobody waits for it, as it takes as long as a backup.
+    /// Creates a cluster from backups in a background task, since that can take as long as a backup.
     private func createAside(_ cluster: ClusterRecord) {
         guard waiting.count < Self.waitingMax, waiting.insert(cluster.id).inserted else { return }
         Task {
@@ -286,7 +288,7 @@ package actor Reconciler {
         }
     }
 
-    /// Notes what goes on and on, now and then.
+    /// Records a recurring event at most once every `troubleSeconds`.
     private func note(_ event: EventKind, of cluster: ClusterRecord) async throws {
         let account = account
         try await keeper.update { state in
@@ -351,7 +353,7 @@ package actor Reconciler {
         let account = account
         try await withoutActuallyEscaping(change) { change in
             try await keeper.update { state in
-                // A request may have come in between: it decides.
+                // A concurrent API request takes precedence.
                 guard var record = state.clusters[cluster.id], record.status == cluster.status else { return }
                 record.status = status
                 change(&record)
@@ -362,12 +364,12 @@ package actor Reconciler {
         }
     }
 
-    /// A cluster has been stopped for as long as it may be. Status and members are one change: nobody would start the members
-    /// of a cluster that is starting already.
+    /// Starts a cluster that has been stopped for the maximum time. Its status and its members change in one
+    /// transaction, because nothing would start the members of a cluster that is already `starting`.
     private func startByItself(_ cluster: ClusterRecord) async throws {
         let account = account
         try await keeper.update { state in
-            // A request may have come in between: it decides.
+            // A concurrent API request takes precedence.
             guard var record = state.clusters[cluster.id], record.status == .stopped else { return }
             record.status = .starting
             state.clusters[record.id] = record
@@ -379,7 +381,7 @@ package actor Reconciler {
     private func resetPassword(
         of cluster: ClusterRecord, _ members: [InstanceRecord], _ observed: [ObservedCluster]
     ) async throws {
-        // Without an instance that may come up nobody can tell the engine. Its volume may be filled with the old
+        // If no instance can come up, there is no engine to set the password in. The volume may be filled with the old
         // password, so the new one stays in the record until there is a writer.
         guard cluster.password != nil, members.contains(where: { $0.status != .incompatibleParameters }) else {
             try await keeper.update { $0.publishPassword(of: cluster) }
@@ -388,18 +390,18 @@ package actor Reconciler {
         try await changePassword(of: cluster, members, observed, .credentialsReset)
     }
 
-    /// Has a cluster get the master password that is due. As nobody has asked for it, the cluster stays available.
+    /// Starts a scheduled master password rotation. No request caused it, so the cluster stays available.
     private func rotatePassword(of cluster: ClusterRecord) async throws {
         let (secrets, account) = (secrets, account)
         try await keeper.update { state in
-            // A request may have come in between: it decides.
+            // A concurrent API request takes precedence.
             guard var record = state.clusters[cluster.id], state.isRotationDue(of: record) else { return }
             try state.renewPassword(of: &record, secrets, account)
             state.clusters[cluster.id] = record
         }
     }
 
-    /// Changes the password where the writer runs; to one that is on its way `bringUp` gives it.
+    /// Changes the password on a running writer. `bringUp` handles a writer that is still starting.
     private func changePassword(
         of cluster: ClusterRecord, _ members: [InstanceRecord], _ observed: [ObservedCluster], _ event: EventKind?
     ) async throws {
@@ -413,7 +415,7 @@ package actor Reconciler {
         try await settle(cluster, .available, event) { $0.password = nil }
     }
 
-    /// Has a running writer take the master password that waits for it, and the data plane note it.
+    /// Sets the pending master password on a running writer, then records it in the data plane.
     private func givePassword(of cluster: ClusterRecord, _ session: EngineSession) async throws {
         guard let sealed = cluster.password else { return }
         let password = try secrets.open(sealed, context: cluster.resourceID)
@@ -439,7 +441,7 @@ package actor Reconciler {
     // MARK: - Instances
 
     private func step(_ instance: InstanceRecord, _ observed: [ObservedCluster]) async throws {
-        // The cluster's step may just have changed it, and the instance's record with it.
+        // Reload both records: the cluster's step may just have changed them.
         guard let instance = keeper.state.instances[instance.id], let cluster = keeper.state.clusters[instance.cluster]
         else { return }
         let found = observed.first { $0.id == cluster.planeID }
@@ -448,9 +450,9 @@ package actor Reconciler {
             if cluster.status == .failingOver, instance.status == .rebooting, isWriter(instance, cluster) {
                 return try await judgeFailure(of: instance, found?.instance(instance.planeID))
             }
-            // While the data plane moves the writer, nobody else tells its instances what they are.
+            // Leave the instances alone while the data plane moves the writer.
             guard ![.creating, .failingOver, .backtracking].contains(cluster.status) else { return }
-            // What was given up is left alone, unless it serves after all.
+            // An instance with incompatible parameters is left alone, unless it has come up after all.
             guard instance.status != .incompatibleParameters || serving(instance, found) != nil else { return }
             try await bringUp(instance, cluster, found)
         case .available:
@@ -471,7 +473,7 @@ package actor Reconciler {
         }
     }
 
-    /// An instance as it runs, if its engine serves with what it was last asked to have.
+    /// The observed instance, if its engine is available at the requested generation.
     private func serving(_ instance: InstanceRecord, _ found: ObservedCluster?) -> ObservedCluster.Instance? {
         guard let running = found?.instance(instance.planeID), running.generation == instance.generation,
             running.isAvailable
@@ -497,7 +499,7 @@ package actor Reconciler {
             instanceClass: instance.generation > 0 ? instance.instanceClass : nil)
     }
 
-    /// A writer hands over to a reader first, if one stays; a cluster's last instance is its writer.
+    /// A writer first fails over to a reader, if any will remain. Otherwise it is removed last.
     private func remove(
         _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
     ) async throws {
@@ -522,7 +524,7 @@ package actor Reconciler {
         }
     }
 
-    /// Whether a reader that nobody new is led to has finished what it was asked, or has had its time.
+    /// Drains a reader. Returns true once its statements have finished or the grace period has expired.
     private func isQuiet(
         _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
     ) async throws -> Bool {
@@ -533,7 +535,7 @@ package actor Reconciler {
         if let last = looked[instance.id], last.duration(to: .now) < Self.graceInterval { return false }
         looked[instance.id] = .now
         try await plane.retireInstance(instance.planeID)
-        // One that does not answer has nothing to finish.
+        // A reader that does not respond counts as drained.
         return try await Blocking.run { ((try? session.runningStatements()) ?? 0) == 0 }
     }
 
@@ -549,8 +551,8 @@ package actor Reconciler {
     }
 
     private func bringUp(_ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
-        // Without a start that was asked for, as after a failover, the engine keeps what it was given before. One that was
-        // found running keeps it until somebody asks for something.
+        // Unless a start was requested, the engine keeps its previous settings, for example after a failover. An
+        // adopted engine keeps them until a request changes the instance.
         let isAsked = instance.applied?.generation != instance.generation && instance.generation > 0
         let given = isAsked ? try await settings(forStartOf: instance, cluster) : nil
         try await plane.ensureInstance(wish(instance, cluster, isRunning: true, settings: given?.settings))
@@ -560,10 +562,11 @@ package actor Reconciler {
         }
         failingSince[instance.id] = nil
         guard let session = session(cluster, running) else { return }
-        // MariaDB lets us in no more if somebody has changed the password in SQL. That is the cluster's trouble, which tries again.
+        // MariaDB rejects our login if a user has changed the password in SQL. Ignore that error here: the cluster's
+        // step retries.
         if running.role == .writer, cluster.password != nil, (try? await givePassword(of: cluster, session)) != nil {
             try await settle(cluster, cluster.status, nil) { $0.password = nil }
-            // The next pass sees the address with the new password.
+            // The next pass sees a URL with the new password.
             return
         }
         try await learnCatalog(cluster, session)
@@ -587,7 +590,7 @@ package actor Reconciler {
         }
     }
 
-    /// What an engine starts with is decided once: by the time of a later change it may have read its configuration.
+    /// Fixes the settings once per start, since the engine may read its configuration before a later change arrives.
     private func settings(
         forStartOf instance: InstanceRecord, _ cluster: ClusterRecord
     ) async throws -> InstanceRecord.Applied {
@@ -599,7 +602,7 @@ package actor Reconciler {
         return given
     }
 
-    /// In its maintenance window an instance gets the class that waits for it. Its cluster's activity stream may not wait for that.
+    /// Applies an instance's pending class in its maintenance window. An activity stream may force an earlier restart.
     private func beginMaintenance(of instance: InstanceRecord, _ cluster: ClusterRecord) async throws -> Bool {
         let isClassDue =
             instance.pendingClass != nil && TimeWindow(instance.maintenanceWindow)?.contains(.now) == true
@@ -612,10 +615,10 @@ package actor Reconciler {
         return true
     }
 
-    /// What the data plane says of an engine that ends, and of one that does not get as far as having a volume.
+    /// The data plane's reasons for an engine that exited, and for one that failed while filling the volume.
     private static let endings = ["engine ended", "filling the volume ended"]
 
-    /// An engine that ends again and again since it was given new settings does not like them.
+    /// Marks an instance `incompatibleParameters` if its engine has kept exiting since it got new settings.
     private func judgeFailure(of instance: InstanceRecord, _ found: ObservedCluster.Instance?) async throws {
         guard let found, found.generation == instance.generation, let reason = found.reason,
             Self.endings.contains(where: reason.contains)
@@ -625,7 +628,7 @@ package actor Reconciler {
         }
         let since = failingSince[instance.id] ?? .now
         failingSince[instance.id] = since
-        // One that has a process may be recovering, and a volume may be about to be filled after all.
+        // An engine with a process may be recovering, and filling the volume may still succeed.
         guard found.enginePID == nil, !["attaching", "creating"].contains(found.phase),
             Timestamp.now.seconds - since.seconds > Self.failingSecondsMax
         else { return }
@@ -651,13 +654,13 @@ package actor Reconciler {
         try await settle(instance, .available, nil) { $0.applied?.settings = given }
     }
 
-    /// Asks an engine once what can be set; what it says is kept.
+    /// Queries an engine for its parameter catalog once and stores the result.
     private func learnCatalog(_ cluster: ClusterRecord, _ session: EngineSession) async throws {
         guard let offer = offers.first(where: { $0.kind == cluster.engine }),
             keeper.state.catalogs[offer.family]?.isCurrent(for: offer) != true,
             !catalogsFailed.contains(offer.family)
         else { return }
-        // What is not known is tried again at the next start, not twenty times a second.
+        // After a failure, retry when the control plane next starts, not twenty times a second.
         catalogsFailed.insert(offer.family)
         let catalog = try await Blocking.run { try session.parameterCatalog(of: offer) }
         try await keeper.update { $0.catalogs[offer.family] = catalog }

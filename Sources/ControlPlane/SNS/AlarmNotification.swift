@@ -3,7 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// An alarm's change as CloudWatch gives it to SNS.
+/// An alarm's state change, in the format that CloudWatch publishes to SNS.
 struct AlarmNotification {
     let change: AlarmChangeRecord
     let account: Account

@@ -2,8 +2,8 @@
 
 package import AWSProtocol
 
-/// From events and alarms to their topics. A message begins to wait in the same transaction in which its source notes that, so
-/// there is exactly one. What is for a topic that there is not stays with its source, until it is too old.
+/// Publishes events and alarm changes to their topics. One transaction both queues a message and marks it as sent at
+/// its source, so it is queued exactly once. If the topic does not exist, the source keeps it until it expires.
 extension DesiredState {
     /// Whether `feedTopics` may have something to do, now or without another change.
     func mayFeedTopics(now: Timestamp) -> Bool {
@@ -38,10 +38,10 @@ extension DesiredState {
 }
 
 extension EventSubscriptionRecord {
-    /// Whether an event is one of those that were subscribed to.
+    /// Whether the subscription matches an event.
     func wants(_ event: EventRecord) -> Bool { wants(event.categories, of: event.sourceType, event.source) }
 
-    /// The same of one that has not happened.
+    /// Whether the subscription would match an event with these categories and this source.
     func wants(_ kinds: [String], of type: String, _ source: String) -> Bool {
         (sourceType == nil || type == sourceType) && (sources.isEmpty || sources.contains(source))
             && (categories.isEmpty || kinds.contains(where: categories.contains))

@@ -5,7 +5,7 @@ internal import AWSProtocol
 extension TopicMessage {
     private static let explanations = "http://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/USER_Events.html"
 
-    /// An event as RDS gives it to SNS.
+    /// An event, in the format that RDS publishes to SNS.
     init(_ event: EventRecord, of account: Account) throws {
         let link =
             "https://console.aws.amazon.com/rds/home?region=\(account.region)#\(event.sourceType):id=\(event.source)"

@@ -2,14 +2,14 @@
 
 internal import Foundation
 
-/// The `http` or `https` URL of somebody who receives a topic's messages.
+/// The `http` or `https` URL of a receiver of a topic's messages.
 struct ReceiverAddress {
     /// Without the user and the password.
     let url: String
-    /// A header's value for these.
+    /// The `Authorization` header value for the URL's user and password.
     let authorization: String?
 
-    /// Nil for any other text.
+    /// Nil unless `text` is an HTTP or HTTPS URL.
     init?(_ text: String) {
         guard var parts = URLComponents(string: text), ["http", "https"].contains(parts.scheme?.lowercased()),
             parts.host?.isEmpty == false

@@ -3,50 +3,51 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// A topic of SNS's, and who has subscribed to it.
+/// An SNS topic and its subscribers.
 package struct TopicRecord: StateRecord {
     package static let kind = "topic"
 
     package struct Subscriber: Codable, Equatable, Sendable {
-        /// The topic's, and a UUID.
+        /// The topic's ARN followed by a UUID.
         package var arn: String
-        /// Its `http` or `https` URL, which may have a secret in it: sealed for `arn`.
+        /// The `http` or `https` URL. It may contain a secret, so it is sealed with `arn` as the context.
         var address: Data
-        /// What it has been sent, and gives back to show that it wants the topic's messages.
+        /// Sent to the subscriber, which returns it to confirm the subscription.
         var token = RandomText.hexadecimal(64)
         var isConfirmed = false
-        /// Whether it gets a message's text alone.
+        /// Whether the subscriber gets only the message text, without the JSON envelope.
         var isRaw = false
     }
 
     /// Its ARN.
     package var id: String
     var displayName = ""
-    /// Nil: the usual one, which leaves all to the callers' own.
+    /// Nil means the default policy, which defers to the callers' own policies.
     var policy: String?
     var tags: [Tag] = []
     package var subscribers: [Subscriber] = []
 }
 
-/// A message that somebody has not taken yet.
+/// A message that at least one receiver has yet to accept.
 package struct WaitingMessageRecord: StateRecord {
     package static let kind = "waitingMessage"
 
-    /// Sorts as they were published.
+    /// Sorts in publication order.
     package var id: String
     package var topic: String
     package var message: TopicMessage
-    /// ARNs of subscribers, and the topic's own for the receiver that `Topics` leads it to.
+    /// Subscriber ARNs. The topic's own ARN stands for the receiver that is configured in `Topics`.
     package var undelivered: [String]
 }
 
 extension DesiredState {
-    /// So long a message is tried.
+    /// How long delivery of a message is retried.
     static let messageSeconds: Int64 = 3600
-    /// Of more that wait for one topic the oldest go, so that a receiver that is away holds up no other.
+    /// The queue limit per topic. Beyond it the oldest messages are dropped, so a receiver that is down blocks no
+    /// others.
     private static let waitingMax = 500
 
-    /// Whether SNS has a topic, or `borealis topic set` has led it somewhere.
+    /// Whether a topic exists in SNS or has a route from `borealis topic set`.
     func hasTopic(_ arn: String, led: Topics) -> Bool { topics[arn] != nil || led.topic(arn) != nil }
 
     func subscriber(_ arn: String) -> (topic: String, index: Int)? {
@@ -54,7 +55,7 @@ extension DesiredState {
         return topics[topic]?.subscribers.firstIndex { $0.arn == arn }.map { (topic, $0) }
     }
 
-    /// Has a message wait for all who want a topic's now.
+    /// Queues a message for all of the topic's current receivers.
     package mutating func publish(_ message: TopicMessage, in topic: String, led: Topics) {
         let confirmed = (topics[topic]?.subscribers ?? []).filter(\.isConfirmed).map(\.arn)
         send(message, in: topic, to: confirmed + (led.topic(topic) == nil ? [] : [topic]))
@@ -68,14 +69,14 @@ extension DesiredState {
         if waiting.count > Self.waitingMax, let oldest = waiting.min() { waitingMessages[oldest] = nil }
     }
 
-    /// The oldest message that a receiver has not taken.
+    /// The oldest message that a receiver has not accepted.
     package func nextMessage(for receiver: String) -> WaitingMessageRecord? {
         waitingMessages.values.filter { $0.undelivered.contains(receiver) }.min { $0.id < $1.id }
     }
 
-    /// A receiver has taken a message, or never will.
+    /// Records that a receiver has accepted a message, or never will.
     package mutating func settle(_ waiting: WaitingMessageRecord, for receiver: String) {
-        // Its number may be another one's by now.
+        // The id may have been reused for another message.
         guard var left = waitingMessages[waiting.id], left.message == waiting.message else { return }
         left.undelivered.removeAll { $0 == receiver }
         waitingMessages[left.id] = left.undelivered.isEmpty ? nil : left

@@ -4,8 +4,8 @@ internal import AWSProtocol
 internal import Foundation
 internal import PostgresWire
 
-/// Subscriptions. A new one's receiver is sent a token and nothing else until that comes back, so nobody has the region send what he
-/// likes to a server that does not want it.
+/// Subscriptions. A new receiver gets only a confirmation token until it returns that token, so callers cannot make the
+/// region send arbitrary content to an unwilling server.
 extension SNSService {
     /// Needs no signature: the token is the proof.
     static let confirmation = "ConfirmSubscription"
@@ -20,7 +20,7 @@ extension SNSService {
         "SetSubscriptionAttributes": { try await $0.setAttribute(ofSubscription: $1) },
     ]
 
-    /// To subscribe an address again has it asked again, unless it has confirmed.
+    /// Subscribing an unconfirmed address again resends the confirmation request.
     private func subscribe(_ input: Input) async throws -> AWSValue {
         let (scheme, url) = (try input.required("Protocol"), try input.required("Endpoint"))
         guard ["http", "https"].contains(scheme) else { throw invalid("Protocol: this region has http and https") }
@@ -55,7 +55,7 @@ extension SNSService {
         return ["SubscriptionArn": .string(isTold ? subscriber.arn : "pending confirmation")]
     }
 
-    /// Who has no token learns nothing, not even whether there is such a topic.
+    /// A caller without a valid token learns nothing, not even whether the topic exists.
     func confirm(_ input: Input) async throws -> AWSValue {
         let (arn, given) = (try input.required("TopicArn"), Array(try input.required("Token").utf8))
         return try await keeper.update { state in

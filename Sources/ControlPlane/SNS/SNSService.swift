@@ -3,13 +3,14 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Amazon SNS, as far as events and alarms need it: standard topics with HTTP subscribers. `TopicDelivery` tells those.
+/// The subset of Amazon SNS that events and alarms need: standard topics with HTTP subscribers, which `TopicDelivery`
+/// notifies.
 ///
 /// The calls are those of <https://docs.aws.amazon.com/sns/latest/api/API_Operations.html>.
 struct SNSService: HandlerService {
     static let pages = Page.Style(marker: "NextToken")
     private static let messageBytesMax = 256 << 10
-    /// While all messages that wait have more, nobody publishes another.
+    /// `Publish` is throttled while the queued messages total at least this size.
     private static let waitingBytesMax = 16 << 20
 
     let model = ServiceModel.sns
@@ -31,7 +32,7 @@ struct SNSService: HandlerService {
     ]
     static let handlers = joined(topicHandlers, subscriptionHandlers)
 
-    /// The topic, also of a call that names one of its subscriptions.
+    /// The topic that a call names, directly or through one of its subscriptions.
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let state = keeper.state
         let named =
@@ -61,7 +62,7 @@ struct SNSService: HandlerService {
 
     // MARK: - Topics
 
-    /// To make one again that is as it is asked for changes nothing.
+    /// Idempotent if the topic already exists with the requested attributes and tags.
     private func create(_ input: Input) async throws -> AWSValue {
         let (name, tags) = (try input.required("Name"), try input.tags())
         guard name.wholeMatch(of: /[A-Za-z0-9_-]{1,256}/) != nil else {

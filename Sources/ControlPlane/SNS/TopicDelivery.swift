@@ -5,15 +5,15 @@ internal import Foundation
 internal import Logging
 internal import NIOSSL
 
-/// Hands the messages of topics to their HTTP receivers.
+/// Delivers topic messages to their HTTP receivers.
 ///
-/// A receiver gets its messages one after the other, oldest first. That it has taken one is noted after its answer, so each comes at
-/// least once, and again after a crash in between. One that is not taken is sent again, after 1 s, 2 s and so on up to 30 s, for as long
-/// as it is younger than an hour. An answer 4xx other than 408 and 429 says that it will never be taken.
+/// A receiver gets its messages one at a time, oldest first. Delivery is at least once: it is recorded after the
+/// response, so a crash in between repeats the message. Failures are retried after 1 s, 2 s and so on up to 30 s, until
+/// the message is an hour old. A 4xx response other than 408 or 429 is a permanent failure.
 actor TopicDelivery {
-    /// Without anything that may have to be delivered there is nothing to look for.
+    /// The polling interval while there can be nothing to deliver.
     private static let idleInterval: Duration = .seconds(60)
-    /// Receivers that are talked to at a time.
+    /// How many receivers are served concurrently.
     private static let deliveriesMax = 20
 
     private let keeper: StateKeeper
@@ -34,7 +34,7 @@ actor TopicDelivery {
         self.logger = logger
     }
 
-    /// Until the task is cancelled.
+    /// Runs until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
             while !Task.isCancelled {
@@ -58,7 +58,7 @@ actor TopicDelivery {
         }
     }
 
-    /// Until it has all that waits for it, or does not take one.
+    /// Delivers a receiver's messages until none are left or one has to be retried.
     private func serve(_ receiver: String) async {
         do {
             while let waiting = keeper.state.nextMessage(for: receiver) {
@@ -80,9 +80,9 @@ actor TopicDelivery {
         }
     }
 
-    /// Throws when it is to be tried again. A receiver that is gone is sent nothing.
+    /// Throws if the delivery should be retried. Sends nothing to a receiver that has been removed.
     ///
-    /// - Returns: nil, or the status by which the receiver says that it will never take it
+    /// - Returns: the HTTP status if the receiver rejects the message permanently, otherwise nil
     private func deliver(_ waiting: WaitingMessageRecord, to receiver: String) async throws -> Int? {
         let subscriber = keeper.state.topics[waiting.topic]?.subscribers.first { $0.arn == receiver }
         let route = led.current.topic(receiver)
@@ -93,7 +93,7 @@ actor TopicDelivery {
             throw ControlError("the topic's address is not valid", remedy: "set it with `borealis topic set`")
         }
         var tls = TLSConfiguration.makeClientConfiguration()
-        // Read each time: it may have been renewed.
+        // Read the file each time, since the certificates may have been renewed.
         if let file = route?.authority { tls.trustRoots = .certificates(try NIOSSLCertificate.fromPEMFile(file)) }
         let call = HTTPCall(url: address.url, tls: tls, answerBytesMax: 1 << 16)
         let request = try waiting.message.request(in: waiting.topic, to: subscriber, endpoint: endpoint)

@@ -3,24 +3,24 @@
 package import AWSProtocol
 internal import Foundation
 
-/// What SNS sends to an HTTP receiver. It has no signature, for nobody's libraries take another's than Amazon's; a receiver that wants
-/// to know where it comes from has a secret in its address.
+/// A message from SNS to an HTTP receiver. It is unsigned, because client libraries accept only Amazon's signatures. A
+/// receiver can authenticate the sender through a secret in its URL.
 ///
 /// <https://docs.aws.amazon.com/sns/latest/dg/sns-message-and-json-formats.html>
 package struct TopicMessage: Codable, Equatable, Sendable {
     struct Attribute: Codable, Equatable, Sendable {
         var type = "String"
-        /// Of the type `Binary` in base 64.
+        /// In base 64 if the type is `Binary`.
         var value: String
     }
 
-    /// The same when it comes again.
+    /// Stays the same on redelivery.
     var id = UUID().uuidString.lowercased()
     var date: Timestamp
     var subject: String?
     package var text: String
     var attributes: [String: Attribute] = [:]
-    /// Of one that asks a new subscriber whether it wants the others.
+    /// Set only in subscription confirmation requests.
     var token: String?
 
     package init(date: Timestamp, subject: String? = nil, text: String) {
@@ -29,15 +29,15 @@ package struct TopicMessage: Codable, Equatable, Sendable {
         self.text = text
     }
 
-    /// Of all that its publisher has chosen.
+    /// The size of all content that the publisher supplied.
     var bytes: Int {
         ([text, subject ?? ""] + attributes.flatMap { [$0, $1.type, $1.value] }).reduce(0) { $0 + $1.utf8.count }
     }
 
-    /// The request that hands it over.
+    /// The HTTP request that delivers the message.
     ///
     /// - Parameters:
-    ///   - subscriber: nil: it goes where `Topics` leads the topic
+    ///   - subscriber: nil for the receiver that is configured in `Topics`
     ///   - endpoint: the API's URL, at which a subscription is confirmed
     func request(
         in topic: String, to subscriber: TopicRecord.Subscriber?, endpoint: String

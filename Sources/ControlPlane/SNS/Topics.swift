@@ -2,16 +2,17 @@
 
 internal import Foundation
 
-/// Where whoever runs the region leads SNS topics, besides their subscribers: each to one HTTP address, which confirms nothing.
+/// Routes that the operator configures for SNS topics, in addition to their subscribers. Each topic can have one HTTP
+/// address, which needs no confirmation.
 package struct Topics: Codable, Sendable, Equatable {
     package struct Topic: Codable, Sendable, Equatable {
         package var arn: String
         /// `http` or `https`; a user and a password in it are sent as basic authentication.
         package var url: String
-        /// A file with the certificates that an `https` receiver's is checked against; nil: those of the system.
+        /// A file of CA certificates for verifying an `https` receiver; nil uses the system's.
         package var authority: String?
 
-        /// Nil when the ARN is no topic's, or the address cannot be sent to.
+        /// Nil if `arn` is not a topic ARN or `url` is not a valid receiver address.
         package init?(arn: String, url: String, authority: String?) {
             guard Topics.isTopic(arn), ReceiverAddress(url) != nil else { return nil }
             self.arn = arn
@@ -29,7 +30,7 @@ package struct Topics: Codable, Sendable, Equatable {
         text.wholeMatch(of: /arn:aws:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]{1,256}(\.fifo)?/) != nil
     }
 
-    /// An address as it is shown.
+    /// The URL with its password masked, for display.
     package static func withoutPassword(_ url: String) -> String {
         guard var parts = URLComponents(string: url), parts.password != nil else { return url }
         parts.password = "****"
@@ -40,14 +41,14 @@ package struct Topics: Codable, Sendable, Equatable {
 
     package mutating func set(_ topic: Topic) { topics = topics.filter { $0.arn != topic.arn } + [topic] }
 
-    /// Whether there was such a topic.
+    /// Returns whether the topic had a route.
     package mutating func remove(_ arn: String) -> Bool {
         let before = topics.count
         topics.removeAll { $0.arn == arn }
         return topics.count < before
     }
 
-    /// None when there is no such file.
+    /// Returns no routes if the file does not exist.
     package static func load(_ path: String) throws -> Topics {
         guard let data = FileManager.default.contents(atPath: path) else { return Topics() }
         do { return try JSONDecoder().decode(Topics.self, from: data) } catch {
@@ -56,11 +57,11 @@ package struct Topics: Codable, Sendable, Equatable {
     }
 }
 
-/// A change holds from the next message on.
+/// Changes take effect with the next message.
 package typealias TopicFile = SettingsFile<Topics>
 
 extension SettingsFile where Settings == Topics {
-    /// - Parameter path: nil: there are none
+    /// - Parameter path: nil means no routes
     package convenience init(path: String?) throws {
         try self.init(path: path) { try path.map(Topics.load) ?? Topics() }
     }

@@ -3,17 +3,17 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Master passwords that the region makes, each told by a secret.
+/// Master passwords that the region generates, each published in a secret.
 ///
-/// A new one waits in two places, which change together: in the cluster's record, until its engine has it, and as the secret's
-/// pending version. The change that takes it out of the record makes that version the current one. So a control plane that ends
-/// between any two steps finds what there is left to do, and until then the secret has what the engine had.
+/// A new password is staged atomically in two places: in the cluster's record until the engine has it, and as the
+/// secret's pending version. The update that clears it from the record also makes that version current. The control
+/// plane can therefore resume after exiting between any two steps, and until then the secret holds the old password.
 extension DesiredState {
     private static let passwordLength = 32
 
-    /// Has a cluster get another master password, and a secret for it if it has none.
+    /// Stages a new master password for a cluster, creating its secret if necessary.
     ///
-    /// - Parameter version: what the secret's new version is called; nil: anything
+    /// - Parameter version: the id of the secret's new version; nil generates one
     mutating func renewPassword(
         of cluster: inout ClusterRecord, _ box: SecretBox, _ account: Account, version: String? = nil
     ) throws {
@@ -30,7 +30,7 @@ extension DesiredState {
         cluster.password = try box.seal(login.password, context: cluster.resourceID)
     }
 
-    /// Has a cluster's secret tell the password that was pending.
+    /// Makes the pending version of a cluster's secret current.
     mutating func publishPassword(of cluster: ClusterRecord) {
         guard let name = cluster.masterSecret, var secret = secrets[name], let pending = secret.pending else { return }
         secret.previous = secret.current
@@ -40,13 +40,13 @@ extension DesiredState {
         secrets[name] = secret
     }
 
-    /// Takes a cluster's secret away, at once; the password stays what it is.
+    /// Deletes a cluster's secret immediately. The password is unchanged.
     mutating func removeSecret(of cluster: inout ClusterRecord) {
         if let name = cluster.masterSecret { secrets[name] = nil }
         cluster.masterSecret = nil
     }
 
-    /// Whether it is time for another master password, and there is an engine to take it.
+    /// Whether the master password is due for rotation and an engine is available to apply it.
     func isRotationDue(of cluster: ClusterRecord) -> Bool {
         guard cluster.status == .available, cluster.isLocked != true, cluster.password == nil,
             let next = cluster.masterSecret.flatMap({ secrets[$0]?.nextRotation }), next <= .now
@@ -56,7 +56,7 @@ extension DesiredState {
 }
 
 extension SecretRecord {
-    /// AWS's, for secrets that RDS manages.
+    /// AWS's default for secrets that RDS manages.
     static let rotationDaysDefault = 7
 
     fileprivate init(masterOf cluster: ClusterRecord, _ account: Account) {
@@ -67,7 +67,7 @@ extension SecretRecord {
             tags: Self.tags(masterOf: cluster, account))
     }
 
-    /// Whose it is. The cluster's ARN has its name.
+    /// The tags that identify the secret's owner. The cluster's ARN contains the cluster's name.
     static func tags(masterOf cluster: ClusterRecord, _ account: Account) -> [Tag] {
         [
             Tag(key: "aws:secretsmanager:owningService", value: "rds"),
@@ -77,10 +77,10 @@ extension SecretRecord {
 }
 
 extension ClusterRecord {
-    /// A rotation that has gone on for longer has met with an obstacle. It is still tried.
+    /// A rotation that takes longer is considered stuck, but is still retried.
     private static let rotationSecondsMax: Int64 = 300
 
-    /// What has become of its secret, in AWS's words. One that is impaired tells the password, which cannot be changed.
+    /// The secret's status in AWS's terms. An impaired secret still provides the password but cannot be rotated.
     func secretStatus(_ secret: SecretRecord, now: Timestamp) -> String {
         guard secret.current != nil else { return "creating" }
         guard isLocked != true else { return "impaired" }

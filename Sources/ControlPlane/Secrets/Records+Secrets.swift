@@ -3,14 +3,14 @@
 package import AWSProtocol
 package import Foundation
 
-/// A secret of Secrets Manager: its newest value, the one before and the one that is on its way, all sealed.
+/// A Secrets Manager secret with its current, previous and pending values, all sealed.
 package struct SecretRecord: StateRecord {
     package static let kind = "secret"
 
     package struct Version: Codable, Equatable, Sendable {
-        /// As `VersionId`; whoever writes may choose it.
+        /// The `VersionId`, which the client may choose.
         package var id: String
-        /// Sealed text, or Base64 of what was not text.
+        /// The sealed text. Binary values are Base64-encoded before sealing.
         package var value: Data
         package var isBinary: Bool
         package var created: Timestamp
@@ -18,22 +18,22 @@ package struct SecretRecord: StateRecord {
 
     /// The name, in the case it was given in.
     package var id: String
-    /// The six letters behind the name in its ARN, so that a secret made anew is another one.
+    /// The six letters after the name in the ARN, which distinguish a recreated secret from its predecessor.
     package var suffix: String
     package var description: String?
     /// `AWSCURRENT`; nil until a value was put.
     package var current: Version?
     /// `AWSPREVIOUS`.
     package var previous: Version?
-    /// `AWSPENDING`: what it tells once the change that this is for has been made.
+    /// `AWSPENDING`: the value that becomes current when the rotation completes.
     package var pending: Version?
-    /// After how many days the service that manages it gives it another value; nil: it does not.
+    /// The interval at which the managing service rotates the secret; nil if rotation is off.
     package var rotationDays: Int?
-    /// The same as `rate(N days)`, if it was given so.
+    /// The interval as `rate(N days)`, if it was given in that form.
     package var rotationSchedule: String?
     package var created: Timestamp
     package var changed: Timestamp
-    /// When it will be gone; it cannot be read from the moment somebody asked for that.
+    /// The scheduled deletion time. The secret is unreadable as soon as deletion is requested.
     package var deletion: Timestamp?
     package var tags: [Tag]
 
@@ -41,7 +41,8 @@ package struct SecretRecord: StateRecord {
         "arn:aws:secretsmanager:\(account.region):\(account.id):secret:\(id)-\(suffix)"
     }
 
-    /// The service that made it and manages it: that is in front of an exclamation mark, which no other name has.
+    /// The service that created and manages the secret: the part of the name before `!`, which other names cannot
+    /// contain.
     var owningService: String? { id.firstIndex(of: "!").map { String(id[..<$0]) } }
 
     /// Its versions, each with its stage.
@@ -62,7 +63,7 @@ package struct SecretRecord: StateRecord {
 }
 
 extension DesiredState {
-    /// A secret by its name or its ARN, with or without the letters at its end.
+    /// Finds a secret by name or by ARN, with or without the ARN's random suffix.
     func secret(_ name: String, _ account: Account) -> SecretRecord? {
         if let found = secrets[name] { return found }
         return secrets.values.first {
@@ -71,13 +72,13 @@ extension DesiredState {
         }
     }
 
-    /// Takes out what was to be gone by now.
+    /// Removes the secrets whose deletion time has passed.
     mutating func forgetSecrets(now: Timestamp) {
         for secret in secrets.values where secret.deletion.map({ $0 <= now }) ?? false { secrets[secret.id] = nil }
     }
 }
 
-/// The user that a secret is about, as RDS writes it: a JSON object with `username` and `password`.
+/// The credentials in a secret, in RDS's format: a JSON object with `username` and `password`.
 struct SecretLogin: Codable, Equatable {
     var username: String
     var password: String

@@ -3,9 +3,9 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// Secrets Manager as far as DB proxies, the Data API and their users need it: values, their newest two versions,
-/// deletion with a recovery window. Those that RDS manages rotate, and nobody else changes them. There is no replication
-/// and no resource policy.
+/// The subset of Secrets Manager that DB proxies, the Data API and their users need: values, their two newest versions,
+/// and deletion with a recovery window. Secrets that RDS manages are rotated, and only RDS changes them. Replication
+/// and resource policies are not supported.
 ///
 /// Values are sealed under the region's own key before they are stored. The calls are those of
 /// <https://docs.aws.amazon.com/secretsmanager/latest/apireference/API_Operations.html>.
@@ -40,7 +40,7 @@ struct SecretsService: HandlerService {
         "GetResourcePolicy": { try $0.policy($1) },
     ]
 
-    // MARK: - Making and changing
+    // MARK: - Creating and modifying
 
     private func create(_ input: Input) async throws -> AWSValue {
         try input.refuse(["KmsKeyId", "Type", "CrossAccountPrimaryARN"])
@@ -76,7 +76,7 @@ struct SecretsService: HandlerService {
         }
     }
 
-    /// Whether the request for a secret is that which made `known`, from a client that did not hear the answer.
+    /// Whether the request is a retry of the one that created `known`.
     private func isRepeated(_ made: SecretRecord, _ known: SecretRecord) throws -> Bool {
         guard known.deletion == nil, let new = made.current, let old = known.current, new.id == old.id else {
             return false
@@ -124,7 +124,7 @@ struct SecretsService: HandlerService {
         return [:]
     }
 
-    /// Puts the value that `input` has, if any, in front of those before, and whatever else `body` does.
+    /// Makes the value in `input`, if any, the current version, and then applies `body`.
     private func change(
         _ input: Input, _ body: @Sendable (inout SecretRecord) throws -> Void
     ) async throws -> AWSValue {
@@ -139,13 +139,13 @@ struct SecretsService: HandlerService {
             try body(&secret)
             secret.changed = .now
             state.secrets[secret.id] = secret
-            // That of a call that is repeated may not be the current one any more.
+            // Respond with this call's version, which on a retry may no longer be the current one.
             if let version { secret.current = version }
             return answer(secret)
         }
     }
 
-    /// Whether a call is repeated. Throws if its token is that of another value.
+    /// Whether the call is a retry. Throws if its token was already used for a different value.
     private func has(_ version: SecretRecord.Version, in secret: SecretRecord) throws -> Bool {
         guard let known = secret.versions.first(where: { $0.version.id == version.id })?.version else { return false }
         guard try value(known, of: secret) == value(version, of: secret) else {
@@ -179,7 +179,7 @@ struct SecretsService: HandlerService {
         return .structure(fields)
     }
 
-    /// What a service manages is changed and deleted there.
+    /// A managed secret can be changed or deleted only through its owning service.
     private func refuseManaged(_ secret: SecretRecord) throws(AWSError) {
         guard let service = secret.owningService else { return }
         throw fault(
@@ -189,8 +189,8 @@ struct SecretsService: HandlerService {
 
     // MARK: - Rotating
 
-    /// Has a cluster get another master password, now and every so many days. Other secrets do not rotate: that would take
-    /// a function, and there are none here.
+    /// Rotates a cluster's master password, now and on a schedule. Other secrets cannot be rotated: that would require
+    /// Lambda functions, which are not supported.
     private func rotate(_ input: Input) async throws -> AWSValue {
         let rules = input.structure("RotationRules")
         let schedule = rules?.string("ScheduleExpression")
@@ -219,7 +219,7 @@ struct SecretsService: HandlerService {
             secret.rotationDays = days ?? secret.rotationDays ?? SecretRecord.rotationDaysDefault
             secret.changed = .now
             state.secrets[secret.id] = secret
-            // A client that did not hear the answer sends its token again.
+            // A client that retries sends the same token.
             let isKnown = secret.versions.contains { $0.version.id == token }
             guard input.boolean("RotateImmediately") != false, !isKnown else { return answer(secret) }
             guard cluster.status == .available, cluster.isLocked != true else {
@@ -257,7 +257,7 @@ struct SecretsService: HandlerService {
         return secret
     }
 
-    /// One that nobody has asked to be deleted.
+    /// Finds a secret, and throws if it is marked for deletion.
     private func live(_ input: Input, in state: DesiredState) throws(AWSError) -> SecretRecord {
         let secret = try find(input, in: state)
         guard secret.deletion == nil else {
@@ -297,7 +297,7 @@ struct SecretsService: HandlerService {
         .structure(describe(try find(input, in: keeper.state), versions: "VersionIdsToStages"))
     }
 
-    /// No secret has one. Terraform asks whenever it reads a secret.
+    /// Secrets have no resource policies, but Terraform asks for one whenever it reads a secret.
     private func policy(_ input: Input) throws -> AWSValue {
         let secret = try find(input, in: keeper.state)
         return ["ARN": .string(secret.arn(account)), "Name": .string(secret.id)]
@@ -324,7 +324,7 @@ struct SecretsService: HandlerService {
         }
     }
 
-    /// Names and tags match from their beginning, descriptions anywhere.
+    /// Names and tags match by prefix, descriptions by substring.
     private static func matches(_ secret: SecretRecord, _ key: String, _ value: String) -> Bool {
         let name = secret.id.hasPrefix(value)
         let description = secret.description?.localizedCaseInsensitiveContains(value) ?? false

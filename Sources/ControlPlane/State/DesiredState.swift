@@ -2,7 +2,7 @@
 
 internal import Foundation
 
-/// All that somebody asked the control plane for. A value: a transaction changes a copy, and the difference is stored.
+/// Everything requested of the control plane. A value type: a transaction changes a copy, and the difference is stored.
 package struct DesiredState: Sendable {
     package var clusters: [String: ClusterRecord] = [:]
     package var instances: [String: InstanceRecord] = [:]
@@ -32,7 +32,7 @@ package struct DesiredState: Sendable {
     package var logGroups: [String: LogGroupRecord] = [:]
     package var scalableTargets: [String: ScalableTargetRecord] = [:]
 
-    /// One kind of record, and where a state has those.
+    /// One kind of record, with accessors for its table in a `DesiredState`.
     private struct Table: Sendable {
         let kind: String
         let add: @Sendable (StoredDocument, inout DesiredState) throws -> Void
@@ -57,7 +57,7 @@ package struct DesiredState: Sendable {
 
     package init() {}
 
-    /// Throws when a document is not what this program writes.
+    /// Throws if a document is of an unknown kind or cannot be decoded.
     package init(_ documents: [StoredDocument]) throws {
         for document in documents {
             guard let table = Self.tables.first(where: { $0.kind == document.key.kind }) else {
@@ -90,14 +90,14 @@ package struct DesiredState: Sendable {
         do {
             return try JSONDecoder().decode(Record.self, from: value)
         } catch DecodingError.keyNotFound {
-            // What does not read as it is may be of an earlier version.
+            // A record with a missing field may have been written by an earlier version.
             var fields = try JSONSerialization.jsonObject(with: value) as? [String: Any] ?? [:]
             Record.upgrade(&fields)
             return try JSONDecoder().decode(Record.self, from: JSONSerialization.data(withJSONObject: fields))
         }
     }
 
-    /// What to store so that `old` becomes this.
+    /// The store changes that turn `old` into this state.
     package func changes(since old: DesiredState) throws -> [StoreChange] {
         try Self.tables.flatMap { try $0.changes(old, self) }
     }
@@ -124,9 +124,9 @@ extension DesiredState {
         instances.values.filter { $0.cluster == cluster }.sorted { $0.id < $1.id }
     }
 
-    /// The clone group of a cluster, which its first clone begins.
+    /// Returns a cluster's clone group, creating it for the first clone.
     ///
-    /// - Parameter planeID: the data plane's name of the cluster
+    /// - Parameter planeID: the cluster's name in the data plane
     mutating func cloneGroup(of planeID: String) -> String? {
         guard let source = clusters.values.first(where: { $0.planeID == planeID }) else { return nil }
         let group = source.cloneGroup ?? UUID().uuidString.lowercased()
@@ -134,7 +134,7 @@ extension DesiredState {
         return group
     }
 
-    /// Whether an instance is its cluster's writer: as the data plane has said, or else because it is the oldest.
+    /// Whether an instance is its cluster's writer, as reported by the data plane. Falls back to the oldest instance.
     func isWriter(_ instance: InstanceRecord, of cluster: ClusterRecord) -> Bool {
         if let writer = cluster.writer, members(of: cluster.id).contains(where: { $0.planeID == writer }) {
             return instance.planeID == writer

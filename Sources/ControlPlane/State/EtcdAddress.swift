@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Where an etcd is, and which part of it a region has: `etcd://host:port[,host:port…][/name]`, or the same with `https://`
-/// where it is reached through TLS.
+/// The etcd servers and the region's key prefix: `etcd://host:port[,host:port…][/name]`, or `https://…` for TLS.
 package struct EtcdAddress: Sendable, Equatable {
     package struct Server: Sendable, Equatable {
         package var host: String
@@ -13,10 +12,10 @@ package struct EtcdAddress: Sendable, Equatable {
 
     package var isSecure: Bool
     package var servers: [Server]
-    /// Every key of the region begins with it; it ends with a slash.
+    /// The prefix of all of the region's keys. Ends with a slash.
     package var prefix: String
 
-    /// Nil for what is no such address.
+    /// Returns nil if `text` is not a valid address.
     package init?(_ text: String) {
         guard let scheme = Self.schemes.first(where: { text.hasPrefix($0.text) }) else { return nil }
         isSecure = scheme.isSecure

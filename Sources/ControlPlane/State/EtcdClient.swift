@@ -4,19 +4,18 @@ internal import Foundation
 internal import NIOSSL
 internal import Synchronization
 
-/// The few calls of etcd's v3 API that the desired state takes, through etcd's JSON gateway
+/// The few calls of etcd's v3 API that the state store needs, through etcd's JSON gateway
 /// (etcd.io/docs/v3.4/dev-guide/api_grpc_gateway).
 ///
-/// A call is one HTTP request on a connection of its own. Servers are tried in turn, from the one that
-/// answered last.
+/// Each call is one HTTP request on a new connection. Servers are tried in turn, starting with the last one to answer.
 struct EtcdClient: Sendable {
-    /// Longer answers are refused. A page of documents of the largest size that etcd takes is below.
+    /// Longer responses are rejected. A full page of the largest documents that etcd accepts fits within this limit.
     private static let answerBytesMax = 64 << 20
 
     let servers: [EtcdAddress.Server]
-    /// Nil: in the clear.
+    /// Nil for plain HTTP.
     let tls: TLSConfiguration?
-    /// The index of that server.
+    /// The index of the last server to answer.
     private let answering = Answering()
 
     private final class Answering: Sendable { let index = Atomic(0) }
@@ -35,7 +34,7 @@ struct EtcdClient: Sendable {
     }
 
     enum Change: Sendable {
-        /// - lease: the key goes when that ends; 0 is none
+        /// - lease: the key is deleted when this lease ends; 0 for no lease
         case put(String, Data, lease: Int64 = 0)
         case remove(String)
         case removeAll(prefix: String)
@@ -47,16 +46,16 @@ struct EtcdClient: Sendable {
         case value(String, Data)
     }
 
-    /// The changes of a commit may have been made although nobody has said so.
+    /// A commit was not acknowledged, but may have been applied.
     struct Ambiguity: Error, CustomStringConvertible {
         var cause: any Error
         var description: String { "it is not known whether etcd has made a change: \(cause)" }
     }
 
-    /// Carries out all of the changes if all of the conditions hold, else none. Of any error but `Ambiguity` it is certain
-    /// that none was carried out.
+    /// Applies all of the changes if all of the conditions hold, and otherwise none. Any error other than `Ambiguity`
+    /// guarantees that nothing was applied.
     ///
-    /// - Returns: the revision of the changes; nil when a condition did not hold
+    /// - Returns: the revision of the changes, or nil if a condition did not hold
     func commit(if conditions: [Condition], _ changes: [Change]) async throws -> Int64? {
         let answer: TxnAnswer
         do {
@@ -75,7 +74,7 @@ struct EtcdClient: Sendable {
         return try answer.kvs?.first.map(Self.pair)
     }
 
-    /// Every key with the prefix, all of the same moment, in order.
+    /// Every key with the prefix, in order, read at a single revision.
     func all(prefix: String) async throws -> [Pair] {
         var found: [Pair] = []
         var (start, revision) = (prefix, Int64?.none)
@@ -99,7 +98,7 @@ struct EtcdClient: Sendable {
         return id
     }
 
-    /// Whether the lease goes on; false when it has ended.
+    /// Returns false if the lease has already ended.
     func renewLease(_ id: Int64) async throws -> Bool {
         struct Answer: Decodable { var result: Lease }
         let answer: Answer = try await call("lease/keepalive", Lease(id: "\(id)"))
@@ -121,7 +120,7 @@ struct EtcdClient: Sendable {
         }
     }
 
-    // MARK: - The gateway's JSON: 64-bit numbers are texts, keys and values base64
+    // MARK: - The gateway's JSON: 64-bit numbers are strings, keys and values are base64
 
     private struct RangeRequest: Encodable {
         var key: String
@@ -140,7 +139,7 @@ struct EtcdClient: Sendable {
         var value: String?
         var modRevision: String
 
-        /// As etcd writes them; it reads either form.
+        /// etcd responds in snake case, though it also accepts camel case.
         enum CodingKeys: String, CodingKey {
             case key, value
             case modRevision = "mod_revision"
@@ -210,7 +209,7 @@ struct EtcdClient: Sendable {
 
     private static func encode(_ text: String) -> String { Data(text.utf8).base64EncodedString() }
 
-    /// The first key behind all those with the prefix.
+    /// The first key that sorts after all keys with the prefix.
     private static func end(of prefix: String) -> String {
         var bytes = Array(prefix.utf8)
         bytes[bytes.count - 1] += 1
@@ -230,14 +229,14 @@ struct EtcdClient: Sendable {
 
     // MARK: - HTTP
 
-    /// What etcd answers when it has not begun to carry out a call: it is not valid, not allowed, or there is no space. All
-    /// other errors, a timeout for one, come in the middle of it as well.
+    /// Statuses with which etcd rejects a call before executing it: invalid, not permitted, or out of space. Any other
+    /// error, such as a timeout, can also occur during execution.
     private static let refusals: Set<Int> = [400, 401, 403, 404, 429]
 
-    /// No server has answered a call as it should.
+    /// No server returned a valid response to a call.
     private struct Failure: Error, CustomStringConvertible {
         var error: ControlError
-        /// Whether it is certain that no server has carried it out.
+        /// Whether it is certain that no server executed the call.
         var isCertain: Bool
         var description: String { "\(error)" }
     }
@@ -248,7 +247,8 @@ struct EtcdClient: Sendable {
             error: ControlError("no etcd server is named", remedy: "write etcd://host:port"), isCertain: true)
         let first = answering.index.load(ordering: .relaxed)
         for index in servers.indices.map({ ($0 + first) % servers.count }) {
-            // The first might be carried out after the second, and after what follows that.
+            // Never retry an ambiguous transaction: the first attempt might be applied after the retry, or even after
+            // later transactions.
             guard last.isCertain || path != "kv/txn" else { break }
             let server = servers[index]
             let answer: HTTPCall.Answer

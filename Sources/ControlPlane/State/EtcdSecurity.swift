@@ -3,11 +3,11 @@
 internal import Foundation
 internal import NIOSSL
 
-/// The files, in PEM, with which an etcd is reached through TLS.
+/// The PEM files for connecting to etcd over TLS.
 package struct EtcdSecurity: Codable, Sendable, Equatable {
-    /// Certificates that etcd's is checked against; nil: those of the system.
+    /// The CA certificates that verify etcd's certificate; nil for the system's trust store.
     package var authority: String?
-    /// What this side shows of itself, where etcd asks for it; with its key.
+    /// The client certificate and its key, if etcd requires them.
     package var certificate: String?
     package var key: String?
 
@@ -17,7 +17,7 @@ package struct EtcdSecurity: Codable, Sendable, Equatable {
         self.key = key
     }
 
-    /// Reads the files. TLS 1.2 is the least.
+    /// Reads the files. Requires TLS 1.2 or later.
     func tls() throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.minimumTLSVersion = .tlsv12

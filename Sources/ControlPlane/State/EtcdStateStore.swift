@@ -4,21 +4,21 @@ internal import Foundation
 package import Logging
 internal import Synchronization
 
-/// The desired state in etcd, for a control plane that is to outlive its machine.
+/// Stores the desired state in etcd, so that the control plane can survive the loss of its machine.
 ///
-/// Several control planes may run; the *leader* acts and the others wait. The leader's key hangs on a lease that the leader
-/// renews. Its revision is a fencing token: every commit compares it, so one that has lost the leadership without knowing
-/// yet can change nothing.
+/// Several control planes may run; the *leader* acts and the others wait. The leader key is attached to a lease that
+/// the leader renews. The key's revision is a fencing token: every commit compares it, so a deposed leader can change
+/// nothing, even before it notices.
 ///
-///     PREFIX/leader            the leader's name; goes when its lease ends
+///     PREFIX/leader            the leader's name; deleted when its lease ends
 ///     PREFIX/doc/KIND/ID       a document
-///     PREFIX/batch/N           changes of a commit that is larger than one transaction of etcd may be
+///     PREFIX/batch/N           changes of a commit that is too large for one etcd transaction
 ///
-/// etcd takes 128 operations a transaction. A larger commit is stored as a batch first, in one transaction, and is carried
-/// out from there; whoever loads the state carries out a batch that it finds. So it is all or nothing as well.
+/// etcd allows 128 operations per transaction. A larger commit is first stored as a batch, in one transaction, and then
+/// applied from there. `load` finishes any batch that it finds, so large commits are atomic too.
 ///
-/// Of a change whose answer is lost nobody knows whether it was made, and a batch that was carried out in part must not be
-/// followed by other changes. After either, this process leads no more: it ends, and the next leader reads what there is.
+/// A change whose response is lost may or may not have been applied, and a partly applied batch must not be followed by
+/// other changes. In either case this process gives up leadership and exits, and the next leader reloads the state.
 package final class EtcdStateStore: StateStore {
     /// A leader that is silent for this long is replaced.
     package static let leaseSeconds = 10
@@ -47,8 +47,8 @@ package final class EtcdStateStore: StateStore {
 
     /// Waits until this control plane is the leader.
     ///
-    /// - Parameter name: of this control plane, the same after a restart. The caller makes sure that no other process goes
-    ///   by it, so one that was killed a moment ago is succeeded at once.
+    /// - Parameter name: identifies this control plane across restarts. The caller ensures that no other process uses
+    ///   it, so a restarted leader can take over immediately.
     package static func lead(
         _ address: EtcdAddress, _ security: EtcdSecurity, name: String, logger: Logger
     ) async throws -> EtcdStateStore {
@@ -103,7 +103,7 @@ package final class EtcdStateStore: StateStore {
         try await finishBatch()
         let start = "\(prefix)doc/"
         return try await client.all(prefix: start).map { pair in
-            // A slash and an accent behind it are one `Character`.
+            // Split on bytes: a slash followed by a combining accent is a single `Character`.
             let parts = pair.key.utf8.dropFirst(start.utf8.count).split(separator: UInt8(ascii: "/"), maxSplits: 1).map
             { String(decoding: $0, as: UTF8.self) }
             guard parts.count == 2 else {
@@ -131,7 +131,7 @@ package final class EtcdStateStore: StateStore {
         }
     }
 
-    /// Carries out what an earlier commit left to be done. Repeatable.
+    /// Applies the stored batch, if there is one. Idempotent.
     private func finishBatch() async throws {
         let pieces = try await client.all(prefix: "\(prefix)batch/")
         guard !pieces.isEmpty else { return }
@@ -166,7 +166,7 @@ package final class EtcdStateStore: StateStore {
     }
 }
 
-/// This control plane leads no more: another one does, or nobody, or it does not know what etcd has of a change.
+/// This control plane is no longer the leader: it was replaced, its lease ended, or a commit's outcome is unknown.
 package struct LeadershipLost: Error, CustomStringConvertible {
     package init() {}
 

@@ -7,7 +7,7 @@ internal import Foundation
 extension ClusterRecord {
     static let defaultSubnetGroup = "default"
 
-    /// A cluster as it is when nothing else was said.
+    /// A cluster with default settings.
     init(id: String, planeID: String, offer: EngineOffer, port: Int) {
         self.init(
             id: id, resourceID: ResourceID.make("cluster"), planeID: planeID, engine: offer.kind,
@@ -35,13 +35,13 @@ extension InstanceRecord {
     }
 }
 
-/// Identifiers that outlive names: a prefix and 26 letters and digits, as AWS makes them.
+/// Identifiers that survive renames: a prefix and 26 letters and digits, as at AWS.
 enum ResourceID {
     static func make(_ prefix: String) -> String { "\(prefix)-\(RandomText.capitals(26))" }
 }
 
 extension DesiredState {
-    /// A name for the data plane that is not taken: the resource's own, if it is short enough for a socket's path.
+    /// An unused data plane name: the resource's own name, if that is free and short enough for a socket path.
     func planeID(for name: String, taken: some Sequence<String>) -> String {
         let taken = Set(taken)
         let short = String(name.prefix(30))
@@ -52,7 +52,7 @@ extension DesiredState {
         }
     }
 
-    /// A parameter group; those named `default.FAMILY` are there without being stored.
+    /// Looks up a parameter group. The `default.FAMILY` groups exist without being stored.
     func parameterGroup(
         _ level: ParameterGroupRecord.Level, _ name: String, _ offers: [EngineOffer]
     ) -> ParameterGroupRecord? {

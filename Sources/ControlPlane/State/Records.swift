@@ -9,7 +9,7 @@ package protocol StateRecord: Codable, Equatable, Sendable {
     /// The name of its kind in the store; never changed once released.
     static var kind: String { get }
     var id: String { get }
-    /// Takes over what earlier versions wrote otherwise, in place.
+    /// Converts fields written by earlier versions to the current format, in place.
     static func upgrade(_ fields: inout [String: Any])
 }
 
@@ -17,42 +17,42 @@ extension StateRecord {
     package static func upgrade(_ fields: inout [String: Any]) {}
 }
 
-/// What clients read as a cluster's or an instance's status, and what the reconciler works off.
+/// The status of a cluster or instance. Clients see it, and it determines the reconciler's next step.
 package enum ResourceStatus: String, Codable, Sendable {
     case creating, available, modifying, rebooting, renaming, starting, stopping, stopped, deleting
     case resettingMasterCredentials = "resetting-master-credentials"
     case incompatibleParameters = "incompatible-parameters"
     case failingOver = "failing-over"
-    /// A cluster that goes back to an earlier moment.
+    /// The cluster is being rewound to an earlier time.
     case backtracking
 
-    /// Nothing is under way.
+    /// No operation is in progress.
     package var isSettled: Bool { self == .available || self == .stopped }
 
-    /// An instance's engine is being started, or started anew.
+    /// The instance's engine is starting or restarting.
     var isComingUp: Bool { [.creating, .modifying, .rebooting, .starting].contains(self) }
 }
 
-/// A DB cluster, as somebody asked for it.
+/// The desired state of a DB cluster.
 package struct ClusterRecord: StateRecord {
     package static let kind = "cluster"
 
     package struct FailoverNote: Codable, Equatable, Sendable {
-        /// The data plane's.
+        /// The data plane's sequence number for the failover.
         package var number: Int
         package var isComplete: Bool
     }
 
     package struct FailoverWish: Codable, Equatable, Sendable {
-        /// The data plane's name of an instance; nil: it chooses.
+        /// The target instance's data plane name; nil lets the data plane choose.
         package var target: String?
-        /// It has begun when the data plane's number is higher.
+        /// The failover has begun once the data plane's failover number exceeds this.
         package var after: Int
         package var asked: Timestamp
     }
 
     package var id: String
-    /// `cluster-` and 26 letters and digits: stays when the cluster is renamed.
+    /// `cluster-` and 26 letters and digits. Unchanged by a rename.
     package var resourceID: String
     /// Its name in the data plane.
     package var planeID: String
@@ -60,62 +60,62 @@ package struct ClusterRecord: StateRecord {
     package var engineVersion: String
     package var status: ResourceStatus
     package var created: Timestamp
-    /// Of the cluster endpoint; empty until the data plane has said it.
+    /// The cluster endpoint's address; empty until the data plane reports it.
     package var host: String
     package var readerHost: String?
-    /// Where the control plane itself reaches the writer; nil: there, too.
+    /// Where the control plane itself reaches the writer; nil to use `host`.
     package var localHost: String?
     package var port: Int
     /// The data plane's name of the instance that is the writer.
     package var writer: String?
-    /// The newest failover whose beginning is among the events.
+    /// The latest failover whose start has been recorded as an event.
     package var failover: FailoverNote?
     /// A failover that was asked for and has not begun.
     package var failoverWish: FailoverWish?
     package var masterUsername: String
-    /// The master password until the data plane has it; sealed.
+    /// The sealed master password, kept until the data plane has it.
     package var password: Data?
-    /// The name of the secret that tells the master password, which the region then makes; nil: somebody chooses it.
+    /// The name of the secret that holds a managed master password; nil if the user chooses the password.
     package var masterSecret: String?
-    /// The master key that somebody has named for it; nil: nobody has, and it is the region's own.
+    /// The master key that the user specified; nil for the region's own key.
     package var masterKey: String?
-    /// Whether no instance is started because that cannot be used; nil: they are.
+    /// Whether instances cannot start because the master key is unusable; nil means false.
     package var isLocked: Bool?
-    /// Where its data come from, until it has them; nil: it is a new database.
+    /// The source of the cluster's data, until its volume is filled; nil for a new database.
     package var origin: ClusterOrigin?
-    /// What it has in common with its clones, and with whom it is a clone of; nil: there was never one.
+    /// An identifier shared by a cluster, its clones and its clone source; nil if there has been no clone.
     package var cloneGroup: String?
-    /// Whether its volume is still to be filled by its first writer; nil: it has data.
+    /// Whether the first writer has yet to fill the volume; nil means false.
     package var isUnfilled: Bool?
     package var databaseName: String?
     /// Whether the database that was asked for exists.
     package var isDatabaseMade: Bool
     package var subnetGroup: String
-    /// That of its subnet group, which its snapshots outlive; nil: the default one.
+    /// The subnet group's VPC, stored here because snapshots outlive the group; nil for the default VPC.
     package var vpc: String?
     package var securityGroups: [String]
     package var parameterGroup: String
     package var backupRetentionDays: Int
-    /// What the data plane was told of that; nil: it has 1 day from the start.
+    /// The retention period last sent to the data plane; nil for the initial 1 day.
     package var appliedBackupDays: Int?
-    /// For how long it is to be able to go back to every moment, seconds; nil: it does not go back.
+    /// The target backtrack window in seconds; nil if backtrack is disabled.
     package var backtrackWindow: Int?
-    /// What the data plane was told of that; nil: nothing.
+    /// The backtrack window last sent to the data plane, if any.
     package var appliedBacktrackWindow: Int?
-    /// Since when it can, whatever the window; nil until the data plane has said it.
+    /// The earliest possible backtrack time, ignoring the target window; nil until the data plane reports it.
     package var backtrackFrom: Date?
-    /// Whether that was found to be later than the window is to begin; nil: it was not.
+    /// Whether the actual backtrack window was found to be shorter than the target; nil means false.
     package var isBacktrackShortened: Bool?
-    /// Nil until it has been backed up.
+    /// Nil until the cluster's first backup.
     package var restorable: RestoreWindow?
-    /// Whether its backups are retained when it is gone.
+    /// Whether the backups are retained after the cluster is deleted.
     package var keepsBackups: Bool?
-    /// Whether these have all of it, so that it can go.
+    /// Whether the backups contain all of the cluster's data, so that deletion can proceed.
     package var hasLastBackup: Bool?
     package var backupWindow: String
     package var maintenanceWindow: String
     package var storageType: String
-    /// Before it, `StorageType` does not become I/O-Optimized once more.
+    /// The earliest time at which `StorageType` can change to I/O-Optimized again.
     package var ioOptimizedNext: Timestamp?
     package var logExports: [String]
     package var monitoring: Monitoring?
@@ -124,33 +124,33 @@ package struct ClusterRecord: StateRecord {
     package var upgradesMinorVersions: Bool
     /// When a stopped cluster starts again.
     package var automaticRestart: Timestamp?
-    /// As it was asked for; it means nothing here.
+    /// Stored as given; has no effect.
     package var engineLifecycleSupport: String?
-    /// Whether the Data API leads to it; nil: it does not.
+    /// Whether the Data API is enabled; nil means false.
     package var hasHTTPEndpoint: Bool?
-    /// Nil: it has none.
+    /// Nil if the cluster has no activity stream.
     package var activity: ActivityStream?
-    /// Whether its users can log in with IAM tokens; nil: they never could.
+    /// Whether users can log in with IAM tokens; nil if this was never enabled.
     package var hasTokenLogins: Bool?
-    /// Nil: it can have no serverless instances.
+    /// If nil, the cluster cannot have serverless instances.
     package var scaling: ServerlessScaling?
-    /// What the data plane was told of when it is paused; nil: nothing, and it never is as far as is known here.
+    /// The auto-pause delay last sent to the data plane; nil if none was sent, which is taken to mean no pausing.
     package var appliedPauseSeconds: Int?
     /// The global cluster that it is a member of.
     package var globalCluster: String?
     package var tags: [Tag]
 }
 
-/// A DB instance, as somebody asked for it.
+/// The desired state of a DB instance.
 package struct InstanceRecord: StateRecord {
     package static let kind = "instance"
 
-    /// What the running engine was last given.
+    /// The configuration last given to the running engine.
     package struct Applied: Codable, Equatable, Sendable {
         package var settings: [String: String]
         package var clusterGroup: String
         package var instanceGroup: String
-        /// Of the start that brought them.
+        /// The generation of the engine start that applied the settings.
         package var generation: Int?
     }
 
@@ -160,12 +160,12 @@ package struct InstanceRecord: StateRecord {
     /// Its name in the data plane.
     package var planeID: String
     package var cluster: String
-    /// Its own address, once the data plane has said it.
+    /// The instance's own address, once the data plane reports it.
     package var host: String?
-    /// Its own port there; nil: the cluster's.
+    /// The instance's own port; nil for the cluster's port.
     package var port: Int?
     package var instanceClass: String
-    /// A class that the next reboot brings.
+    /// The class that takes effect at the next reboot.
     package var pendingClass: String?
     package var status: ResourceStatus
     package var zone: String
@@ -179,16 +179,16 @@ package struct InstanceRecord: StateRecord {
     package var copiesTagsToSnapshots: Bool
     package var tags: [Tag]
     package var monitoring: Monitoring?
-    /// Raised by everything that restarts the engine; 0 is an engine that was found running and never touched.
+    /// Incremented by every operation that restarts the engine. 0 marks an adopted engine that has not been touched.
     package var generation: Int
     package var applied: Applied?
-    /// What the start that is under way gives its engine.
+    /// The configuration for the engine start in progress.
     package var given: Applied?
-    /// The engine's process when it was last seen running: another one is a restart.
+    /// The engine's PID when it was last seen running. A different PID indicates a restart.
     package var enginePID: Int32?
-    /// Whether its engine went down by itself and is not back.
+    /// Whether the engine exited unexpectedly and has not recovered yet.
     package var isRecovering: Bool?
-    /// Whether it was paused when it was seen last; nil: it was not.
+    /// Whether the instance was paused when last observed; nil means false.
     package var isPaused: Bool?
     /// When its deletion was asked for.
     package var deleted: Timestamp?
@@ -211,7 +211,7 @@ package struct ParameterGroupRecord: StateRecord {
 
     package struct Value: Codable, Equatable, Sendable {
         package var value: String
-        /// Whether it waits for a reboot although it could be changed at once.
+        /// Whether the value is deferred until a reboot, even if the parameter is dynamic.
         package var waitsForReboot: Bool
     }
 
@@ -258,7 +258,7 @@ package struct SubnetGroupRecord: StateRecord {
 package struct EventRecord: StateRecord {
     package static let kind = "event"
 
-    /// Sorts as the events happened.
+    /// Sorts chronologically.
     package var id: String
     package var sourceType: String
     package var source: String
@@ -271,7 +271,7 @@ package struct EventRecord: StateRecord {
 }
 
 extension EventRecord {
-    /// The lowest identifier of an event that happens at a moment.
+    /// The lowest possible identifier for an event at `moment`.
     static func id(at moment: Timestamp) -> String { id(number: moment.milliseconds * 1000) }
 
     static func id(number: Int64) -> String {
@@ -291,23 +291,23 @@ package struct EventSubscriptionRecord: StateRecord {
     package var isEnabled: Bool
     package var created: Timestamp
     package var tags: [Tag]
-    /// The newest event that its topic has got, or that it does not want any more.
+    /// The latest event that was delivered to the topic or skipped.
     package var delivered: String?
 }
 
-/// The parameters of an engine, as an engine that runs here has told them.
+/// An engine's parameters, as reported by the installed engine.
 package struct ParameterCatalogRecord: StateRecord {
     package static let kind = "parameterCatalog"
 
     package struct Parameter: Codable, Equatable, Sendable {
-        /// As the engine writes it: PostgreSQL's `TimeZone` and two others have capitals, which no group has.
+        /// As the engine spells it. PostgreSQL's `TimeZone` and two others have capitals, but groups use lower case.
         package var name: String
         /// The engine's own default; nil when it has none.
         package var value: String?
         /// `string`, `integer`, `float`, `boolean`, `list`.
         package var dataType: String
         package var allowed: String?
-        /// Whether a running engine takes a change.
+        /// Whether the parameter can change without a restart.
         package var isDynamic: Bool
         package var isModifiable: Bool
     }
@@ -316,6 +316,6 @@ package struct ParameterCatalogRecord: StateRecord {
     package var id: String
     package var engineVersion: String
     package var parameters: [Parameter]
-    /// `CatalogQuestion.revision` when it was made; nil is 1.
+    /// `CatalogQuestion.revision` when the catalog was built; nil means 1.
     package var revision: Int?
 }

@@ -11,7 +11,7 @@ package struct SecretBox: Sendable {
     /// - Parameter key: 32 bytes
     package init(key: Data) { self.key = SymmetricKey(data: key) }
 
-    /// - Parameter context: what the secret belongs to; it opens for nothing else
+    /// - Parameter context: the secret's owner; `open` requires the same context
     func seal(_ text: String, context: String) throws -> Data {
         let box = try AES.GCM.seal(Data(text.utf8), using: key, authenticating: Data(context.utf8))
         guard let combined = box.combined else {
@@ -20,7 +20,7 @@ package struct SecretBox: Sendable {
         return combined
     }
 
-    /// A secret that is the same whenever it is asked for, and says nothing of the key (HKDF, RFC 5869).
+    /// Derives a deterministic secret that reveals nothing about the key (HKDF, RFC 5869).
     func derive(for context: String) -> String {
         HKDF<SHA256>.deriveKey(inputKeyMaterial: key, info: Data(context.utf8), outputByteCount: 30)
             .withUnsafeBytes { Data($0).base64EncodedString() }

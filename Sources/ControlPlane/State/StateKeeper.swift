@@ -4,14 +4,14 @@ internal import Synchronization
 
 /// The desired state in memory, written through to its store.
 ///
-/// Reads take a copy and never wait for a disk. Writes happen one after the other: each is applied to a copy, stored, and
-/// only then seen by anybody.
+/// Reads take a copy and never wait for a disk. Writes are serialized: each is applied to a copy, stored, and only then
+/// made visible.
 package actor StateKeeper {
     private let store: any StateStore
     private let current: Mutex<(state: DesiredState, version: Int)>
     private var isWriting = false
     private var waiting: [CheckedContinuation<Void, Never>] = []
-    /// Those who wait for a change, each under a number of its own.
+    /// Tasks waiting for a change, keyed by a unique number.
     private var watchers: [Int: CheckedContinuation<Void, Never>] = [:]
     private var lastWatcher = 0
 
@@ -24,7 +24,7 @@ package actor StateKeeper {
     /// Counts the changes since the process started.
     package nonisolated var version: Int { current.withLock { $0.version } }
 
-    /// Changes the state as a whole or, when `body` or the store throws, not at all.
+    /// Changes the state atomically. Nothing changes if `body` or the store throws.
     @discardableResult
     package func update<Result: Sendable>(
         _ body: @Sendable (inout DesiredState) throws -> Result
@@ -42,7 +42,7 @@ package actor StateKeeper {
         return result
     }
 
-    /// Returns when there is another version than `seen`, after `limit`, or when the task is cancelled.
+    /// Returns when the version differs from `seen`, after `limit`, or when the task is cancelled.
     package func awaitChange(since seen: Int, for limit: Duration) async {
         guard version == seen else { return }
         lastWatcher += 1

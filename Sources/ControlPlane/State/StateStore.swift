@@ -27,13 +27,13 @@ package enum StoreChange: Codable, Sendable {
     case remove(StoreKey)
 }
 
-/// Where the desired state is kept: documents by kind and id, read as a whole once and then only written.
+/// Persists the desired state as documents keyed by kind and id. They are loaded once and then only written.
 ///
-/// Whoever writes holds the leadership of the region; a store refuses the writes of one that has lost it. On one machine
-/// that is the lock of the data directory.
+/// Only the region's leader writes, and a store rejects writes from a deposed leader. On a single machine, the lock on
+/// the data directory provides leadership.
 package protocol StateStore: Sendable {
-    /// Everything, at one moment.
+    /// A consistent snapshot of all documents.
     func load() async throws -> [StoredDocument]
-    /// All of the changes, or none; durable when it returns.
+    /// Applies the changes atomically. They are durable on return.
     func commit(_ changes: [StoreChange]) async throws
 }

@@ -2,8 +2,8 @@
 
 internal import Foundation
 
-/// Runs what blocks away from the threads that serve tasks, each call on one of its own: Dispatch shares as many as there are
-/// processors, and an object store may keep some of them for an hour.
+/// Runs blocking work off the task threads, on a new thread per call. Dispatch's shared pool has only one thread per
+/// processor, and object store calls could hold some of them for an hour.
 package enum Blocking {
     package static func run<Result: Sendable>(_ body: @escaping @Sendable () throws -> Result) async throws -> Result {
         try await withCheckedThrowingContinuation { continuation in

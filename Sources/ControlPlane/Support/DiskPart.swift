@@ -2,9 +2,9 @@
 
 internal import Glibc
 
-/// How much of a disk a kind of files may have, where storage nodes may be as well.
+/// The share of a disk that one kind of file may use, since storage nodes may be on the same disk.
 enum DiskPart {
-    /// Bytes, of the disk that a directory is on.
+    /// A tenth of the size of the disk that holds `directory`, in bytes.
     static func tenth(of directory: String) -> Int {
         var disk = statvfs()
         guard statvfs(directory, &disk) == 0 else { return .max }

@@ -7,11 +7,12 @@ internal import NIOHTTP1
 internal import NIOSSL
 internal import Synchronization
 
-/// One HTTP POST, on a connection of its own: one that was kept and has broken would leave open whether the server has seen it.
+/// One HTTP POST on a new connection. If a reused connection turned out to be broken, it would be unclear whether the
+/// server had received the request.
 struct HTTPCall: Sendable {
     private static let timeout = TimeAmount.seconds(5)
 
-    /// Callers say whether and where they try again.
+    /// Never retries: callers decide whether and where to retry.
     private static let client: HTTPClient = {
         var configuration = HTTPClient.Configuration()
         configuration.redirectConfiguration = .disallow
@@ -22,7 +23,7 @@ struct HTTPCall: Sendable {
     }()
 
     var url: String
-    /// For `https`; nil: the system's authorities. The server's certificate has to name the host, or its IP address.
+    /// For `https`; nil uses the system's trust store. The server's certificate must name the host or its IP address.
     var tls: TLSConfiguration?
     /// Longer answers are refused.
     var answerBytesMax: Int
@@ -45,7 +46,7 @@ struct HTTPCall: Sendable {
         func take() -> Bool { !isTaken.exchange(true, ordering: .acquiringAndReleasing) }
     }
 
-    /// - Parameter body: not empty, or the request is complete without it
+    /// - Parameter body: must not be empty, or the headers alone would form a complete request
     func post(headers: [(String, String)], body: Data) async throws -> Answer {
         let turn = Turn()
         let content = HTTPClient.Body.stream(contentLength: Int64(body.count)) { writer in

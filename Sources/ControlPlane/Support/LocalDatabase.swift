@@ -4,7 +4,7 @@ internal import Foundation
 internal import GRDB
 internal import Logging
 
-/// A file of this machine for what monitoring collects. A crash may lose the newest: that is not worth a flush of the disk.
+/// A local database for monitoring data. A crash may lose the latest data, which is not worth a disk flush.
 enum LocalDatabase {
     static func open(_ path: String, _ migrator: DatabaseMigrator) throws -> DatabaseQueue {
         if !FileManager.default.fileExists(atPath: path) {
@@ -18,7 +18,7 @@ enum LocalDatabase {
         return database
     }
 
-    /// One in memory if there is no path, or the file cannot be used: the API is to answer all the same.
+    /// Falls back to an in-memory database if there is no path or the file is unusable, so that the API stays up.
     static func open(_ path: String?, _ migrator: DatabaseMigrator, logger: Logger) throws -> DatabaseQueue {
         do {
             if let path { return try open(path, migrator) }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What AWS's identifiers, keys and passwords are made of.
+/// Random strings for AWS-style identifiers, keys and passwords.
 enum RandomText {
     /// The letters and digits of base 32.
     static func capitals(_ count: Int) -> String { text(count, of: "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Who is being told something, and who is left alone for a while because he has not taken it: for 1 s, 2 s and so on up to 30 s.
+/// Tracks which receivers have a delivery in flight or are in backoff after a failure (1 s, doubling up to 30 s).
 struct Receivers {
     private static let pauseMax: Duration = .seconds(30)
     static let pauseMin: Duration = .seconds(1)
@@ -8,12 +8,12 @@ struct Receivers {
     private(set) var busy: Set<String> = []
     private var pauses: [String: (length: Duration, end: ContinuousClock.Instant)] = [:]
 
-    /// Whether he can be told something now.
+    /// Whether a delivery to the receiver can start now.
     func isFree(_ id: String) -> Bool { !busy.contains(id) && pauses[id].map { $0.end <= .now } ?? true }
 
     mutating func begin(_ id: String) { busy.insert(id) }
 
-    /// - Parameter isTaken: whether that is settled; else it is to be tried again
+    /// - Parameter isTaken: true if the delivery is finished, false if it must be retried
     mutating func end(_ id: String, isTaken: Bool) {
         busy.remove(id)
         guard !isTaken else {

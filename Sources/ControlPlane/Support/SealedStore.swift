@@ -7,10 +7,10 @@ internal import GRDB
 internal import Keyring
 package import Logging
 
-/// Series of chunks by time, for what has clients' statements in it: their load, and engines' logs.
+/// Time series of chunks, for data that contains clients' statements: database load and engine logs.
 ///
-/// A chunk is JSON, compressed, and sealed with AES-256-GCM under the store's data key for a master key. That is opened anew for each
-/// call, so a key that is disabled reads and writes nothing from then on. When the store is full its oldest chunks go.
+/// A chunk is JSON, compressed and sealed with AES-256-GCM. The store has one data key per master key and unseals it on
+/// every call, so disabling a master key immediately stops reads and writes. A full store drops its oldest chunks.
 package final class SealedStore: Sendable {
     package struct Series: Sendable {
         package var group: String
@@ -36,7 +36,7 @@ package final class SealedStore: Sendable {
     package struct Chunk: Sendable {
         package let series: String
         package let position: Position
-        /// Of its JSON.
+        /// The size of the uncompressed JSON.
         let bytes: Int
         fileprivate let group: String
         fileprivate let master: String
@@ -61,9 +61,9 @@ package final class SealedStore: Sendable {
     private let box: SecretBox
 
     /// - Parameters:
-    ///   - path: nil: in memory
-    ///   - bytesMax: nil: a tenth of its disk, and 4 GiB at most
-    ///   - box: seals what no customer's key does
+    ///   - path: nil for an in-memory store
+    ///   - bytesMax: nil for a tenth of the disk, up to 4 GiB
+    ///   - box: seals the data key that is not under a customer key
     package init(path: String?, bytesMax: Int? = nil, keys: any KeyPlane, box: SecretBox, logger: Logger) throws {
         var migrator = DatabaseMigrator()
         migrator.registerMigration("1") { db in
@@ -86,11 +86,11 @@ package final class SealedStore: Sendable {
 
     // MARK: - Writing
 
-    /// Adds a chunk of this moment.
+    /// Appends a chunk at the current time.
     ///
     /// - Parameters:
-    ///   - master: the id of a customer's key; nil: the region's own
-    ///   - note: is kept with it, or neither is; in the clear
+    ///   - master: the id of a customer key; nil for the region's own
+    ///   - note: stored unencrypted, atomically with the chunk
     package func append(
         _ value: some Encodable & Sendable, to series: Series, under master: String?,
         note: (name: String, value: Data)? = nil
@@ -98,7 +98,7 @@ package final class SealedStore: Sendable {
         let master = master ?? Self.ownKey
         let key = try await dataKey(under: master)
         try await write { db in
-            // Taken here, so that nobody finds a chunk before one that he has seen.
+            // Read the clock in the transaction, so that no chunk sorts before one that a reader has already seen.
             let now = Int64(Date().timeIntervalSince1970 * 1000)
             try Self.insert(value, in: series, at: now, master, key, db)
             guard let note else { return }
@@ -106,7 +106,7 @@ package final class SealedStore: Sendable {
         }
     }
 
-    /// Replaces the chunk that a series has at a time and under a key by what is made of it; nil: there is none yet.
+    /// Replaces the chunk for a series, time and key with the result of `change`, which gets nil if there is none yet.
     package func update<Value: Codable>(
         _ series: Series, at time: Int64, under master: String?, _ change: @escaping @Sendable (Value?) -> Value
     ) async throws where Value: Sendable {
@@ -117,7 +117,7 @@ package final class SealedStore: Sendable {
             var old = try Row.fetchAll(db, sql: sql, arguments: [series.group, series.name, time, master])
                 .first.map(Self.chunk)
             old?.key = key
-            // One that is damaged is not to hold up all that comes after it.
+            // A damaged chunk must not block later updates.
             try Self.insert(change(try? old?.value()), in: series, at: time, master, key, db)
         }
     }
@@ -147,18 +147,18 @@ package final class SealedStore: Sendable {
             arguments: [series.group, series.name, time, master, plain.count, box.combined])
     }
 
-    /// A chunk opens where it was put, and nowhere else.
+    /// The authenticated data that binds a chunk to its series and time.
     private static func context(_ series: Series, _ time: Int64) -> Data {
         Data("\(series.group)\n\(series.name)\n\(time)".utf8)
     }
 
-    // MARK: - Letting go
+    // MARK: - Retention
 
-    /// Removes all but so much.
+    /// Deletes everything except the given groups and notes.
     ///
     /// - Parameters:
-    ///   - groups: of each, the time from which on it is kept
-    ///   - notes: by their names
+    ///   - groups: the earliest time to keep, by group
+    ///   - notes: the names of the notes to keep
     package func keep(_ groups: [String: Int64], notes: Set<String> = []) async throws {
         try await database.write { db in
             for group in try Self.distinct("grp", where: "1", [], db) {
@@ -173,12 +173,12 @@ package final class SealedStore: Sendable {
 
     // MARK: - Reading
 
-    /// In their order, or against it.
+    /// Returns chunks in ascending or descending order of position.
     ///
     /// - Parameters:
-    ///   - series: nil: all that the group has
-    ///   - start: the first one that may be given
-    /// - Throws: `KeyRefusal` if one is under a key that cannot be used
+    ///   - series: nil for all series of the group
+    ///   - start: the position to start at, inclusive
+    /// - Throws: `KeyRefusal` if a chunk's master key is unusable
     package func chunks(
         of group: String, series: [String]? = nil, in times: Range<Int64>, from start: Position? = nil,
         isBackward: Bool = false, limit: Int = .max
@@ -203,7 +203,7 @@ package final class SealedStore: Sendable {
         return found
     }
 
-    /// Those of a group that have chunks, by name, with the times of their first and their last.
+    /// A group's non-empty series, sorted by name, with the times of their first and last chunks.
     package func series(of group: String) async throws -> [(name: String, times: ClosedRange<Int64>)] {
         try await database.read { db in
             try Self.distinct("series", where: "grp = ?", [group], db).map { name in
@@ -222,7 +222,7 @@ package final class SealedStore: Sendable {
         }
     }
 
-    /// A look into an index for each value, where `SELECT DISTINCT` would read all of it.
+    /// Does one index lookup per value, whereas `SELECT DISTINCT` would scan the whole index.
     private static func distinct(
         _ column: String, where condition: String, _ values: [String], _ db: Database
     ) throws -> [String] {
@@ -242,7 +242,7 @@ package final class SealedStore: Sendable {
 
     // MARK: - Keys
 
-    /// Made when it is first needed.
+    /// The data key for a master key, created on first use.
     private func dataKey(under master: String) async throws -> Data {
         let sql = "SELECT sealed FROM data_key WHERE master = ?"
         let context = ["purpose": Self.keyContext]
@@ -258,7 +258,7 @@ package final class SealedStore: Sendable {
             master == Self.ownKey
             ? try box.seal(key.base64EncodedString(), context: Self.keyContext)
             : try await keys.answer(.seal(key, under: master, context: context)).data
-        // Somebody else may have been quicker.
+        // A concurrent call may have inserted a key first.
         try await database.write {
             try $0.execute(
                 sql: "INSERT INTO data_key VALUES (?, ?) ON CONFLICT DO NOTHING", arguments: [master, sealed])

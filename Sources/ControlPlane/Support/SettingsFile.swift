@@ -3,7 +3,7 @@
 internal import Foundation
 internal import Synchronization
 
-/// Settings that people change while the region runs, as they are in their file now.
+/// Settings in a file that can be edited while the region runs. They are reloaded when the file changes.
 package final class SettingsFile<Settings: Sendable>: Sendable {
     private struct State {
         var settings: Settings
@@ -14,11 +14,11 @@ package final class SettingsFile<Settings: Sendable>: Sendable {
     private let load: @Sendable () throws -> Settings
     private let state: Mutex<State>
 
-    /// - Parameter path: nil: there is no file, so what `load` returns stays
+    /// - Parameter path: nil if there is no file, in which case `load` runs only once
     init(path: String?, load: @escaping @Sendable () throws -> Settings) throws {
         self.path = path
         self.load = load
-        // The time is taken first: what changes while the file is read is then noticed at the next look.
+        // Read the modification time first, so that a change during the load is noticed on the next access.
         let written = Self.written(path)
         state = Mutex(State(settings: try load(), written: written))
     }

@@ -2,15 +2,15 @@
 
 internal import AWSProtocol
 
-/// Paces what is done each second as long as there is something to do, and each minute in any case.
+/// Paces a loop: ticks every second while there is work, and at least once a minute.
 struct Ticker {
     private let keeper: StateKeeper
-    /// Of the last tick.
+    /// The state version and minute of the last tick.
     private var last: (version: Int, minute: Int64)?
 
     init(_ keeper: StateKeeper) { self.keeper = keeper }
 
-    /// At the beginning of the next second; the first one at once. Nil: the task is cancelled.
+    /// Waits for the start of the next second, except on the first call. Returns nil if the task is cancelled.
     ///
     /// - Parameter isIdle: whether there is nothing to do until the state changes
     mutating func next(isIdle: Bool) async -> (now: Timestamp, isNewMinute: Bool)? {
