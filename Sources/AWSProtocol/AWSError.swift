@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a client is answered when its request is not done.
+/// The error returned to a client whose request failed.
 package struct AWSError: Error, Sendable, Equatable {
     package var code: String
     package var message: String
-    /// HTTP's.
+    /// The HTTP status code.
     package var status: Int
     package var isSenderFault: Bool
 
@@ -39,7 +39,7 @@ extension AWSError {
 
     package static func malformed(_ message: String) -> AWSError { AWSError("MalformedInput", message) }
 
-    /// The operation exists at AWS, and not here. The status is not one that clients try again.
+    /// The operation exists in AWS but not here. Clients do not retry this status.
     package static func notImplemented(_ message: String) -> AWSError {
         var error = AWSError("NotImplemented", message, status: 501)
         error.isSenderFault = true

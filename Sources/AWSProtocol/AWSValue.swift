@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A value as an operation takes or gives it, whatever the wire protocol.
+/// An operation's input or output value, independent of the wire protocol.
 package enum AWSValue: Sendable, Equatable {
     case string(String)
     case integer(Int64)

@@ -3,13 +3,13 @@
 /// Smithy's RPC v2 protocol with CBOR: a map each way, the operation in the path
 /// (<https://smithy.io/2.0/additional-specs/protocols/smithy-rpc-v2.html>).
 package enum CBORCodec {
-    /// The header that tells the protocol, in requests and answers.
+    /// The header that identifies the protocol in requests and responses.
     static let mark = (name: "smithy-protocol", value: "rpc-v2-cbor")
 
     /// The operation that a path ends with: `/service/SERVICE/operation/NAME`.
     ///
-    /// Nil also for a request with the header of the JSON protocols, which could name another one to whoever stands in
-    /// between and decides what may pass.
+    /// Also nil if the request has the JSON protocols' target header, which could present a different operation to a
+    /// filtering intermediary.
     package static func operation(of request: HTTPRequestMessage, model: ServiceModel) -> Operation? {
         let parts = request.path.split(separator: "/").suffix(4).map(String.init)
         guard request.method == "POST", request.header("x-amz-target") == nil, parts.count == 4,
@@ -27,7 +27,7 @@ package enum CBORCodec {
         return try read(value ?? .structure([:]), model.shape(named: operation.input), model, at: "")
     }
 
-    /// An operation's answer; a map also where there is no output.
+    /// Encodes an operation's response, which is a map even if the operation has no output.
     ///
     /// - Precondition: the value has the operation's output shape
     package static func answer(
@@ -38,7 +38,8 @@ package enum CBORCodec {
         return message(status: 200, writer.bytes)
     }
 
-    /// An error has its shape's name; a header has its code, if the service speaks the query protocol as well.
+    /// The body carries the error's shape name. If the service also speaks the query protocol, a header carries its
+    /// code.
     package static func error(_ error: AWSError, model: ServiceModel) -> HTTPResponseMessage {
         var writer = Writer(model: model)
         writer.begin(5, 2)
@@ -146,7 +147,7 @@ package enum CBORCodec {
             append(number.bitPattern, bytesCount: 8)
         }
 
-        /// Begins an item of a type with its number or length, in as few bytes as that needs.
+        /// Writes an item's head: its major type and its value or length, in the shortest encoding.
         mutating func begin(_ type: UInt8, _ argument: UInt64) {
             let count =
                 switch argument {
@@ -156,7 +157,7 @@ package enum CBORCodec {
                 case 0x1_0000..<0x1_0000_0000: 4
                 default: 8
                 }
-            // From 24 on the first byte says how many follow: 1, 2, 4 or 8.
+            // For arguments of 24 or more, the first byte gives the number of bytes that follow: 1, 2, 4 or 8.
             let detail = count == 0 ? UInt8(argument) : 24 + UInt8(count.trailingZeroBitCount)
             bytes.append(type << 5 | detail)
             append(argument, bytesCount: count)

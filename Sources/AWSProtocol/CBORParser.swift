@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Reads RFC 8949's data items, with definite lengths and without.
+/// Parses RFC 8949 data items of definite or indefinite length.
 ///
-/// `null` and `undefined` are nil, and left out of lists and maps. Integers of more than 64 bits with their sign become
-/// doubles. Tag 1 makes a time of its number; of any other tag only the value counts.
+/// `null` and `undefined` become nil and are omitted from lists and maps. Integers that do not fit in `Int64` become
+/// doubles. Tag 1 turns its number into a timestamp. Other tags are ignored and yield their content.
 struct CBORParser {
     private static let depthMax = 64
 
     /// What an item begins with.
     private struct Head {
-        /// From 0 to 7: unsigned, negative, bytes, text, array, map, tag, and what is simple or has a fraction.
+        /// The major type, 0 to 7: unsigned, negative, bytes, text, array, map, tag, and simple value or float.
         var type: UInt8
         /// The first byte's other five bits.
         var detail: UInt8
-        /// A number, a length, or a fraction's bits; nil: a break ends the item.
+        /// A number, a length or a float's bits. Nil for an indefinite-length item, which ends with a break.
         var argument: UInt64?
     }
 
@@ -112,7 +112,7 @@ struct CBORParser {
 
     /// Whether another element follows.
     ///
-    /// - Parameter left: how many there still are; nil: a break follows the last one
+    /// - Parameter left: the number of remaining elements, or nil if a break follows the last one
     private mutating func hasMore(_ left: inout UInt64?) -> Bool {
         guard let count = left else { return !takeBreak() }
         guard count > 0 else { return false }
@@ -131,7 +131,7 @@ struct CBORParser {
         return .integer(integer)
     }
 
-    /// The number that is by one more below zero.
+    /// Decodes a negative integer, whose value is -1 - `distance`.
     private static func negative(_ distance: UInt64) -> AWSValue {
         guard let integer = Int64(exactly: distance) else { return .double(-1 - Double(distance)) }
         return .integer(-1 - integer)

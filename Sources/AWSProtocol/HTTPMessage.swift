@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A request as it came, which is how it was signed.
+/// A request exactly as received, which is the form that was signed.
 package struct HTTPRequestMessage: Sendable {
     package var method: String
-    /// Without the query, percent-encoded as it came.
+    /// The path without the query, still percent-encoded.
     package var path: String
-    /// After the `?`, as it came.
+    /// The raw text after the `?`.
     package var query: String
-    /// Names in lower case, in the order they came; `host` is one of them.
+    /// Headers in the order received, including `host`, with lower-case names.
     package var headers: [(name: String, value: String)]
     package var body: [UInt8]
     /// Whether it came through TLS.
@@ -23,7 +23,7 @@ package struct HTTPRequestMessage: Sendable {
         self.body = body
     }
 
-    /// The first header of a name in lower case.
+    /// The value of the first header with this lower-case name.
     package func header(_ name: String) -> String? { headers.first { $0.name == name }?.value }
 }
 

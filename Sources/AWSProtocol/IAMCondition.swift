@@ -2,7 +2,7 @@
 
 internal import NetworkModel
 
-/// One key of a statement's `Condition`: an operator and the values that the request's are compared with.
+/// One key of a statement's `Condition`: an operator, and the values to compare the request's values with.
 ///
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_condition_operators.html>
 struct IAMCondition: Sendable {
@@ -45,7 +45,7 @@ struct IAMCondition: Sendable {
         case all = "ForAllValues:"
     }
 
-    /// Those of ARNs compare them as texts: nothing that has an ARN here has a name in which a colon would matter.
+    /// The ARN operators compare whole strings, since no resource here has a name in which a colon would matter.
     private static let kinds: [String: Kind] = [
         "StringEquals": .text(hasWildcards: false, ignoresCase: false),
         "StringEqualsIgnoreCase": .text(hasWildcards: false, ignoresCase: true),
@@ -66,14 +66,14 @@ struct IAMCondition: Sendable {
         "IpAddress": .address,
         "Null": .absence,
     ]
-    /// Operators that hold where another one does not.
+    /// Maps each negated operator to its positive form.
     private static let opposites = [
         "StringNotEquals": "StringEquals", "StringNotEqualsIgnoreCase": "StringEqualsIgnoreCase",
         "StringNotLike": "StringLike", "ArnNotEquals": "ArnEquals", "ArnNotLike": "ArnLike",
         "NumericNotEquals": "NumericEquals", "DateNotEquals": "DateEquals", "NotIpAddress": "IpAddress",
     ]
     private static let ifExists = "IfExists"
-    /// Seconds since 1970 that are a date.
+    /// The range of seconds since 1970 that is accepted as a date.
     private static let epochs: ClosedRange<Int64> = 0...(1 << 40)
 
     private let key: String
@@ -83,8 +83,8 @@ struct IAMCondition: Sendable {
     private let mayBeAbsent: Bool
 
     /// - Parameters:
-    ///   - name: the operator's, as `ForAnyValue:StringLikeIfExists`
-    ///   - path: where in the document it is
+    ///   - name: the operator, such as `ForAnyValue:StringLikeIfExists`
+    ///   - path: the condition's location in the document
     init(
         _ name: String, _ key: String, _ values: [String], hasVariables: Bool, at path: String
     ) throws(IAMPolicy.Invalid) {
@@ -109,7 +109,7 @@ struct IAMCondition: Sendable {
         self.mayBeAbsent = mayBeAbsent
     }
 
-    /// Nil if one of the values is not of the kind.
+    /// Nil if any value cannot be parsed as `kind`.
     private static func test(_ kind: Kind, _ values: [String], hasVariables: Bool) -> Test? {
         switch kind {
         case .text(let hasWildcards, let ignoresCase):
@@ -139,7 +139,7 @@ struct IAMCondition: Sendable {
         return epochs.contains(seconds) ? Timestamp(seconds: seconds) : nil
     }
 
-    /// - Parameter context: as `IAMPolicy.Request` has it
+    /// - Parameter context: see `IAMPolicy.Request.context`
     func holds(in context: [String: [String]]) -> Bool {
         let values = context[key] ?? []
         if case .absence(let expected) = test { return expected.contains(values.isEmpty) }
@@ -148,7 +148,7 @@ struct IAMCondition: Sendable {
         return switch quantifier {
         case .any: values.contains(where: isMet)
         case .all: values.allSatisfy(isMet)
-        // Of several values, one is enough to be equal, and none may be for "not equal".
+        // With several values, a positive operator needs one match, and a negated operator allows none.
         case nil: isNegated ? values.allSatisfy(isMet) : values.contains(where: isMet)
         }
     }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A text of a policy in which `*` stands for any text, `?` for one character and `${KEY}` for a condition key's value.
+/// A policy string in which `*` matches any text, `?` one character, and `${KEY}` a condition key's value.
 ///
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html>
 package struct IAMPattern: Sendable {
-    /// How a text is to be read.
+    /// Options for parsing a pattern.
     struct Reading: Sendable {
         var hasWildcards = true
         var hasVariables = false
@@ -14,14 +14,14 @@ package struct IAMPattern: Sendable {
     private enum Part: Sendable, Equatable {
         case character(Unicode.Scalar)
         case any, one
-        /// `key` is in lower case; `standard` is what it is without a value.
+        /// `key` is in lower case. `standard` is the default for a key that has no value.
         case variable(key: String, standard: String?)
     }
 
     private let parts: [Part]
     private let ignoresCase: Bool
 
-    /// Without variables, as filters of EC2 have it.
+    /// A pattern without variables, as used in EC2 filters.
     package init?(wildcards text: String) { self.init(text, Reading()) }
 
     /// Nil if a variable is not written as `${KEY}` or `${KEY, 'VALUE'}`.
@@ -45,7 +45,8 @@ package struct IAMPattern: Sendable {
         ignoresCase = reading.ignoresCase
     }
 
-    /// Names are looked up as Swift compares them, to which the Kelvin sign is a K. So it is here, or it would lead past a `Deny`.
+    /// Name lookups use Swift's string equality, which treats the Kelvin sign as K. Patterns must do the same, or that
+    /// sign could bypass a `Deny`.
     private static func scalars(_ text: String, ignoringCase: Bool) -> [Unicode.Scalar] {
         (ignoringCase ? text.lowercased() : text).unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }
     }
@@ -65,20 +66,20 @@ package struct IAMPattern: Sendable {
         return .variable(key: key, standard: String(quoted.dropFirst().dropLast()))
     }
 
-    /// Without the blanks around it.
+    /// Trims surrounding spaces.
     private static func text(_ scalars: ArraySlice<Unicode.Scalar>) -> String {
         var text = String(String.UnicodeScalarView(scalars.drop { $0 == " " }))
         while text.hasSuffix(" ") { text.removeLast() }
         return text
     }
 
-    /// - Parameter context: the values of condition keys, as `IAMPolicy.Request` has them. A variable without a value, or
-    ///   with several, matches nothing.
+    /// - Parameter context: the values of condition keys, as in `IAMPolicy.Request`. A variable with no value or with
+    ///   several values matches nothing.
     package func matches(_ text: String, in context: [String: [String]]) -> Bool {
         guard let parts = resolved(in: context) else { return false }
         let text = Self.scalars(text, ignoringCase: ignoresCase)
         var (part, position) = (0, 0)
-        // Where to go on when what follows the last `*` does not fit: that one then stands for a character more.
+        // The backtracking point: after a mismatch, the last `*` consumes one more character.
         var retry: (part: Int, position: Int)?
         while position < text.count {
             if part < parts.count, parts[part] == .any {
@@ -98,7 +99,7 @@ package struct IAMPattern: Sendable {
         return parts[part...].allSatisfy { $0 == .any }
     }
 
-    /// With the values of its variables, whose `*` and `?` stand for themselves.
+    /// Substitutes the variables' values, in which `*` and `?` are literal.
     private func resolved(in context: [String: [String]]) -> [Part]? {
         var resolved: [Part] = []
         for part in parts {

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What somebody may do, in the language of AWS's Identity and Access Management.
+/// A permissions policy in the language of AWS Identity and Access Management.
 ///
-/// What is not understood makes a document invalid, for it may be what forbids something. The grammar is that of
+/// Any unrecognized element makes the document invalid, because it might be a restriction. The grammar is that of
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html>.
 package struct IAMPolicy: Sendable {
-    /// Who or what has it, which says what its statements name.
+    /// What the policy is attached to, which determines the elements of its statements.
     package enum Kind: Sendable {
         /// A user, a group or a role: `Resource`, and no `Principal`.
         case identity
-        /// A role, of those who may assume it: `Principal`, and no `Resource`.
+        /// A role, to say who may assume it: `Principal`, and no `Resource`.
         case trust
         /// A key or a topic: both.
         case resource
@@ -19,14 +19,14 @@ package struct IAMPolicy: Sendable {
     package struct Request: Sendable {
         /// `SERVICE:OPERATION`
         package var action: String
-        /// An ARN, or `*` for what is about nothing in particular.
+        /// An ARN, or `*` if the action has no specific resource.
         package var resource: String
-        /// The values of condition keys, by the keys in lower case.
+        /// The values of condition keys, indexed by lower-case key.
         package var context: [String: [String]]
-        /// The names under which `Principal` may have whoever asks.
+        /// The names by which a `Principal` element can refer to the caller.
         package var principals: Set<String> = []
-        /// Whether it has not been made yet, so that nobody can tell whether a condition will hold: then those with which
-        /// something is allowed do not, and those with which it is forbidden do.
+        /// Whether this is a future request, whose conditions cannot be evaluated yet. Conditions are then assumed to
+        /// fail for `Allow` and to hold for `Deny`.
         package var isAhead: Bool
 
         package init(
@@ -49,7 +49,7 @@ package struct IAMPolicy: Sendable {
 
     /// What is wrong with a document.
     package struct Invalid: Error, Equatable, CustomStringConvertible {
-        /// As `Statement[1].Effect`; empty for the document as a whole.
+        /// For example `Statement[1].Effect`. Empty for the document as a whole.
         package var path: String
         package var reason: String
 
@@ -61,12 +61,12 @@ package struct IAMPolicy: Sendable {
         package var description: String { path.isEmpty ? "it \(reason)" : "\(path) \(reason)" }
     }
 
-    /// More than all policies together that a user can have at AWS.
+    /// More than the total size of the policies that AWS allows for one user.
     private static let bytesMax = 64 << 10
-    /// The language's version that has variables.
+    /// The version of the policy language that supports variables.
     private static let variablesVersion = "2012-10-17"
 
-    /// As it was written.
+    /// The original document.
     package let text: String
     private let statements: [IAMStatement]
 
@@ -110,7 +110,7 @@ package struct IAMPolicy: Sendable {
 }
 
 extension Sequence<IAMPolicy> {
-    /// What all of somebody's policies say together: one is enough to allow something, and one to forbid it.
+    /// Combines the decisions of a principal's policies: any deny wins, and otherwise one allow is enough.
     package func decide(_ request: IAMPolicy.Request) -> IAMPolicy.Decision {
         let decisions = map { $0.decide(request) }
         if decisions.contains(.forbidden) { return .forbidden }

@@ -16,16 +16,16 @@ struct IAMStatement: Sendable {
 
     let forbids: Bool
     private let actions: Choice
-    /// Nil: a trust policy's, which is about its role.
+    /// Nil in a trust policy, whose resource is its role.
     private let resources: Choice?
-    /// Whom it is about; nil: whoever has the policy.
+    /// The principals that the statement applies to. Nil means the identity that the policy is attached to.
     private let principals: Set<String>?
     private let conditions: [IAMCondition]
 
     /// - Parameters:
     ///   - hasVariables: whether `${…}` stands for a condition key's value
-    ///   - kind: its policy's
-    ///   - path: where in the document it is
+    ///   - kind: the kind of the enclosing policy
+    ///   - path: the statement's location in the document
     init(_ value: JSONValue, hasVariables: Bool, kind: IAMPolicy.Kind, at path: String) throws(IAMPolicy.Invalid) {
         let who = kind == .identity ? [] : ["Principal"]
         let what = kind == .trust ? [] : ["Resource", "NotResource"]
@@ -78,7 +78,8 @@ struct IAMStatement: Sendable {
         return Choice(patterns: patterns, isNegated: isNegated)
     }
 
-    /// Accounts and ARNs as they are, others with their kind in front: services and identity providers, which nobody here is.
+    /// Accounts and ARNs are kept unchanged. Services and identity providers are prefixed with their kind, and match no
+    /// caller here.
     private static func principals(_ value: JSONValue?, at path: String) throws(IAMPolicy.Invalid) -> Set<String> {
         if value == .string("*") { return ["*"] }
         guard let value else { throw IAMPolicy.Invalid(path, "is missing") }
@@ -123,7 +124,7 @@ struct IAMStatement: Sendable {
 extension JSONValue {
     /// An object's members.
     ///
-    /// - Parameter names: of those that it may have; nil: any
+    /// - Parameter names: the allowed member names, or nil to allow any
     func members(_ names: [String]? = nil, at path: String) throws(IAMPolicy.Invalid) -> [String: JSONValue] {
         guard case .object(let fields) = self else { throw IAMPolicy.Invalid(path, "has to be an object") }
         if let names, let other = fields.keys.filter({ !names.contains($0) }).min() {
@@ -133,7 +134,7 @@ extension JSONValue {
         return fields
     }
 
-    /// One text or a list of them; numbers and truth values may be written as such.
+    /// Reads a string or a list of strings. Unquoted numbers and booleans are accepted too.
     func texts(at path: String) throws(IAMPolicy.Invalid) -> [String] {
         var items = [self]
         if case .array(let several) = self { items = several }

@@ -10,8 +10,8 @@ package enum JSONCodec {
 
     /// Reads an operation's input. An empty body is an empty object.
     ///
-    /// Throws `SerializationException` for what is not JSON or has another type, `ValidationException` for a required member
-    /// that is not there. Members that the shape does not have are passed over.
+    /// Throws `SerializationException` for invalid JSON or a type mismatch, and `ValidationException` for a missing
+    /// required member. Members that are not in the shape are ignored.
     package static func decode(
         _ body: [UInt8], of operation: Operation, model: ServiceModel
     ) throws(AWSError) -> AWSValue {
@@ -20,7 +20,7 @@ package enum JSONCodec {
         return try value(json, model.shape(named: operation.input), model, at: "") ?? .structure([:])
     }
 
-    /// Some of an input's members, of a body that has only those.
+    /// Decodes a body that carries only the given members of an input.
     static func decode(
         _ body: [UInt8], members: [Shape.Member], model: ServiceModel
     ) throws(AWSError) -> [String: AWSValue] {
@@ -35,7 +35,7 @@ package enum JSONCodec {
         return bytes
     }
 
-    /// An operation's answer.
+    /// Encodes an operation's response.
     ///
     /// - Precondition: the value has the operation's output shape
     package static func answer(_ value: AWSValue, to operation: Operation, model: ServiceModel) -> [UInt8] {
@@ -150,7 +150,7 @@ package enum JSONCodec {
         bytes.append(UInt8(ascii: "}"))
     }
 
-    /// Adds a text as a JSON string.
+    /// Appends the text as a JSON string.
     package static func quote(_ text: String, into bytes: inout [UInt8]) {
         let digits = Array("0123456789abcdef".utf8)
         bytes.append(UInt8(ascii: "\""))

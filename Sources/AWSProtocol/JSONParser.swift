@@ -16,7 +16,7 @@ struct JSONParser {
     private var rest: ArraySlice<UInt8>
     private let refusesDoubles: Bool
 
-    /// - Parameter refusesDoubles: whether an object may not have a member twice; otherwise the last one counts
+    /// - Parameter refusesDoubles: whether to reject duplicate keys in an object. Otherwise the last one wins.
     init(_ bytes: [UInt8], refusesDoubles: Bool = false) {
         rest = bytes[...]
         self.refusesDoubles = refusesDoubles

@@ -17,7 +17,7 @@ package enum PercentEncoding {
         return String(decoding: encoded, as: UTF8.self)
     }
 
-    /// `+` is a blank. A `%` without two hexadecimal digits stands for itself.
+    /// `+` decodes to a space. A `%` without two hexadecimal digits is kept literally.
     package static func decode(_ bytes: some Collection<UInt8>) -> [UInt8] {
         var decoded: [UInt8] = []
         decoded.reserveCapacity(bytes.count)
@@ -35,7 +35,7 @@ package enum PercentEncoding {
         return decoded
     }
 
-    /// `a=1&b=2`, in its order, decoded.
+    /// Decodes `a=1&b=2` into pairs, preserving their order.
     package static func form(_ bytes: some Collection<UInt8>) -> [(name: [UInt8], value: [UInt8])] {
         Array(bytes).split(separator: UInt8(ascii: "&")).map { pair in
             let parts = pair.split(separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Primitive values as text, the way forms and XML have them.
+/// The text encoding of primitive values in forms and XML.
 enum Primitive {
     /// Throws `MalformedInput`; `path` is the parameter's name for its message.
     static func read(_ text: String, as shape: Shape, at path: String) throws(AWSError) -> AWSValue {
@@ -27,7 +27,7 @@ enum Primitive {
         throw .malformed("\(path): `\(text.prefix(100))` is not \(expected(shape)).")
     }
 
-    /// Nil when the value does not have the shape, which is a bug of the handler.
+    /// Nil if the value does not match the shape, which is a bug in the handler.
     static func write(_ value: AWSValue, as shape: Shape) -> String? {
         switch (shape, value) {
         case (.string, .string(let text)): text
@@ -70,7 +70,7 @@ enum Base64Codec {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Nil for what is not base64 with its padding.
+    /// Nil unless the text is valid, padded base64.
     static func decode(_ text: String) -> [UInt8]? {
         var digits = Array(text.utf8)
         guard digits.count % 4 == 0 else { return nil }

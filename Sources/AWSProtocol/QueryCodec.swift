@@ -2,12 +2,12 @@
 
 /// AWS's query protocol: `Action=…&Version=…&Filters.Filter.1.Name=…`.
 ///
-/// A name's parts, split at dots, make a tree; the operation's input shape says how to read it. Names that the shape does
-/// not have are passed over, as AWS does.
+/// Parameter names are split at dots to form a tree, which is read according to the operation's input shape. Names that
+/// are not in the shape are ignored, as in AWS.
 package enum QueryCodec {
     /// More parameters than this are refused.
     package static let parametersMax = 10_000
-    /// Deeper names than any shape has.
+    /// Deeper than any shape nests.
     private static let depthMax = 16
 
     /// A request's parameters as a tree.
@@ -18,7 +18,7 @@ package enum QueryCodec {
         }
         fileprivate var root = Node()
 
-        /// Throws `MalformedInput` for what is no form, and when there is too much of it.
+        /// Throws `MalformedInput` if the form is invalid or too large.
         package init(form bytes: some Collection<UInt8>) throws(AWSError) {
             guard bytes.count(where: { $0 == UInt8(ascii: "&") }) < QueryCodec.parametersMax else {
                 throw .malformed("The request has more than \(QueryCodec.parametersMax) parameters.")
@@ -50,7 +50,7 @@ package enum QueryCodec {
 
     /// Reads an operation's input.
     ///
-    /// Throws `MissingParameter` for a required member that is not there, and `MalformedInput` for what has another type.
+    /// Throws `MissingParameter` for a missing required member, and `MalformedInput` for a type mismatch.
     package static func decode(
         _ parameters: Parameters, of operation: Operation, model: ServiceModel
     ) throws(AWSError) -> AWSValue {
@@ -134,7 +134,7 @@ package enum QueryCodec {
             return .structure(entries)
         }
 
-        /// In the order of their numbers, which may have gaps.
+        /// Sorts the children by their indices, which may have gaps.
         private func numbered(
             _ children: [String: Parameters.Node], at path: String
         ) throws(AWSError) -> [(Int, Parameters.Node)] {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// AWS's REST-JSON protocol: the operation is in the method and the path; members are in the path, the query, headers and a
-/// JSON body, as the shape's locations say (smithy.io, "AWS restJson1 protocol").
+/// AWS's REST-JSON protocol: the operation is in the method and the path; members are in the path, the query, headers
+/// and a JSON body, as the shape's locations say (smithy.io, "AWS restJson1 protocol").
 package enum RestJSONCodec {
-    /// The operation that a request is about, with what its path holds. The template with the most fixed parts wins.
+    /// Finds a request's operation and its path labels. The template with the most fixed parts wins.
     package static func operation(
         of request: HTTPRequestMessage, model: ServiceModel
     ) -> (operation: Operation, labels: [String: String])? {
@@ -58,7 +58,7 @@ package enum RestJSONCodec {
         return .structure(fields)
     }
 
-    /// An operation's answer.
+    /// Encodes an operation's response.
     ///
     /// - Precondition: the value has the operation's output shape
     package static func answer(
@@ -132,7 +132,7 @@ package enum RestJSONCodec {
         return path.isEmpty ? labels : nil
     }
 
-    /// In a path a `+` is a plus.
+    /// In a path, `+` is literal.
     private static func unescaped(_ text: Substring) -> String {
         String(decoding: PercentEncoding.decode(text.replacing("+", with: "%2B").utf8), as: UTF8.self)
     }
@@ -193,7 +193,7 @@ package enum RestJSONCodec {
             for value in values { found.append(try Primitive.read(value, as: model.shape(item), at: name)) }
             return .list(found)
         case .map(_, let target, _, _, _):
-            // A map takes every parameter that no other member has.
+            // A map takes every parameter that is not bound to another member.
             var entries: [String: AWSValue] = [:]
             for (key, group) in Dictionary(grouping: query.filter({ !taken.contains($0.name) }), by: \.name) {
                 if case .list = model.shape(target) {

@@ -2,7 +2,7 @@
 
 /// The wire protocols that AWS services speak.
 package enum WireProtocol: Sendable, Equatable {
-    /// Form-encoded requests, XML answers.
+    /// Form-encoded requests, XML responses.
     case query
     /// The same, with EC2's own names, flat lists and error shape.
     case ec2
@@ -12,7 +12,7 @@ package enum WireProtocol: Sendable, Equatable {
     /// Smithy's RPC v2: CBOR both ways, the operation in the path.
     case cbor
 
-    /// Whether a request may be in this protocol. Of forms and of REST's requests no header tells.
+    /// Whether a request could be in this protocol. No header identifies form or REST requests.
     fileprivate func isSpoken(by request: HTTPRequestMessage) -> Bool {
         switch self {
         case .cbor: request.header(CBORCodec.mark.name) == CBORCodec.mark.value
@@ -30,14 +30,14 @@ package indirect enum Shape: Sendable {
     case map(key: Reference, value: Reference, keyName: String, valueName: String, isFlat: Bool)
 
     package struct Member: Sendable {
-        /// As handlers know it.
+        /// The name that handlers use.
         package var name: String
-        /// As XML and JSON have it.
+        /// The name in XML and JSON.
         package var wireName: String
-        /// As form-encoded requests have it.
+        /// The name in form-encoded requests.
         package var queryName: String
         package var isRequired: Bool
-        /// Whether it is not to be written down.
+        /// Whether the value must be kept out of logs.
         package var isSecret: Bool
         /// In REST protocols.
         package var location: Location
@@ -79,29 +79,30 @@ package struct ErrorShape: Sendable, Equatable {
 
 /// A service's operations and shapes: names and types, read from a table that `scripts/derive-shapes` writes.
 ///
-/// A table is a line each of these; a line that starts with a blank continues the one before.
+/// Each line of a table has one of these forms. A line that starts with a space continues the previous one.
 ///
 ///     service|version|signing|namespace|target VALUE
 ///     protocol query|ec2|json VERSION|rest-json|smithy-rpc-v2-cbor
-///                                       of several, a request is in the first that it can be in
+///                                 with several, a request uses the first that matches
 ///     operation NAME INPUT|- OUTPUT|- WRAPPER|- [METHOD URI STATUS]
-///     structure NAME MEMBER…            MEMBER is NAME[@WIRE][^QUERY][/LOCATION]:TYPE[!][*]   (! is required, * a secret)
-///                                       without QUERY a form has WIRE, in EC2's protocol with a capital
+///     structure NAME MEMBER…      MEMBER is NAME[@WIRE][^QUERY][/LOCATION]:TYPE[!][*]   (! required, * secret)
+///                                 QUERY defaults to WIRE, capitalized in EC2's protocol
 ///     list NAME TYPE ITEMNAME [flat]
 ///     map NAME KEYTYPE VALUETYPE KEYNAME VALUENAME [flat]
 ///     error NAME CODE STATUS sender|receiver
 ///
-/// A type is a letter (s i l b t d f x: string, integer, long, boolean, timestamp, double, float, blob) or a shape's name.
+/// A type is a letter (s i l b t d f x: string, integer, long, boolean, timestamp, double, float, blob) or a shape's
+/// name.
 package struct ServiceModel: Sendable {
     package private(set) var name = ""
     package private(set) var version = ""
-    /// In a signature's credential scope.
+    /// The service's name in a signature's credential scope.
     package private(set) var signingName = ""
     package private(set) var namespace = ""
     package private(set) var targetPrefix = ""
-    /// What requests are read as and answered in.
+    /// The protocol used to decode requests and encode responses.
     package private(set) var wireProtocol = WireProtocol.query
-    /// All that the service speaks.
+    /// All protocols that the service supports.
     private var protocols: [WireProtocol] = []
     package private(set) var operations: [String: Operation] = [:]
     package private(set) var errors: [String: ErrorShape] = [:]
@@ -136,17 +137,17 @@ package struct ServiceModel: Sendable {
         read(line)
     }
 
-    /// The same service in the protocol of a request. Most services have only one.
+    /// Returns this model set to the request's protocol. Most services support only one.
     package func answering(_ request: HTTPRequestMessage) -> ServiceModel {
         var model = self
         model.wireProtocol = protocols.first { $0.isSpoken(by: request) } ?? wireProtocol
         return model
     }
 
-    /// Whether errors have codes that were the query protocol's before there were others.
+    /// Whether errors also carry their legacy query protocol codes.
     var isQueryCompatible: Bool { protocols.contains(.query) }
 
-    /// The name of the error that has a code; the code itself if none has it.
+    /// The name of the error shape with this code, or the code itself if there is none.
     func errorShape(of code: String) -> String {
         let names = errors.filter { $0.value.code == code }.keys
         return names.contains(code) ? code : names.min() ?? code

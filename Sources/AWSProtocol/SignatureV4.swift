@@ -4,15 +4,15 @@ internal import Crypto
 
 /// AWS's Signature Version 4: verification, in the header and presigned, and signing in the header.
 ///
-/// What was signed is rebuilt from the request as it came (docs.aws.amazon.com/IAM/latest/UserGuide, "Create a signed AWS
-/// API request"); no clock and no store inside.
+/// The signed text is rebuilt from the request as received (docs.aws.amazon.com/IAM/latest/UserGuide, "Create a signed
+/// AWS API request"). The caller supplies the time and the secrets.
 package struct SignatureV4: Sendable {
-    /// Whom a request is from, once its signature is right.
+    /// The sender of a request whose signature has been verified.
     package struct Signer: Sendable, Equatable {
         package var accessKey: String
         package var region: String
         package var service: String
-        /// What came with a temporary key.
+        /// The token that accompanies a temporary key.
         package var sessionToken: String?
 
         package init(accessKey: String, region: String, service: String, sessionToken: String? = nil) {
@@ -23,7 +23,7 @@ package struct SignatureV4: Sendable {
         }
     }
 
-    /// Clocks may differ by this, seconds.
+    /// The maximum clock skew, in seconds.
     package static let skewSecondsMax: Int64 = 15 * 60
     /// A presigned request is good for a week at most.
     package static let expirySecondsMax: Int64 = 7 * 86400
@@ -33,20 +33,20 @@ package struct SignatureV4: Sendable {
     private let services: Set<String>
     private let secret: Secret
 
-    /// The secret key of an access key, with the session token that came with it; nil for one that is not known. Throws for one
-    /// that is known and not good any more.
+    /// Looks up the secret key for an access key and its session token. Returns nil for an unknown key, and throws for
+    /// a known key that is no longer valid.
     package typealias Secret = @Sendable (_ accessKey: String, _ sessionToken: String?) throws(AWSError) -> String?
 
     /// - Parameters:
-    ///   - region: the only one that is served
-    ///   - services: signing names that are served
+    ///   - region: the only region served
+    ///   - services: the signing names served
     package init(region: String, services: Set<String>, secret: @escaping Secret) {
         self.region = region
         self.services = services
         self.secret = secret
     }
 
-    /// Whom the request is from. Throws AWS's error for anything that is not right.
+    /// Returns the request's signer. Throws the corresponding AWS error if verification fails.
     package func verify(_ request: HTTPRequestMessage, now: Timestamp) throws(AWSError) -> Signer {
         let claim: Claim
         if let header = request.header("authorization") {
@@ -102,7 +102,7 @@ package struct SignatureV4: Sendable {
             "Request has expired. It is dated \(claim.signed.basic), and the time here is \(now.basic).")
     }
 
-    /// - Parameter scope: date, region, service and `aws4_request`, between slashes
+    /// - Parameter scope: date, region, service and `aws4_request`, separated by slashes
     private static func signingKey(_ secret: String, _ scope: String) -> SymmetricKey {
         var key = SymmetricKey(data: Array("AWS4\(secret)".utf8))
         for part in scope.split(separator: "/") {
@@ -113,8 +113,8 @@ package struct SignatureV4: Sendable {
 
     // MARK: - Signing
 
-    /// Signs a request by its header, all the headers that it has by now included: `host` has to be one of them. The path has nothing that
-    /// is escaped: S3 signs escapes as they are, all others escape them once more.
+    /// Adds an authorization header that signs all of the request's current headers, which must include `host`. The
+    /// path must contain no escapes: S3 signs them unchanged, while all other services escape them again.
     ///
     /// - Parameter bodyHash: SHA-256 of the body, in hexadecimal digits
     package static func sign(
@@ -141,7 +141,7 @@ package struct SignatureV4: Sendable {
         return [algorithm, date, scope, SHA256.hash(data: Array(canonical.utf8)).hexadecimal].joined(separator: "\n")
     }
 
-    // MARK: - What was signed
+    // MARK: - Canonical request
 
     static func canonicalRequest(
         _ request: HTTPRequestMessage, signedHeaders: [String], bodyHash: String
@@ -155,7 +155,7 @@ package struct SignatureV4: Sendable {
         return lines.joined(separator: "\n")
     }
 
-    /// Without `.`, `..` and doubled slashes; encoded once more than it came.
+    /// Removes `.`, `..` and repeated slashes, and percent-encodes the path a second time.
     private static func canonicalPath(_ path: String) -> String {
         var parts: [Substring] = []
         for part in path.split(separator: "/") {
@@ -179,7 +179,7 @@ package struct SignatureV4: Sendable {
         return pairs.map { "\($0.name)=\($0.value)" }.joined(separator: "&")
     }
 
-    /// Runs of blanks become one, none at the ends.
+    /// Collapses runs of whitespace and trims both ends.
     private static func collapse(_ value: String) -> String {
         value.split { $0 == " " || $0 == "\t" }.joined(separator: " ")
     }
@@ -273,9 +273,9 @@ extension SignatureV4 {
             try checkCoverage(request)
         }
 
-        /// A header that is not signed could be anyone's: the host and all of AWS's own have to be.
+        /// An unsigned header could be forged, so `host` and all `x-amz-` headers must be signed.
         private func checkCoverage(_ request: HTTPRequestMessage) throws(AWSError) {
-            // One that is named over and over would make gigabytes to hash.
+            // Listing one header many times could produce gigabytes to hash.
             guard zip(signedHeaders, signedHeaders.dropFirst()).allSatisfy({ $0 < $1 }),
                 signedHeaders.allSatisfy({ $0 == $0.lowercased() })
             else {

@@ -10,10 +10,10 @@ package struct Timestamp: Sendable, Hashable, Comparable, Codable {
 
     package var seconds: Int64 { milliseconds >= 0 ? milliseconds / 1000 : (milliseconds - 999) / 1000 }
 
-    /// As JSON and CBOR have it.
+    /// The representation in JSON and CBOR.
     var epochSeconds: Double { Double(milliseconds) / 1000 }
 
-    /// Nil for what is not a number, or too far away.
+    /// Nil if the value is NaN or out of range.
     init?(epochSeconds: Double) {
         guard abs(epochSeconds) < 1e12 else { return nil }
         self.init(milliseconds: Int64((epochSeconds * 1000).rounded()))
@@ -39,7 +39,7 @@ package struct Timestamp: Sendable, Hashable, Comparable, Codable {
             + "\(Self.pad(rest / 60 % 60)):\(Self.pad(rest % 60)).\(Self.pad(fraction, 3))Z"
     }
 
-    /// `20150830T123600Z`, as signatures have it.
+    /// `20150830T123600Z`, the format used in signatures.
     package var basic: String {
         let text = iso8601
         return text.prefix(19).filter { $0 != "-" && $0 != ":" } + "Z"
@@ -53,7 +53,7 @@ package struct Timestamp: Sendable, Hashable, Comparable, Codable {
         self.init(digits: digits, milliseconds: 0, offsetMinutes: 0)
     }
 
-    /// Reads ISO 8601 with or without a time, a fraction, `Z` or `±hh:mm`; without either it is UTC.
+    /// Reads ISO 8601. The time, the fraction and the zone (`Z` or `±hh:mm`) are optional. The default zone is UTC.
     package init?(iso8601 text: some StringProtocol) {
         var rest = Array(text.utf8)[...]
         var digits: [UInt8] = []
@@ -147,7 +147,7 @@ extension Int64 {
     }
 }
 
-/// The time of HTTP's headers: `Sun, 30 Aug 2015 12:36:00 GMT`.
+/// The date format of HTTP headers: `Sun, 30 Aug 2015 12:36:00 GMT`.
 extension Timestamp {
     private static let days = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"]
     private static let months = [

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One service's requests and answers, in whichever protocol it speaks.
+/// Decodes a service's requests and encodes its responses, in whichever protocol it speaks.
 package enum WireCodec {
-    /// The operation that a request is about, and its input.
+    /// Decodes a request's operation and input.
     package static func read(
         _ request: HTTPRequestMessage, _ model: ServiceModel
     ) throws(AWSError) -> (Operation, AWSValue) {
@@ -31,7 +31,7 @@ package enum WireCodec {
             status: 404)
     }
 
-    /// The operation that a request names, whatever else is wrong with it. Nil if there is none of that name.
+    /// The operation that a request names, even if the request is otherwise invalid. Nil if the operation is unknown.
     package static func operation(of request: HTTPRequestMessage, _ model: ServiceModel) -> Operation? {
         switch model.wireProtocol {
         case .query, .ec2:

@@ -2,7 +2,7 @@
 
 /// The XML that the query and EC2 protocols answer with.
 package enum XMLCodec {
-    /// An operation's answer.
+    /// Encodes an operation's response.
     ///
     /// - Precondition: the value has the operation's output shape
     package static func answer(
@@ -120,7 +120,7 @@ package enum XMLCodec {
             }
         }
 
-        /// Most texts have nothing to escape, which their bytes tell; 0xEF begins U+FFFE and U+FFFF.
+        /// A byte-level check, since most strings need no escaping. 0xEF is the first byte of U+FFFE and U+FFFF.
         private static func isPlain(_ byte: UInt8) -> Bool {
             switch byte {
             case UInt8(ascii: "<"), UInt8(ascii: ">"), UInt8(ascii: "&"), UInt8(ascii: "\""), 0..<32, 0xef: false
@@ -128,7 +128,7 @@ package enum XMLCodec {
             }
         }
 
-        /// Characters that XML 1.0 cannot have at all become U+FFFD.
+        /// Characters that XML 1.0 forbids become U+FFFD.
         private mutating func escape(_ text: String) {
             if text.utf8.allSatisfy(Self.isPlain) {
                 bytes += text.utf8

@@ -4,15 +4,15 @@ internal import Glibc
 internal import NIOCore
 internal import NIOPosix
 
-/// A client on its way from an endpoint to an engine.
+/// A client connection being routed from an endpoint to an engine.
 ///
-/// We hold its connection and never read from it. Once an engine has taken it, the two are by themselves; what we keep is a
-/// descriptor to end the connection by, should the region change. An engine on another machine cannot take it: we stay in between
-/// (`Relay`). While no instance is to be had the client waits, for at most `EndpointService.holdSeconds`, which is how it sits out a
-/// failover.
+/// The endpoint holds the connection but never reads from it. Once an engine has taken it, client and engine
+/// communicate directly, and the endpoint only keeps a descriptor to shut it down if the topology changes. An engine on
+/// another machine cannot take the connection, so its traffic is relayed (`Relay`). While no instance is available the
+/// client waits, for at most `EndpointService.holdSeconds`, which lets it ride out a failover.
 final class Client {
     private static let retryPause = TimeAmount.milliseconds(25)
-    /// On one machine a connection is there at once or never; a frozen instance is found out by the supervisor.
+    /// A local connection succeeds immediately or never. Detecting a frozen instance is the supervisor's job.
     private static let connectTimeout = TimeAmount.seconds(2)
 
     private let connection: CInt
@@ -22,11 +22,11 @@ final class Client {
     private let deadline: NIODeadline
     private var failed: Set<String> = []
     private var isWaiting = false
-    /// How often an instance had no room for it yet.
+    /// How many times this client has found an instance's mailbox full.
     private var putOffs = 0
     private static let putOffsMax = 20
 
-    /// - Parameter connection: its socket, which is closed when the client is done
+    /// - Parameter connection: the client's socket, which is closed when the client is done
     init(_ connection: CInt, endpoint: String, service: EndpointService, eventLoop: any EventLoop) {
         self.connection = connection
         self.endpoint = endpoint
@@ -35,7 +35,7 @@ final class Client {
         deadline = .now() + .seconds(EndpointService.holdSeconds)
     }
 
-    /// Whether it has closed its side.
+    /// Whether the client has closed its side of the connection.
     private var hasLeft: Bool {
         let hasClosed: Int16 = 0x2000  // POLLRDHUP, which Swift's Glibc lacks
         var look = pollfd(fd: connection, events: hasClosed, revents: 0)
@@ -49,7 +49,7 @@ final class Client {
         let bound = NIOLoopBound((self, Knock()), eventLoop: eventLoop)
         let (connection, instance) = (connection, lease.instance)
         do {
-            // From the engine's own address, by which a knock is known.
+            // Connect from the engine's own address, which identifies the connection as a knock.
             try ClientBootstrap(group: eventLoop)
                 .connectTimeout(Self.connectTimeout)
                 .bind(to: SocketAddress(ipAddress: instance.host, port: 0))
@@ -76,7 +76,7 @@ final class Client {
         let bound = NIOLoopBound((self, knock), eventLoop: eventLoop)
         let end: @Sendable () -> Void = {
             channel.eventLoop.execute {
-                // The engine may be taking it at this moment, so no other may have it.
+                // The engine may be taking the client right now, so it must not be routed elsewhere.
                 bound.value.1.isTaken = true
                 channel.close(promise: nil)
             }
@@ -97,7 +97,7 @@ final class Client {
         }
         let bound = NIOLoopBound((self, Relay(), Relay()), eventLoop: eventLoop)
         relayed { bound.value.1 }.connect(to: address).whenComplete { result in
-            // Nothing has been read from the client, so that another instance can have it.
+            // Nothing has been read from the client yet, so it can still go to another instance.
             guard case .success(let engine) = result else { return bound.value.0.part(lease, isRefused: true) }
             bound.value.0.open { bound.value.2 }.whenComplete { result in
                 let (client, far, near) = bound.value
@@ -111,7 +111,7 @@ final class Client {
         }
     }
 
-    /// Makes channels that a relay joins.
+    /// Returns a bootstrap for a relay's channels.
     private func relayed(_ relay: @escaping @Sendable () -> Relay) -> ClientBootstrap {
         ClientBootstrap(group: eventLoop)
             .connectTimeout(Self.connectTimeout)
@@ -122,7 +122,7 @@ final class Client {
             }
     }
 
-    /// Reads from the client's connection, and writes to it, by a descriptor of its own.
+    /// Opens a channel on a duplicate of the client's descriptor.
     private func open(_ relay: @escaping @Sendable () -> Relay) -> EventLoopFuture<any Channel> {
         let copy = fcntl(connection, F_DUPFD_CLOEXEC, 0)
         guard copy >= 0 else {
@@ -131,7 +131,7 @@ final class Client {
         return relayed(relay).withConnectedSocket(copy)
     }
 
-    /// - Parameter channel: the client's, which is closed once it has all that the engine has sent
+    /// - Parameter channel: the client's channel, closed once all the engine's output has been forwarded
     private func follow(_ channel: any Channel, _ lease: EndpointState.Lease) {
         stopWaiting()
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
@@ -139,9 +139,9 @@ final class Client {
         channel.closeFuture.whenComplete { _ in bound.value.part(lease, isRefused: false) }
     }
 
-    // MARK: - Parting
+    // MARK: - Releasing and retrying
 
-    /// The instance has many others to take first. Only if that lasts is it one that takes nobody.
+    /// Retries later because the instance has a backlog of clients. Only a persistent backlog counts as a refusal.
     private func putOff(_ lease: EndpointState.Lease) {
         guard putOffs < Self.putOffsMax else { return part(lease, isRefused: true) }
         putOffs += 1
@@ -149,7 +149,8 @@ final class Client {
         wait()
     }
 
-    /// The instance is done with it, or does not take connections, whatever the supervisor thinks: another one, or wait.
+    /// Releases the lease and ends the connection. If the instance refused the client, even though the supervisor
+    /// considers it available, tries another instance or waits instead.
     private func part(_ lease: EndpointState.Lease, isRefused: Bool) {
         service.state.release(lease)
         if !hasLeft { service.alarm() }
@@ -175,7 +176,7 @@ final class Client {
         isWaiting = false
     }
 
-    /// Ends the connection, also where an engine still has it.
+    /// Shuts the connection down, even if an engine still holds it.
     private func end() {
         stopWaiting()
         shutdown(connection, CInt(SHUT_RDWR))
@@ -183,7 +184,7 @@ final class Client {
     }
 }
 
-/// Takes a client's socket out of the hands of its channel, which would read from it when the client leaves.
+/// Detaches a client's socket from its channel, which would otherwise read from it when the client disconnects.
 final class ArrivalHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 

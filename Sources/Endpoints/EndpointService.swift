@@ -6,15 +6,15 @@ internal import NIOCore
 internal import NIOPosix
 internal import Synchronization
 
-/// Listens at the region's endpoints and hands each client over to an instance's engine. It reads nothing from anybody.
+/// Listens on the region's endpoints and hands each client to an instance's engine, without inspecting any traffic.
 ///
-/// What the region looks like is asked of the supervisor: every `calmPause`, and every `alarmedPause` for a while after a
-/// connection was lost or could not be made. While the supervisor does not answer, the last answer goes on being true.
+/// The service polls the supervisor for the topology every `calmPause`, or every `alarmedPause` for a while after a
+/// connection is lost or fails. While the supervisor is unreachable, the last topology stays in effect.
 package final class EndpointService: Sendable {
-    /// A client waits this long for an instance: twice the longest unplanned failover (10 s), and less than the 30 s after
-    /// which connection pools commonly give up.
+    /// A client waits this long for an instance: twice the longest unplanned failover (10 s), and less than the 30 s
+    /// after which connection pools commonly give up.
     package static let holdSeconds: Int64 = 20
-    /// More clients that wait are turned away.
+    /// Clients are rejected once this many are waiting.
     static let waitingMax = 5000
 
     private static let calmPause = TimeAmount.milliseconds(250)
@@ -47,7 +47,7 @@ package final class EndpointService: Sendable {
 
     private struct Alert {
         var until = ContinuousClock.now
-        /// Ends the rest between two calm questions.
+        /// Ends the `calmPause` between two polls.
         var bell: EventLoopPromise<Void>?
     }
 
@@ -56,9 +56,9 @@ package final class EndpointService: Sendable {
         self.logger = logger
     }
 
-    /// Asks and serves until the task is cancelled.
+    /// Polls and serves until the task is cancelled.
     ///
-    /// - Parameter ask: hands the report over, and gives what the region looks like
+    /// - Parameter ask: delivers the report and returns the current topology
     package func run(ask: @escaping @Sendable (EndpointReport) async throws -> EndpointTopology) async throws {
         var isAnswered = true
         while !Task.isCancelled {
@@ -79,7 +79,7 @@ package final class EndpointService: Sendable {
         try await group.shutdownGracefully()
     }
 
-    /// Something went wrong with a connection: look more often for a while.
+    /// Polls more often for a while, after a problem with a connection.
     func alarm() {
         let bell = alert.withLock { alert in
             alert.until = .now + Self.alarmDuration
@@ -98,7 +98,7 @@ package final class EndpointService: Sendable {
             try? await Task.sleep(for: Self.alarmedPause)
             return
         }
-        // A timer of the loop, and not short sleeps: they would wake several threads of an idle region forty times a second.
+        // Use an event loop timer: short sleeps would wake several threads of an idle region forty times a second.
         bell.futureResult.eventLoop.scheduleTask(in: Self.calmPause) { [self] in
             alert.withLock { $0.bell.take() }?.succeed()
         }
@@ -107,7 +107,7 @@ package final class EndpointService: Sendable {
 
     // MARK: - Listening
 
-    /// Takes what the region looks like: first the connections, so that no endpoint leads to an instance that lost its role.
+    /// Applies a topology. Connections are updated first, so that no endpoint leads to an instance that lost its role.
     package func apply(_ topology: EndpointTopology) async throws {
         state.update(topology)
         let wanted = topology.openEndpoints.flatMap { endpoint -> [Place] in
@@ -138,9 +138,9 @@ package final class EndpointService: Sendable {
         listeners.withLock { $0[place] = made }
     }
 
-    /// Whether a client may connect at an endpoint; one that may not is counted.
+    /// Whether a client may connect to an endpoint. Counts rejections.
     ///
-    /// - Parameter client: its address; nil: it has gone again
+    /// - Parameter client: the client's address, or nil if it has already disconnected
     package func admits(_ client: String?, at endpoint: String) -> Bool { state.admits(client, at: endpoint) }
 
     private func bind(_ place: Place) async throws -> any Channel {

@@ -3,10 +3,10 @@
 internal import NetworkModel
 internal import Synchronization
 
-/// Who is connected to what, and what the region looks like: the one thing that the event loops share.
+/// The current connections and topology: the only state that the event loops share.
 ///
-/// A *lease* is one client's connection to one instance. It is good for as long as that instance has the role that it had:
-/// a demoted writer loses all its clients, and a reader that became the writer those that took it for a reader.
+/// A *lease* is one client's connection to one instance. It is valid as long as the instance keeps its role: a demoted
+/// writer loses all its clients, and a promoted reader loses those that connected to it as a reader.
 final class EndpointState: Sendable {
     struct Lease: Sendable {
         let number: Int
@@ -25,20 +25,20 @@ final class EndpointState: Sendable {
 
     private struct Holder {
         let lease: Lease
-        /// Ends the client's connection; nil until there is one.
+        /// Closes the client's connection. Nil until the connection is established.
         var close: (@Sendable () -> Void)?
     }
 
     private struct State {
         var topology = EndpointTopology(clusters: [])
         var holders: [Int: Holder] = [:]
-        /// Connections an instance.
+        /// Connections per instance.
         var loads: [String: Int] = [:]
-        /// Clients an endpoint that wait for an instance.
+        /// Clients waiting for an instance, per endpoint.
         var waiting: [String: Int] = [:]
-        /// Clients an endpoint that were turned away.
+        /// Rejected clients per endpoint.
         var refused: [String: Int] = [:]
-        /// When an endpoint's newest client was gone, or got what it had waited for.
+        /// When a client last disconnected or stopped waiting, per endpoint.
         var used: [String: ContinuousClock.Instant] = [:]
         var lastLease = 0
     }
@@ -48,7 +48,7 @@ final class EndpointState: Sendable {
 
     var topology: EndpointTopology { state.withLock { $0.topology } }
 
-    /// Takes what the region looks like now. The connections that are not good any more are closed.
+    /// Stores the new topology and closes the connections whose leases it invalidates.
     func update(_ topology: EndpointTopology) {
         let ended = state.withLock { state in
             state.topology = topology
@@ -75,7 +75,7 @@ final class EndpointState: Sendable {
         }
     }
 
-    /// A place at the best instance that is not among the failed ones; nil while there is none.
+    /// Takes a lease on the best instance that is not in `failed`. Returns nil if there is none.
     func lease(at endpoint: String, except failed: Set<String>) -> Lease? {
         state.withLock { state in
             let targets = state.topology.targets(of: endpoint) { state.loads[$0] ?? 0 }
@@ -88,7 +88,8 @@ final class EndpointState: Sendable {
         }
     }
 
-    /// Notes how to end a connection that is made. False when the region has changed meanwhile, so that it is not good.
+    /// Registers the close callback of an established connection. Returns false if a topology change has invalidated
+    /// the lease in the meantime.
     func confirm(_ lease: Lease, close: @escaping @Sendable () -> Void) -> Bool {
         state.withLock { state in
             guard Self.isGood(lease, state.topology) else { return false }
@@ -125,7 +126,8 @@ final class EndpointState: Sendable {
 
     var isAnybodyWaiting: Bool { state.withLock { !$0.waiting.isEmpty } }
 
-    /// How an endpoint is at one moment. If it is held and nobody is connected, nobody will be before the region changes.
+    /// An atomic snapshot of an endpoint's usage. If the endpoint is held and has no connections, it will have none
+    /// until the topology changes.
     func use(of endpoint: String) -> Use {
         state.withLock { state in
             let connected = state.holders.values.count { $0.lease.endpoint == endpoint }

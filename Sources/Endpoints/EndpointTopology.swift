@@ -2,19 +2,19 @@
 
 package import NetworkModel
 
-/// Where clients connect, and what is behind it: all that the endpoints' process has to know of a region.
+/// A region's endpoints and the instances behind them: everything that the endpoint process needs to know.
 package struct EndpointTopology: Codable, Sendable, Equatable {
     /// Which instances an endpoint leads to.
     package enum Kind: String, Codable, Sendable {
         /// The cluster endpoint: the writer, whichever instance that is.
         case writer
-        /// Every reader; the writer while there is none.
+        /// Any reader, or the writer if there is none.
         case reader
-        /// Readers, of those that a custom endpoint has.
+        /// The readers among a custom endpoint's members.
         case customReader = "custom-reader"
-        /// The writer, while it is one of those that a custom endpoint has.
+        /// The writer, if it is among a custom endpoint's members.
         case customWriter = "custom-writer"
-        /// Any instance, of those that a custom endpoint has.
+        /// Any of a custom endpoint's members.
         case customAny = "custom-any"
     }
 
@@ -22,7 +22,7 @@ package struct EndpointTopology: Codable, Sendable, Equatable {
         package var id: String
         package var host: String
         package var port: Int
-        /// The path at which its engine gets clients; nil: it is on another machine.
+        /// The path of the socket on which the engine receives clients. Nil if it is on another machine.
         package var mailbox: String?
         package var isWriter: Bool
         /// Whether it accepts connections, as far as the supervisor knows.
@@ -44,14 +44,15 @@ package struct EndpointTopology: Codable, Sendable, Equatable {
         package var kind: Kind
         package var host: String
         package var port: Int
-        /// Where other machines reach it; nil: they do not.
+        /// The address for other machines. Nil if they cannot reach the endpoint.
         package var networkHost: String?
-        /// Instances that it has; nil is all but `excluded`.
+        /// The member instances. Nil means all except `excluded`.
         package var members: [String]?
         package var excluded: [String]
-        /// Who may connect, as `AddressRange.admits` has it; nil: everybody.
+        /// The client addresses that may connect (see `AddressRange.admits`). Nil allows all.
         package var allowed: [AddressRange]?
-        /// Whether somebody else listens there, and only who has come before is led on; nil: nobody does.
+        /// Whether another process listens on this address, so that only clients already accepted are routed. Nil means
+        /// false.
         package var isShut: Bool?
 
         package init(
@@ -86,24 +87,25 @@ package struct EndpointTopology: Codable, Sendable, Equatable {
     package init(clusters: [Cluster]) { self.clusters = clusters }
 }
 
-/// How the endpoints are, as their process says.
+/// The status of the endpoints, as reported by the endpoint process.
 package struct EndpointReport: Codable, Sendable, Equatable {
     package struct Endpoint: Codable, Sendable, Equatable {
         package var id: String
         package var isListening: Bool
-        /// Why it does not listen.
+        /// Why the endpoint is not listening.
         package var reason: String?
-        /// Why it does not where other machines reach it; nil: it does, or they do not.
+        /// Why the endpoint is not listening on its network address. Nil if it is, or if it has no such address.
         package var networkReason: String?
         /// Clients that are connected to an instance.
         package var connections: Int
-        /// Clients that wait for one.
+        /// Clients that are waiting for an instance.
         package var waiting: Int
-        /// Clients that may not connect, and have tried since the process began.
+        /// Clients rejected by the access rules since the process started.
         package var refused: Int
-        /// Whether there is no instance for it to lead to, so that everybody who comes has to wait.
+        /// Whether no instance is available, so that new clients have to wait.
         package var isHeld: Bool
-        /// Since the last client left or, if there was none, since the process began; nil while there are clients.
+        /// Time since the last client left, or since the process started if there was none. Nil while there are
+        /// clients.
         package var quietMilliseconds: Int?
     }
 
@@ -111,12 +113,12 @@ package struct EndpointReport: Codable, Sendable, Equatable {
 
     package init(endpoints: [Endpoint]) { self.endpoints = endpoints }
 
-    /// Clients that wait anywhere.
+    /// Waiting clients across all endpoints.
     package var waiting: Int { endpoints.reduce(0) { $0 + $1.waiting } }
 }
 
 extension EndpointTopology {
-    /// The same with some of the endpoints.
+    /// Returns a copy with only the matching endpoints.
     package func limited(to isWanted: (Endpoint) -> Bool) -> EndpointTopology {
         EndpointTopology(
             clusters: clusters.map { cluster in
@@ -126,7 +128,7 @@ extension EndpointTopology {
             })
     }
 
-    /// Those that the endpoints' process listens at.
+    /// The endpoints on which the endpoint process listens.
     var openEndpoints: [Endpoint] { clusters.flatMap(\.endpoints).filter { $0.isShut != true } }
 
     func endpoint(_ id: String) -> (endpoint: Endpoint, cluster: Cluster)? {
@@ -145,12 +147,12 @@ extension EndpointTopology {
 
     /// The instances that a new connection may go to, the best first.
     ///
-    /// - Parameter load: connections that an instance has already
+    /// - Parameter load: returns an instance's current number of connections
     package func targets(of id: String, load: (String) -> Int) -> [Instance] {
         guard let (endpoint, cluster) = endpoint(id) else { return [] }
         let available = cluster.instances.filter(\.isAvailable)
         let writer = available.filter(\.isWriter)
-        // Of equal ones the first by name: the next connection finds that one busier.
+        // Break ties by name. The next connection then sees a higher load on the chosen instance.
         let readers = available.filter { !$0.isWriter }.sorted { (load($0.id), $0.id) < (load($1.id), $1.id) }
         switch endpoint.kind {
         case .writer: return writer

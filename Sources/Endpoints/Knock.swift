@@ -11,23 +11,23 @@ final class Knock: ChannelInboundHandler {
     private static let fullPause = TimeAmount.milliseconds(1)
     private static let attemptsMax = 20
 
-    /// Whether the engine has the client, or may still take it.
+    /// Whether the engine has taken the client, or may still take it.
     var isTaken = false
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         if unwrapInboundIn(data).readableBytesView.first == UInt8(BX_TAKEN) {
             isTaken = true
         } else if !isTaken {
-            // Another engine has started there, and takes us for the client.
+            // Another engine has started at this address and mistakes the knock for a client.
             context.close(promise: nil)
         }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 
-    /// Puts a client's connection into an engine's mailbox, and waits a moment for room there.
+    /// Posts a client's connection to an engine's mailbox, retrying briefly if the mailbox is full.
     ///
-    /// - Parameter channel: what will knock; it has its address already
+    /// - Parameter channel: the channel that will knock, already bound to its address
     static func post(
         _ connection: CInt, to mailbox: String, from channel: any Channel, attempt: Int = 1
     ) -> EventLoopFuture<Void> {

@@ -2,23 +2,23 @@
 
 package import NIOCore
 
-/// One of the two connections of a client whose engine is on another machine: what it receives, the other one sends.
+/// One side of a relay between a client and an engine on another machine. It forwards its input to the other side.
 ///
-/// It reads on once the other one takes more, so that hardly more waits in between than the sockets hold. The end of one direction is
-/// passed on behind its last byte, and the other direction goes on. Both channels belong to one event loop, do not read by themselves and
-/// allow the other side to close its half.
+/// A side reads only while the other is writable, so little is buffered outside the sockets. End of input is forwarded
+/// after the last byte, and the opposite direction stays open. Both channels must share an event loop, have auto-read
+/// off and allow remote half-closure.
 package final class Relay: ChannelInboundHandler {
     package typealias InboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
     private var context: ChannelHandlerContext?
     private var other: Relay?
-    /// Whether it does not read because the other one takes no more.
+    /// Whether reading is paused because the other side is not writable.
     private var isHeldUp = false
 
     package init() {}
 
-    /// Lets the bytes flow.
+    /// Connects the two sides and starts reading.
     package static func join(_ one: Relay, _ two: Relay) {
         (one.other, two.other) = (two, one)
         one.readOn()
@@ -59,7 +59,7 @@ package final class Relay: ChannelInboundHandler {
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 
-    /// Closes the connection, or its outgoing half, behind what it has been given so far.
+    /// Closes the connection, or its outgoing half, after the pending writes.
     private func finish(_ mode: CloseMode) {
         guard let context else { return }
         let channel = context.channel

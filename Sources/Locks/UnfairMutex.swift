@@ -2,14 +2,14 @@
 
 public import NIOConcurrencyHelpers
 
-/// A `Mutex` for short sections that many threads pass at a high rate.
+/// A `Mutex` for short critical sections that many threads enter at a high rate.
 ///
-/// On Linux, `Synchronization.Mutex` is a priority-inheritance futex: an unlock hands it to a sleeping waiter, and until that one
-/// runs, every other thread spins and then queues too. With more threads than CPUs this convoy never dissolves; it halved the rate
-/// of block reads. Here a running thread may take the lock ahead of a sleeping one. Where a lock is held across a flush, fairness
-/// matters more: use `Mutex`.
+/// On Linux, `Synchronization.Mutex` is a priority-inheritance futex: an unlock hands it to a sleeping waiter, and
+/// until that one runs, every other thread spins and then queues too. With more threads than CPUs this convoy never
+/// dissolves; it halved the rate of block reads. Here a running thread may take the lock ahead of a sleeping one. Where
+/// a lock is held across a flush, fairness matters more: use `Mutex`.
 ///
-/// `NIOLockedValueBox` has the same lock, but takes no noncopyable value and no typed error.
+/// `NIOLockedValueBox` uses the same lock, but supports neither noncopyable values nor typed errors.
 public final class UnfairMutex<Value: ~Copyable>: @unchecked Sendable {  // The value is reached under the lock only.
     @usableFromInline let lock = NIOLock()
     @usableFromInline var value: Value

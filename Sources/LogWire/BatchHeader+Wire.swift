@@ -20,7 +20,7 @@ public import VolumeModel
 /// | 56 | 4 each | participants |
 extension BatchHeader {
     public static let fixedBytes = 56
-    /// A batch touches fewer groups than this; a larger count is a malformed header.
+    /// The maximum participant count. A larger count means that the header is malformed.
     public static let participantsMax = 4096
 
     public func write(to buffer: inout ByteBuffer) {
@@ -30,7 +30,7 @@ extension BatchHeader {
         for group in participants { buffer.writeInteger(group.value, endianness: .little) }
     }
 
-    /// Nil if the bytes are too few or the participant count is absurd.
+    /// Nil if the header is truncated or its participant count is too large.
     public init?(readingFrom buffer: inout ByteBuffer) {
         guard
             let (volume, group, epoch, membership, start, end, previous, bytes, crc, count) =

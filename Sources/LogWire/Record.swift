@@ -26,7 +26,7 @@ public enum RecordKind: UInt8, Sendable, CaseIterable {
     public var isContent: Bool { self == .write || self == .zero || self == .drop }
 }
 
-/// The fixed front of every record.
+/// The fixed-size header of every record.
 ///
 /// | offset | size | field |
 /// | --- | --- | --- |
@@ -45,7 +45,7 @@ public struct RecordHeader: Hashable, Sendable {
     public static let bytes = 36
     public static let consistencyPoint: UInt8 = 1
     public static let narrowRanges: UInt8 = 2
-    /// No record is longer: a ring entry's data limit with generous room for its ranges.
+    /// The maximum record length: a ring entry's data limit plus ample room for its ranges.
     public static let longest = 4 << 20
 
     public var length: UInt32
@@ -76,7 +76,7 @@ public struct Record: Hashable, Sendable {
         case create(path: String, mode: UInt32)
         /// All ranges of one engine write; they become visible together.
         case write([WrittenRange])
-        /// `length` bytes from `offset` become zero; 0 bytes means to the end of time.
+        /// Zeroes `length` bytes from `offset`. A length of 0 zeroes everything from `offset` on.
         case zero(offset: UInt64, length: UInt64)
         case setSize(UInt64)
         case rename(from: String, to: String)

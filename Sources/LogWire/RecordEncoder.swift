@@ -18,7 +18,7 @@ public struct RecordEncoder: ~Copyable {
         self.buffer.clear()
     }
 
-    /// Begins the next batch's part, in the same memory unless somebody else holds it or it is longer than `keepingBytes`.
+    /// Begins the next batch's part. Reuses the buffer unless it is shared or larger than `keepingBytes`.
     public mutating func restart(keepingBytes: Int) {
         if buffer.capacity > keepingBytes { buffer = ByteBuffer() } else { buffer.clear() }
         lastLSN = nil
@@ -63,11 +63,11 @@ public struct RecordEncoder: ~Copyable {
         return lsn
     }
 
-    /// A write whose ranges and data are already packed as in the ring: `ranges` relative to `offset`, their bytes back to
-    /// back in `data`.
+    /// A write whose ranges and data are already packed as in the ring: `ranges` relative to `offset`, their bytes back
+    /// to back in `data`.
     ///
-    /// Body: u64 offset, u32 count, then per range its distance from `offset` and its length (u16 each when the record is
-    /// narrow, else u32), then the data of all ranges.
+    /// Body: u64 offset, u32 count, then per range its distance from `offset` and its length (u16 each when the record
+    /// is narrow, else u32), then the data of all ranges.
     public mutating func write(
         file: FileID, offset: UInt64, ranges: UnsafeBufferPointer<bx_range>, data: UnsafeRawBufferPointer, flags: UInt8,
         epoch: VolumeEpoch, position: LSN

@@ -27,20 +27,20 @@ public struct MySQLCapabilities: OptionSet, Sendable, Hashable {
     public static let deprecateEOF = MySQLCapabilities(rawValue: 1 << 24)
     public static let zstd = MySQLCapabilities(rawValue: 1 << 26)
 
-    /// What the proxy offers its clients. Compression is left out, so that nobody asks for it.
+    /// The capabilities that the proxy offers to clients. Compression is omitted so that no client requests it.
     public static let offered: MySQLCapabilities = [
         .longPassword, .foundRows, .longFlag, .connectWithDatabase, .localFiles, .protocol41, .transactions,
         .secureConnection, .multiStatements, .multiResults, .preparedMultiResults, .pluginAuthentication,
         .connectAttributes, .lengthEncodedAuthentication, .ignoreSpace,
     ]
 
-    /// What the proxy asks of servers, whoever the client is; the flags in which clients differ are added.
+    /// The capabilities that the proxy always requests from servers. Client-specific flags are added to these.
     public static let wanted: MySQLCapabilities = [
         .longPassword, .longFlag, .protocol41, .transactions, .secureConnection, .multiStatements, .multiResults,
         .preparedMultiResults, .pluginAuthentication, .lengthEncodedAuthentication, .sessionTrack,
     ]
 
-    /// Flags of the client that change what a server answers, so that clients differing in them share no connection.
+    /// Client flags that change the server's responses. Clients that differ in them cannot share a connection.
     public static let significant: MySQLCapabilities = [.foundRows, .ignoreSpace, .localFiles]
 }
 
@@ -60,7 +60,8 @@ public struct MySQLStatus: OptionSet, Sendable, Hashable {
     public static let ansiQuotes = MySQLStatus(rawValue: 1 << 15)
 }
 
-/// First byte of a client's packet (<https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_command_phase.html>).
+/// First byte of a client's packet
+/// (<https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_command_phase.html>).
 public enum MySQLCommand: UInt8, Sendable {
     case quit = 0x01
     case initDatabase = 0x02

@@ -4,9 +4,9 @@ import Crypto
 
 /// The signature MariaDB's `client_ed25519` asks for: Ed25519 with the password, of any length, in place of the seed.
 ///
-/// <https://mariadb.com/kb/en/authentication-plugin-ed25519/>, RFC 8032 section 5.1. Libraries take 32-byte seeds
-/// only, hence this one. It signs one short challenge a connection; clarity comes before speed, and the scalar
-/// multiplication always does the same work.
+/// <https://mariadb.com/kb/en/authentication-plugin-ed25519/>, RFC 8032 section 5.1. Libraries accept only 32-byte
+/// seeds, hence this implementation. It signs one short challenge per connection, so it favours clarity over speed. The
+/// scalar multiplication always does the same work.
 public enum Ed25519 {
     /// 64 bytes: R and S.
     public static func sign(_ message: [UInt8], password: [UInt8]) -> [UInt8] {
@@ -84,7 +84,7 @@ public enum Ed25519 {
 
         init(_ a: UInt64, _ b: UInt64, _ c: UInt64, _ d: UInt64) { digits = (a, b, c, d) }
 
-        /// Brings back a value with `high` times 2^256, which is 38 modulo the prime.
+        /// Reduces `low` + `high` * 2^256, using the fact that 2^256 is 38 modulo the prime.
         private static func folded(_ low: Element, high: UInt64) -> Element {
             var (a, b, c, d) = low.digits
             var top = high
@@ -113,7 +113,7 @@ public enum Ed25519 {
             return folded(Element(a, b, c, UInt64(truncatingIfNeeded: carry)), high: UInt64(carry >> 64))
         }
 
-        /// The prime less `self` below it.
+        /// The prime minus the canonical value.
         private var negated: Element {
             let p = Element(UInt64.max - 18, .max, .max, UInt64.max >> 1)
             return p.minus(canonical)
@@ -154,7 +154,7 @@ public enum Ed25519 {
             return folded(Element(product[0], product[1], product[2], product[3]), high: UInt64(carry))
         }
 
-        /// The value below the prime.
+        /// The value, fully reduced modulo the prime.
         var canonical: Element {
             var value = self
             for _ in 0..<2 {

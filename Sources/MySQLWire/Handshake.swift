@@ -69,7 +69,7 @@ public struct MySQLHandshake: Equatable, Sendable {
     }
 }
 
-/// The client's answer, or, when it ends after the flags, its wish for TLS.
+/// The client's handshake response or, in truncated form, its TLS request.
 public struct MySQLHandshakeResponse: Equatable, Sendable {
     public var capabilities: MySQLCapabilities
     public var maximumPacket: UInt32

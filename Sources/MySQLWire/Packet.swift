@@ -2,7 +2,7 @@
 
 public import NIOCore
 
-/// What can be wrong with bytes from a MySQL peer; each case ends the connection.
+/// A protocol error in a MySQL peer's input. Every case ends the connection.
 public enum MySQLWireError: Error, Equatable {
     /// The body ends before its fields do, or a length in it is impossible.
     case malformed
@@ -44,7 +44,7 @@ public enum MySQLPacket {
     }
 }
 
-/// Puts payloads together from packets, for the few that have to be read whole; rows are not put through this.
+/// Reassembles the payloads that must be read whole from their packets. The proxy does not use it for forwarded rows.
 public struct MySQLPayloadReader {
     private var partial: ByteBuffer?
     private var expected: UInt8?
@@ -123,7 +123,7 @@ extension ByteBuffer {
         }
     }
 
-    /// Bytes behind a length-encoded length.
+    /// Reads bytes prefixed with their length as a length-encoded integer.
     public mutating func readLengthEncodedBytes() -> ByteBuffer? {
         let start = readerIndex
         guard let length = readLengthEncoded(), length <= UInt64(readableBytes) else {

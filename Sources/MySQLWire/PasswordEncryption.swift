@@ -8,7 +8,7 @@ import Foundation
 /// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_caching_sha2_authentication_exchanges.html>: the password,
 /// XORed with the challenge, under OAEP.
 public enum PasswordEncryption {
-    /// For a server whose public key is `publicKey`, PEM as it came.
+    /// Encrypts the password with `publicKey`, the PEM text that the server sent.
     public static func encrypt(
         password: [UInt8], challenge: [UInt8], publicKey: String
     ) throws(MySQLWireError) -> [UInt8] {
@@ -22,9 +22,9 @@ public enum PasswordEncryption {
         }
     }
 
-    /// A key pair of the proxy's own, for clients that send it a password without TLS; made once a process.
+    /// The proxy's own key pair, for clients that send a password without TLS. Generated once per process.
     public struct KeyPair: Sendable {
-        /// The library's key is not `Sendable`, so that it is read again for each use, which is rare.
+        /// Stored as PEM because the library's key is not `Sendable`. It is parsed on each use, which is rare.
         private let privateKey: Secret
         public let publicKey: String
 
@@ -34,7 +34,7 @@ public enum PasswordEncryption {
             publicKey = key.publicKey.pemRepresentation
         }
 
-        /// The password without its final zero; nil when the bytes are not one under this key.
+        /// Returns the password without its zero terminator, or nil if the bytes do not decrypt to a password.
         public func decrypt(_ bytes: [UInt8], challenge: [UInt8]) -> [UInt8]? {
             guard let key = try? _RSA.Encryption.PrivateKey(pemRepresentation: privateKey.text),
                 let obscured = try? key.decrypt(bytes, padding: .PKCS1_OAEP), !challenge.isEmpty
@@ -44,7 +44,7 @@ public enum PasswordEncryption {
         }
     }
 
-    /// Prints as nothing, so that no log shows it.
+    /// Prints as `<redacted>`, to keep the value out of logs.
     private struct Secret: Sendable, CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
         let text: String
         init(_ text: String) { self.text = text }

@@ -4,8 +4,10 @@ import Crypto
 
 /// The digests of the password plugins.
 ///
-/// mysql_native_password: <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_connection_phase_authentication_methods_native_password_authentication.html>;
-/// caching_sha2_password: <https://dev.mysql.com/doc/dev/mysql-server/latest/page_caching_sha2_authentication_exchanges.html>.
+/// mysql_native_password:
+/// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_connection_phase_authentication_methods_native_password_authentication.html>;
+/// caching_sha2_password:
+/// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_caching_sha2_authentication_exchanges.html>.
 public enum MySQLScrambles {
     public static let native = "mysql_native_password"
     public static let cachingSHA2 = "caching_sha2_password"
@@ -20,7 +22,7 @@ public enum MySQLScrambles {
         return exclusiveOr(once, Array(Insecure.SHA1.hash(data: challenge + twice)))
     }
 
-    /// Whether a client's answer fits the `SHA1(SHA1(password))` a server stores.
+    /// Whether a client's response matches the `SHA1(SHA1(password))` that a server stores.
     public static func verifyNative(_ answer: [UInt8], challenge: [UInt8], stored: [UInt8]) -> Bool {
         guard answer.count == 20 else { return false }
         let once = exclusiveOr(answer, Array(Insecure.SHA1.hash(data: challenge + stored)))
@@ -35,12 +37,12 @@ public enum MySQLScrambles {
         return exclusiveOr(once, Array(SHA256.hash(data: twice + challenge)))
     }
 
-    /// Whether a client's answer fits the password.
+    /// Whether a client's response matches the password.
     public static func verifyCachingSHA2(_ answer: [UInt8], challenge: [UInt8], password: [UInt8]) -> Bool {
         equal(answer, cachingSHA2(password: password, challenge: challenge))
     }
 
-    /// The password, zero-terminated, as it is put under RSA when there is no TLS: XOR with the challenge, repeated.
+    /// The RSA plaintext used without TLS: the zero-terminated password XORed with the repeated challenge.
     public static func obscured(password: [UInt8], challenge: [UInt8]) -> [UInt8] {
         guard !challenge.isEmpty else { return password + [0] }
         return (password + [0]).enumerated().map { $1 ^ challenge[$0 % challenge.count] }

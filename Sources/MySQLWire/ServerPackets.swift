@@ -82,7 +82,7 @@ public struct MySQLAuthSwitch: Equatable, Sendable {
         guard rest.readInteger(as: UInt8.self) == 0xfe, let plugin = rest.readZeroTerminated() else { throw .malformed }
         self.plugin = plugin
         var bytes = Array(rest.readableBytesView)
-        // Challenges of 20 bytes end with a zero; one of 32 random bytes may have it as a byte of its own.
+        // A 20-byte challenge is zero-terminated. In a 32-byte challenge, a final zero is part of the random data.
         if bytes.last == 0, bytes.count != 32 { bytes.removeLast() }
         challenge = bytes
     }

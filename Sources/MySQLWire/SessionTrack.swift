@@ -2,7 +2,7 @@
 
 public import NIOCore
 
-/// What an OK packet tells about the session when CLIENT_SESSION_TRACK was agreed on.
+/// The session state changes in an OK packet, when CLIENT_SESSION_TRACK was negotiated.
 ///
 /// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_basic_ok_packet.html>; MariaDB puts several
 /// variables into one entry, which reads the same.
@@ -47,8 +47,8 @@ public struct MySQLSessionTrack: Equatable, Sendable {
 }
 
 extension MySQLOK {
-    /// Reads an OK packet of a connection with session tracking. `track` gets what it tells; the result is where in
-    /// `payload` the part ends that a client without session tracking understands.
+    /// Reads an OK packet on a connection with session tracking. `track` receives the state changes. `end` receives the
+    /// end index of the part of `payload` that a client without session tracking understands.
     public init(
         reading payload: ByteBuffer, track: inout MySQLSessionTrack, end: inout Int
     ) throws(MySQLWireError) {

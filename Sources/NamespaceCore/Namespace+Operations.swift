@@ -7,7 +7,7 @@ public import VolumeModel
 /// Each is O(depth of the path) and either done in full or refused by a thrown error with nothing changed. Those that
 /// may remove a file's last name return the id that became an orphan: its content is to be dropped.
 extension Namespace {
-    /// A new, empty file. Repeating it (same path, same id) is no error.
+    /// Creates an empty file. Idempotent for the same path and id.
     public mutating func create(_ path: String, id: FileID, mode: UInt32) throws(NamespaceError) {
         guard id != .none else { throw .invalid(path) }
         note(id)
@@ -21,13 +21,13 @@ extension Namespace {
         files[id] = File(mode: mode)
     }
 
-    /// The file has `size` bytes from now on.
+    /// Sets the file's size in bytes.
     public mutating func setSize(_ id: FileID, _ size: UInt64) throws(NamespaceError) {
         guard files[id] != nil else { throw .noFile(id) }
         files[id]?.size = size
     }
 
-    /// A chunk lives in a group; a chunk once mapped is moved by mapping it again.
+    /// Assigns a chunk to a group, replacing any earlier assignment.
     public mutating func mapChunk(_ id: FileID, _ chunk: UInt64, _ group: GroupID) throws(NamespaceError) {
         guard let chunks = files[id]?.chunks else { throw .noFile(id) }
         let at = Self.position(of: chunk, in: chunks)
@@ -142,7 +142,7 @@ extension Namespace {
 
     mutating func note(_ id: FileID) { if id > maximumFileID { maximumFileID = id } }
 
-    /// A name of the node is gone. Returns the id if it was a file's last.
+    /// Drops one link to the node. Returns the file's id if that was its last link.
     private mutating func release(_ node: Node) -> FileID? {
         guard case .file(let id) = node, let links = files[id]?.links else { return nil }
         if links > 1 {

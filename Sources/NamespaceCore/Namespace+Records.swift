@@ -13,7 +13,7 @@ extension Namespace {
         try apply(record.body, file: record.header.file)
     }
 
-    /// Applies what a record of `file` says.
+    /// Applies the body of a record for `file`.
     @discardableResult
     public mutating func apply(_ body: Record.Body, file: FileID) throws(NamespaceError) -> FileID? {
         note(file)

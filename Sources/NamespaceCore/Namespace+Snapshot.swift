@@ -14,11 +14,11 @@ internal import VolumeModel
 /// | 24 | 4 | number of files |
 /// | 28 | 4 | number of names, root excluded |
 ///
-/// Then the files, ascending by id: u64 id, u64 size, u32 mode, u32 number of chunks, and per chunk u64 chunk, u32 group.
-/// Then the names, each directory before what it holds: u8 kind (1 directory, 2 file, 3 symbolic link), u32 parent (0 the
-/// root, else n for the n-th directory of this list, from 1), u16 length and UTF-8 bytes of the name; then for a directory
-/// u32 mode, for a file u64 id, for a symbolic link u16 length and bytes of the target. A file's link count is the number
-/// of its names.
+/// Then the files, ascending by id: u64 id, u64 size, u32 mode, u32 number of chunks, and per chunk u64 chunk, u32
+/// group. Then the names, each directory before what it holds: u8 kind (1 directory, 2 file, 3 symbolic link), u32
+/// parent (0 the root, else n for the n-th directory of this list, from 1), u16 length and UTF-8 bytes of the name;
+/// then for a directory u32 mode, for a file u64 id, for a symbolic link u16 length and bytes of the target. A file's
+/// link count is the number of its names.
 extension Namespace {
     private static let magic: UInt64 = 0x3153_454d_414e_5842
     private static let version: UInt32 = 1

@@ -2,11 +2,12 @@
 
 public import VolumeModel
 
-/// A volume's names: which paths there are, which file each one names, how large the files are and where their chunks live.
+/// A volume's names: which paths there are, which file each one names, how large the files are and where their chunks
+/// live.
 ///
-/// A value: a copy costs nothing until one of the two is changed. Paths are relative to the volume's root, without a
-/// leading `/`; the root is the empty path. Renaming a directory moves its subtree in O(1): a path is resolved through a
-/// tree of directories, not looked up whole.
+/// This is a copy-on-write value type. Paths are relative to the volume's root, without a leading `/`, and the root is
+/// the empty path. Paths are resolved through a tree of directories rather than looked up whole, so renaming a
+/// directory moves its subtree in O(1).
 ///
 /// Nothing here traps on odd input. An operation that POSIX would refuse throws and changes nothing.
 public struct Namespace: Sendable {
@@ -17,7 +18,7 @@ public struct Namespace: Sendable {
         case symlink(target: String)
     }
 
-    /// What is known of a file besides its names.
+    /// A file's metadata, apart from its names.
     public struct File: Hashable, Sendable {
         /// Bytes.
         public var size: UInt64
@@ -61,10 +62,10 @@ public struct Namespace: Sendable {
     }
 
     static let root: DirectoryID = 0
-    /// One part of a path, or the target of a symbolic link: what a snapshot can hold.
+    /// The longest path component or symbolic link target that a snapshot can hold.
     public static let nameBytesMax = 0xffff
 
-    /// Nil where a directory was removed; `free` lists those places.
+    /// Nil where a directory was removed. `free` lists those slots.
     var directories: [Directory?]
     var free: [DirectoryID] = []
     var files: [FileID: File] = [:]
@@ -131,7 +132,7 @@ extension Namespace {
     /// Ids of all files, ascending. O(n log n).
     public var fileIDs: [FileID] { files.keys.sorted() }
 
-    /// The first place in `chunks` whose chunk is not below `chunk`.
+    /// The first index in `chunks` whose chunk is not below `chunk`.
     static func position(of chunk: UInt64, in chunks: [ChunkPlace]) -> Int {
         if let last = chunks.last, last.chunk < chunk { return chunks.count }
         return chunks.partitioningIndex { $0.chunk >= chunk }
@@ -145,7 +146,7 @@ extension Namespace {
         }
     }
 
-    /// The directory that holds the path's last part, and that part. Empty parts (`a//b`, `a/`) are skipped.
+    /// Returns the path's parent directory and last component. Empty components (`a//b`, `a/`) are skipped.
     func locate(_ path: String) throws(NamespaceError) -> (DirectoryID, String) {
         var at = Self.root
         var name: Substring?

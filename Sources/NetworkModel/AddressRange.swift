@@ -2,9 +2,9 @@
 
 internal import Glibc
 
-/// The IP addresses that begin with the same bits: `10.0.0.0/8`, `2001:db8::/32`, or one address alone.
+/// A CIDR range of IP addresses: `10.0.0.0/8`, `2001:db8::/32`, or a single address.
 package struct AddressRange: Sendable, Hashable {
-    /// Four or sixteen; what comes after the first `bits` bits is 0.
+    /// Four or sixteen bytes. All bits after the first `bits` are zero.
     private let bytes: [UInt8]
     package let bits: Int
 
@@ -13,7 +13,7 @@ package struct AddressRange: Sendable, Hashable {
         self.bits = bits
     }
 
-    /// Nil for any other text. An address within the range names it as well as its first one.
+    /// Nil if the text is not a range or an address. Host bits are ignored.
     package init?(_ text: String) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard let bytes = Self.bytes(parts[0]),
@@ -22,12 +22,12 @@ package struct AddressRange: Sendable, Hashable {
         self.init(bytes, bits: bits)
     }
 
-    /// Which bits of a byte are those of every address.
+    /// The network mask for the byte at `index`.
     private static func mask(_ bits: Int, at index: Int) -> UInt8 {
         UInt8(truncatingIfNeeded: 0xff00 >> min(max(bits - index * 8, 0), 8))
     }
 
-    /// Whether an address is one of them, also where a socket for both protocols writes it as `::ffff:10.0.0.1`.
+    /// Whether the range contains an address, which may be IPv4-mapped (`::ffff:10.0.0.1`) as on a dual-stack socket.
     package func contains(_ address: String) -> Bool { Self.bytes(address).map { contains($0) } ?? false }
 
     private func contains(_ address: [UInt8]) -> Bool {
@@ -39,20 +39,20 @@ package struct AddressRange: Sendable, Hashable {
 
     private static let mappedPrefix = [UInt8](repeating: 0, count: 10) + [0xff, 0xff]
 
-    /// Whether all addresses of another range are among them.
+    /// Whether this range contains all of another.
     package func contains(_ other: AddressRange) -> Bool { bits <= other.bits && contains(other.bytes) }
 
     package func overlaps(_ other: AddressRange) -> Bool { contains(other) || other.contains(self) }
 
     package var isIPv4: Bool { bytes.count == 4 }
 
-    /// How many addresses there are, as far as an `Int` can say it.
+    /// The number of addresses, capped at `Int.max`.
     package var count: Int {
         let free = bytes.count * 8 - bits
         return free < Int.bitWidth - 1 ? 1 << free : .max
     }
 
-    /// The address that comes so many after the first one.
+    /// The address at offset `index` from the start of the range.
     package func address(at index: Int) -> String {
         var (address, rest) = (bytes, index)
         for place in address.indices.reversed() {
@@ -63,7 +63,7 @@ package struct AddressRange: Sendable, Hashable {
         return Self.text(address)
     }
 
-    /// Four or sixteen.
+    /// Parses an address into four or sixteen bytes.
     private static func bytes(_ address: String) -> [UInt8]? {
         var bytes = [UInt8](repeating: 0, count: 16)
         if inet_pton(AF_INET, address, &bytes) == 1 { return Array(bytes.prefix(4)) }
@@ -82,7 +82,7 @@ extension AddressRange: CustomStringConvertible {
     package var description: String { "\(address(at: 0))/\(bits)" }
 }
 
-/// In a document it is its text.
+/// A range is encoded as its CIDR string.
 extension AddressRange: Codable {
     package init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
@@ -103,11 +103,11 @@ extension AddressRange {
     package static let allIPv4 = AddressRange([0, 0, 0, 0], bits: 0)
     package static let loopback = AddressRange([127, 0, 0, 0], bits: 8)
 
-    /// Whether a client may connect where only some may.
+    /// Whether an allowlist admits a client.
     ///
     /// - Parameters:
-    ///   - client: its address; nil: it has gone again
-    ///   - allowed: nil: everybody may
+    ///   - client: the client's address, or nil if it has already disconnected
+    ///   - allowed: the allowed ranges, or nil to admit all clients
     package static func admits(_ client: String?, to allowed: [AddressRange]?) -> Bool {
         guard let allowed else { return true }
         guard let client else { return false }

@@ -3,19 +3,19 @@
 package import Foundation
 internal import Glibc
 
-/// Objects as files of a directory, which only their owner can read.
+/// Stores objects as files in a directory, readable only by their owner.
 ///
-/// An object appears by a rename, complete and durable. Where files come from and go to on the same file system, they are linked, not
-/// copied.
+/// An object is renamed into place, so it appears complete and durable. Within one file system, files are hard-linked
+/// rather than copied.
 package struct DirectoryStore: ObjectStore {
-    /// How the names of files begin that are not complete yet.
+    /// The name prefix of incomplete files.
     private static let unfinished = ".new-"
-    /// Whoever has not written to one for so long was killed.
+    /// An incomplete file that has not been modified for this long was left by a killed process.
     private static let unfinishedSecondsMax = 3600
 
     package let address: String
 
-    /// - Parameter path: absolute; made with the first object
+    /// - Parameter path: an absolute path. The directory is created with the first object.
     package init(_ path: String) { address = path }
 
     private func path(_ name: String) -> String { "\(address)/\(name)" }
@@ -49,7 +49,7 @@ package struct DirectoryStore: ObjectStore {
             for name in try names(in: folder) {
                 let full = folder + name
                 if name.hasPrefix(Self.unfinished) { removeIfLeft(path(full)) }
-                // There may be others, as `lost+found`, which not everybody can read.
+                // Skip unrelated entries such as `lost+found`, which may be unreadable.
                 guard !name.hasPrefix("."), full.hasPrefix(prefix) else { continue }
                 var info = stat()
                 guard stat(path(full), &info) == 0 else {
@@ -67,7 +67,8 @@ package struct DirectoryStore: ObjectStore {
         if lstat(path, &info) == 0, time(nil) - info.st_mtim.tv_sec > Self.unfinishedSecondsMax { unlink(path) }
     }
 
-    /// All or an error: what no listed object names is removed. Foundation takes a disk's error for the end of a directory.
+    /// Returns all names or throws, because data that no listed object references gets deleted. Foundation would
+    /// mistake a disk error for the end of the directory.
     private func names(in folder: String) throws -> [String] {
         var entries: UnsafeMutablePointer<UnsafeMutablePointer<dirent>?>?
         let count = scandir(path(folder), &entries, nil, nil)
@@ -78,7 +79,7 @@ package struct DirectoryStore: ObjectStore {
         defer { free(entries) }
         return UnsafeBufferPointer(start: entries, count: Int(count)).compactMap { entry in
             defer { free(entry) }
-            // An entry has no more room than its name takes.
+            // An entry is allocated only as long as its name needs, so `d_name` must not be copied whole.
             return UnsafeRawPointer(entry?.pointer(to: \.d_name)).map {
                 String(cString: $0.assumingMemoryBound(to: CChar.self))
             }
@@ -87,7 +88,7 @@ package struct DirectoryStore: ObjectStore {
 
     package func remove(_ name: String) throws {
         guard unlink(path(name)) == 0 || errno == ENOENT else { throw ObjectStoreError.system("remove", path(name)) }
-        // Directories go with their last file.
+        // Remove directories that have become empty.
         var folder = name[...]
         while let end = folder.lastIndex(of: "/") {
             folder = folder[..<end]
@@ -97,14 +98,14 @@ package struct DirectoryStore: ObjectStore {
 
     // MARK: - Files
 
-    /// Has a file written beside its place, and moves it there.
+    /// Has `write` create a temporary file in the object's directory, then renames it into place.
     private func place(_ name: String, _ write: (_ temporary: String) throws -> Void) throws {
         let folder = Self.folder(of: path(name))
         try make(folder)
         let temporary = "\(folder)/\(Self.unfinished)\(UInt64.random(in: 0 ... .max))"
         defer { unlink(temporary) }
         do { try write(temporary) } catch {
-            // The folder may have gone with its last object in between.
+            // A concurrent removal of its last object may have deleted the folder.
             guard access(folder, F_OK) != 0 else { throw error }
             try make(folder)
             try write(temporary)
@@ -115,7 +116,7 @@ package struct DirectoryStore: ObjectStore {
 
     private static func folder(of path: String) -> String { (path as NSString).deletingLastPathComponent }
 
-    /// Makes a directory, and those that it is in.
+    /// Creates a directory and any missing parents.
     private func make(_ folder: String) throws {
         if access(folder, F_OK) == 0 { return }
         let outer = Self.folder(of: folder)
@@ -124,18 +125,18 @@ package struct DirectoryStore: ObjectStore {
         try sync(outer)
     }
 
-    /// What was made or renamed in a directory outlives a power failure from then on.
+    /// Makes the creations and renames in a directory durable.
     private func sync(_ folder: String) throws {
         let fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard fd >= 0 else { throw ObjectStoreError.system("open", folder) }
         defer { close(fd) }
-        // Some file systems over a network have no such call.
+        // Some network file systems do not support fsync on a directory.
         guard fsync(fd) == 0 || errno == EINVAL else { throw ObjectStoreError.system("write", folder) }
     }
 
     private func link(_ source: String, as target: String) throws {
         if Glibc.link(source, target) == 0 { return }
-        // Another file system, or one without links.
+        // Fall back to copying: the target is on another file system, or on one without hard links.
         let from = open(source, O_RDONLY | O_CLOEXEC)
         guard from >= 0 else { throw ObjectStoreError.system("open", source) }
         defer { close(from) }

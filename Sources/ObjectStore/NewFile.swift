@@ -2,12 +2,12 @@
 
 internal import Glibc
 
-/// A file that is being written, from its beginning on. Only its owner can read it.
+/// A new file that is written sequentially. Only its owner can read it.
 struct NewFile: ~Copyable {
     private let path: String
     private let descriptor: Int32
 
-    /// - Throws: also if there is one of that name
+    /// - Throws: if the file already exists or cannot be created
     init(_ path: String) throws {
         let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw ObjectStoreError.system("create", path) }

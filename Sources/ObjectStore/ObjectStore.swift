@@ -4,29 +4,29 @@ package import Foundation
 
 /// Objects by name, each written and replaced as a whole: a bucket, or a directory.
 ///
-/// A name consists of letters, digits, `-`, `_`, `.` and, between its parts, `/`. Calls block, and try again by themselves what
-/// fails for a moment. Thread-safe.
+/// A name consists of letters, digits, `-`, `_` and `.`, with `/` between its components. Calls block and retry
+/// transient failures. Thread-safe.
 package protocol ObjectStore: Sendable {
-    /// As `openObjectStore` takes it; there is no secret in it.
+    /// The address in the form that `openObjectStore` accepts. It contains no secrets.
     var address: String { get }
     /// Durable on return.
     func put(_ name: String, _ content: Data) throws
-    /// The same with a file's content. The file is not changed afterwards, by anybody: a store may keep it as it is.
+    /// Durably stores a file's content. The file must never be modified afterwards, since the store may link to it.
     func put(_ name: String, file path: String) throws
-    /// A small object, whole; nil if there is none.
+    /// Reads a small object into memory. Returns nil if it does not exist.
     func get(_ name: String) throws -> Data?
-    /// Brings an object into a new file, which nobody changes.
-    /// - Throws: also if there is none
+    /// Fetches an object into a new file, which must never be modified.
+    /// - Throws: on any failure, including a missing object
     func get(_ name: String, file path: String) throws
-    /// Names that begin so, ascending.
+    /// Returns the names with this prefix, in ascending order.
     func list(_ prefix: String) throws -> [String]
-    /// One that is not there is no error.
+    /// Removing a missing object is not an error.
     func remove(_ name: String) throws
 }
 
 /// The store at an address: `s3://BUCKET[/PREFIX][?region=NAME][&endpoint=URL]`, or the absolute path of a directory.
 ///
-/// - Parameter environment: where credentials are looked for: `S3Credentials`
+/// - Parameter environment: where to look for credentials (see `S3Credentials`)
 package func openObjectStore(_ address: String, environment: [String: String]) throws -> any ObjectStore {
     if address.hasPrefix("/") { return DirectoryStore(address) }
     guard let bucket = S3Bucket(address) else {

@@ -2,7 +2,7 @@
 
 internal import Glibc
 
-/// A problem with an object store that an operator can do something about: one line, with what to do.
+/// An object store problem that an operator can fix, described in one line with its remedy.
 package struct ObjectStoreError: Error, CustomStringConvertible {
     package var problem: String
     package var remedy: String
@@ -14,9 +14,9 @@ package struct ObjectStoreError: Error, CustomStringConvertible {
 
     package var description: String { "\(problem) (\(remedy))" }
 
-    /// Of the call on a file that has just failed.
+    /// Builds the error from `errno` after a failed file operation.
     ///
-    /// - Parameter remedy: for all but a full disk
+    /// - Parameter remedy: used unless the disk is full
     package static func system(
         _ action: String, _ path: String, remedy: String = "check its owner and its disk"
     ) -> ObjectStoreError {

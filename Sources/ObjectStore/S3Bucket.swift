@@ -4,17 +4,17 @@ internal import Foundation
 
 /// Where a bucket's objects are.
 ///
-/// Amazon's own buckets are asked by their names (`https://BUCKET.s3.REGION.amazonaws.com/KEY`), those of an endpoint by path
-/// (`ENDPOINT/BUCKET/KEY`), which every other S3 server understands.
+/// Amazon's buckets use virtual-hosted URLs (`https://BUCKET.s3.REGION.amazonaws.com/KEY`). Buckets at a custom
+/// endpoint use path-style URLs (`ENDPOINT/BUCKET/KEY`), which every other S3 server understands.
 struct S3Bucket {
-    /// As it was given.
+    /// The address as originally given.
     let address: String
     let region: String
-    /// Before all keys; empty, or ends with `/`.
+    /// Prepended to every key. Either empty or ends with `/`.
     let prefix: String
     /// Scheme and authority, such as `https://backups.s3.eu-central-1.amazonaws.com`.
     let server: String
-    /// What comes before a key in a URL: `/`, or the bucket between two.
+    /// The URL path before a key: `/` or `/BUCKET/`.
     let root: String
 
     init?(_ address: String) {
@@ -44,7 +44,7 @@ struct S3Bucket {
             self.server = endpoint
             root = "/\(bucket)/"
         } else if bucket.contains(".") {
-            // Its certificate has one name only before the region.
+            // Amazon's wildcard certificate covers only one label, so a name with dots needs a path-style URL.
             server = "https://s3.\(region).amazonaws.com"
             root = "/\(bucket)/"
         } else {
@@ -53,6 +53,6 @@ struct S3Bucket {
         }
     }
 
-    /// What is signed as the header `host`.
+    /// The value of the signed `host` header.
     var host: String { String(server.drop { $0 != ":" }.dropFirst(3)) }
 }

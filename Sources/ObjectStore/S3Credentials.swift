@@ -2,11 +2,12 @@
 
 internal import Foundation
 
-/// Who asks a bucket.
+/// The credentials for a bucket.
 ///
-/// From `BOREALIS_S3_ACCESS_KEY_ID`, `BOREALIS_S3_SECRET_ACCESS_KEY` and, if need be, `BOREALIS_S3_SESSION_TOKEN`, or else from the file
-/// that AWS's tools keep: `AWS_SHARED_CREDENTIALS_FILE` or `~/.aws/credentials`, profile `AWS_PROFILE` or `default`. The variables
-/// of AWS's tools are left alone, since `borealis env` sets them for the region's own API.
+/// They come from `BOREALIS_S3_ACCESS_KEY_ID`, `BOREALIS_S3_SECRET_ACCESS_KEY` and optionally
+/// `BOREALIS_S3_SESSION_TOKEN`, or else from the AWS credentials file: `AWS_SHARED_CREDENTIALS_FILE` or
+/// `~/.aws/credentials`, profile `AWS_PROFILE` or `default`. The standard AWS key variables are ignored, since
+/// `borealis env` sets them for the region's own API.
 struct S3Credentials {
     var accessKey: String
     var secretKey: String
@@ -14,7 +15,7 @@ struct S3Credentials {
 }
 
 extension S3Credentials {
-    /// - Throws: if there are none
+    /// - Throws: if no credentials are found
     init(environment: [String: String]) throws {
         func own(_ name: String) -> String? { environment["BOREALIS_S3_\(name)"] }
         if let key = own("ACCESS_KEY_ID"), let secret = own("SECRET_ACCESS_KEY") {

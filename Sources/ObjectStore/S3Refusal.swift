@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What an S3 server says no to.
+/// An error response from an S3 server.
 struct S3Refusal: Error, CustomStringConvertible {
     var status: UInt
     /// Such as `NoSuchKey`.
     var code: String
     /// Method and object.
     var request: String
-    /// The bucket's, if it is not the one that was asked.
+    /// The bucket's region, if it differs from the requested one.
     var region: String?
 
-    /// Whether it may say yes a moment later.
+    /// Whether the error is transient, so that a retry may succeed.
     var isPassing: Bool { status >= 500 || status == 429 || status == 408 || code == "RequestTimeout" }
     /// Whether there is no such object.
     var isAbsence: Bool { status == 404 && code != "NoSuchBucket" }

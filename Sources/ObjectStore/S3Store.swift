@@ -12,16 +12,17 @@ internal import NIOHTTP1
 /// A bucket of Amazon S3, or of any server that speaks its protocol: MinIO, Ceph, and others
 /// (docs.aws.amazon.com/AmazonS3/latest/API).
 ///
-/// Objects are sent in one request, with the SHA-256 of their content signed, and fetched in ranges, so that neither takes memory.
+/// An object is uploaded in one request, with the SHA-256 of its content signed. Files are streamed up and downloaded
+/// in ranges, so memory use stays bounded.
 struct S3Store: ObjectStore {
     private static let rangeBytes = 8 << 20
-    /// With pauses of 3 s in all, for somebody may wait. Files are many, and a restoration begins anew if one of them fails: those may take
-    /// 26 s.
+    /// Backoff totals 3 s for objects, since a caller may be waiting. Files get 26 s, because there are many and a
+    /// restore starts over if one fails.
     private static let attempts = (objects: 6, files: 9)
     private static let timeout = TimeAmount.seconds(60)
 
-    /// A redirected request would need another signature. A server that refuses a connection is asked again here only, or each attempt
-    /// would take ten seconds.
+    /// Redirects are disabled because they would need a new signature. Refused connections are retried only by
+    /// `request`, since the client's own retries would make each attempt take ten seconds.
     private static let client: HTTPClient = {
         var configuration = HTTPClient.Configuration()
         configuration.redirectConfiguration = .disallow
@@ -30,7 +31,7 @@ struct S3Store: ObjectStore {
     }()
 
     private let bucket: S3Bucket
-    /// Where credentials are looked for: each time, for some are good for hours only.
+    /// Where to look for credentials. They are reloaded for each request, because some expire within hours.
     private let environment: [String: String]
     var address: String { bucket.address }
 
@@ -63,7 +64,7 @@ struct S3Store: ObjectStore {
                 .GET, name, headers: [("range", "bytes=\(at)-\(at + Self.rangeBytes - 1)")],
                 attempts: Self.attempts.files)
             let count = answer.body.readableBytes
-            // Without this header the server has sent all of it.
+            // Without this header, the server has sent the whole object.
             let total = answer.header("content-range")?.split(separator: "/").last.flatMap { Int($0) }
             guard count > 0, total != nil || at == 0 else {
                 throw ObjectStoreError("\(bucket.server) sends only a part of \(name)", remedy: "try again")
@@ -84,7 +85,7 @@ struct S3Store: ObjectStore {
             found += Self.values(of: "Key", in: page).map { String($0.dropFirst(bucket.prefix.count)) }
             let isTruncated = Self.values(of: "IsTruncated", in: page).first?.lowercased()
             next = isTruncated == "true" ? Self.values(of: "NextContinuationToken", in: page).first : nil
-            // To take half a list for all that there is would write over the rest.
+            // Mistaking a partial listing for a complete one would lead to overwriting the unlisted objects.
             guard isTruncated == "false" || next != nil else {
                 throw ObjectStoreError(
                     "\(bucket.server) does not list its objects as S3 does (ListObjectsV2)",
@@ -98,7 +99,8 @@ struct S3Store: ObjectStore {
         do { _ = try request(.DELETE, name) } catch let refusal as S3Refusal where refusal.isAbsence {}
     }
 
-    /// The texts of all elements of a name. Keys that are ours have no character that XML escapes, nor have tokens, which are base64.
+    /// Returns the text of every element with this name. No XML unescaping is needed for our keys, or for tokens, which
+    /// are base64.
     static func values(of element: String, in xml: String) -> [String] {
         xml.components(separatedBy: "<\(element)>").dropFirst().compactMap { part in
             part.range(of: "</\(element)>").map { String(part[..<$0.lowerBound]) }
@@ -177,7 +179,7 @@ struct S3Store: ObjectStore {
         let request = try HTTPClient.Request(
             url: bucket.server + path + (text.isEmpty ? "" : "?\(text)"), method: method,
             headers: HTTPHeaders(message.headers.map { ($0.name, $0.value) } + headers), body: body?.body)
-        // A file may take as long as a slow line needs for it.
+        // Extend the timeout by the time that the file would take on a slow link.
         let seconds = if case .file(let file) = body { file.length >> 18 } else { Int64(0) }
         let answer = try Self.client.execute(
             request: request, deadline: .now() + Self.timeout + .seconds(seconds)
@@ -245,7 +247,7 @@ private final class UploadFile: Sendable {
         let piece = (try? piece(at: offset)) ?? ByteBuffer()
         let end = offset + Int64(piece.readableBytes)
         let written = writer.write(.byteBuffer(piece))
-        // A file that ends early makes the request fail for its length.
+        // If the file ends early, the request fails on the content length mismatch.
         guard end < length, piece.readableBytes > 0 else { return written }
         return written.flatMap { self.send(to: writer, from: end) }
     }

@@ -36,7 +36,7 @@ extension ByteBuffer {
         }
     }
 
-    /// The zero-terminated string at `index`, which must end before `limit`; `next` is the index behind the zero.
+    /// The zero-terminated string at `index`, which must end before `limit`. `next` is the index after the terminator.
     public func postgresString(at index: Int, limit: Int) -> (text: String, next: Int)? {
         guard let zero = indexOfZero(from: index, limit: limit),
             let text = getString(at: index, length: zero - index)
@@ -123,7 +123,7 @@ extension ByteBuffer {
         }
     }
 
-    /// The text columns of the DataRow at `index` whose end is `limit`; nil when it is not one.
+    /// The text columns of the DataRow in `index ..< limit`, or nil if it is malformed.
     public func postgresTextRow(at index: Int, limit: Int) -> [String?]? {
         guard limit <= writerIndex, let count = getInteger(at: index + 5, as: UInt16.self) else { return nil }
         var values: [String?] = []

@@ -56,7 +56,7 @@ public enum TransactionStatus: UInt8, Sendable, Equatable {
     case failed = 0x45  // E
 }
 
-/// What can be wrong with bytes from a peer; each case ends the connection.
+/// A protocol error in a peer's input. Every case ends the connection.
 public enum PostgresWireError: Error, Equatable {
     /// A length field is below its minimum or above the limit for this message.
     case badLength(kind: UInt8, length: Int)
@@ -64,7 +64,7 @@ public enum PostgresWireError: Error, Equatable {
     case malformed(kind: UInt8)
     /// A message that may not appear in this state.
     case unexpected(kind: UInt8)
-    /// Authentication could not be completed; the text is fit for a log, not secret.
+    /// Authentication could not be completed. The text is safe to log.
     case authentication(String)
 }
 

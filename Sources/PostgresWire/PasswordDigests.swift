@@ -16,7 +16,7 @@ public enum PasswordDigests {
         hex(Insecure.MD5.hash(data: password.bytes + Array(user.utf8)))
     }
 
-    /// Whether `text` is all of what `pg_authid.rolpassword` holds for such a password.
+    /// Whether `text` has the form of an md5 password in `pg_authid.rolpassword`, including the prefix.
     public static func isMD5(_ text: String) -> Bool { text.hasPrefix("md5") && text.utf8.count == 35 }
 
     public static func md5(stored: String, salt: [UInt8]) -> String {

@@ -70,7 +70,7 @@ public struct SCRAMServer: Sendable {
         return challenge
     }
 
-    /// Returns the server's final message, or nil when the proof does not fit the verifier.
+    /// Returns the server's final message, or nil if the proof does not match the verifier.
     public mutating func receiveFinal(_ message: String) throws(PostgresWireError) -> String? {
         guard case .awaitingFinal(let gs2, let bare, let challenge, let nonce) = state else {
             throw .authentication("SCRAM message out of order")
@@ -104,7 +104,7 @@ public struct SCRAMClient: Sendable {
 
     public var first: String { "n,,\(bare)" }
 
-    /// `salted` may hold earlier results of Hi(), which costs milliseconds; it returns the salted password.
+    /// `salted` returns the salted password. It may cache results, since Hi() takes milliseconds.
     public mutating func receiveChallenge(
         _ challenge: String, salted: (_ salt: [UInt8], _ iterations: Int) -> [UInt8]
     ) throws(PostgresWireError) -> String {

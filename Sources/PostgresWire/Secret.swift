@@ -6,7 +6,7 @@ public struct Secret: Sendable, Hashable, CustomStringConvertible, CustomDebugSt
 
     public init(_ text: String) { self.text = text }
 
-    /// The secret itself; call it only where bytes for a peer or a digest are made.
+    /// The plaintext. Call this only to build a message for a peer or to compute a digest.
     public func reveal() -> String { text }
 
     public var bytes: [UInt8] { Array(text.utf8) }

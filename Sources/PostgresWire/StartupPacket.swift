@@ -99,9 +99,9 @@ public struct StartupParameters: Equatable, Sendable {
             && left.pairs.elementsEqual(right.pairs, by: { $0.name == $1.name && $0.value == $1.value })
     }
 
-    /// The settings in an `options` value: `-c name=value`, `-cname=value` and `--name=value`; a backslash quotes.
+    /// The settings in an `options` value: `-c name=value`, `-cname=value` and `--name=value`. A backslash escapes.
     ///
-    /// Nil when a switch is something else, which PostgreSQL would hand to its command line.
+    /// Nil if there is any other switch, which PostgreSQL would treat as a command-line option.
     public static func settings(inOptions options: String) -> [(name: String, value: String)]? {
         var words: [String] = []
         var word: String?

@@ -6,10 +6,10 @@ package import NIOCore
 /// A column's definition: <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_com_query_response.html>.
 package struct MySQLColumn {
     private static let binaryCharset: UInt16 = 63
-    /// A character of utf8mb4 has so many bytes at most.
+    /// The maximum size of a utf8mb4 character.
     private static let characterBytesMax = 4
 
-    /// As the statement has it.
+    /// The column's name in the statement.
     let label: String
     private let name: String
     private let table: String
@@ -20,13 +20,13 @@ package struct MySQLColumn {
     let decimals: Int
 
     var isUnsigned: Bool { flags & 32 != 0 }
-    /// `TINYINT(1)` and `BIT(1)` are what MySQL has in the place of a boolean type.
+    /// MySQL uses `TINYINT(1)` and `BIT(1)` in place of a boolean type.
     var isBoolean: Bool { (type == 1 || type == 16) && length == 1 }
     var isBinary: Bool { charset == Self.binaryCharset }
 
     package init(reading payload: ByteBuffer) throws(MySQLWireError) {
         var rest = payload
-        // Catalog, schema, table with its alias and without, name with its alias and without, and a length.
+        // Catalog, schema, table alias, table name, column alias, column name, and a length.
         guard rest.readLengthEncodedBytes() != nil, rest.readLengthEncodedBytes() != nil,
             let table = rest.readLengthEncodedString(), rest.readLengthEncodedBytes() != nil,
             let label = rest.readLengthEncodedString(), let name = rest.readLengthEncodedString(),
@@ -51,7 +51,7 @@ package struct MySQLColumn {
         let isNumber = [0, 1, 2, 3, 4, 5, 8, 9, 246].contains(type)
         let precision: Int
         switch type {
-        // The length has room for a sign and a point.
+        // The length includes the sign and the decimal point.
         case 0, 246: precision = length - (isUnsigned ? 0 : 1) - (decimals == 0 ? 0 : 1)
         case 15, 247, 248, 253, 254: precision = isBinary ? length : length / Self.characterBytesMax
         default: precision = length
@@ -63,7 +63,7 @@ package struct MySQLColumn {
             isSigned: isNumber && !isUnsigned, isCaseSensitive: false, isAutoIncrement: flags & 512 != 0)
     }
 
-    /// The type as JDBC's driver calls it, and its number in java.sql.Types.
+    /// The JDBC driver's name for the type, and its java.sql.Types code.
     private var jdbcType: (String, Int) {
         switch type {
         case _ where isBoolean: (type == 1 ? "BOOLEAN" : "BIT", -7)

@@ -18,7 +18,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
     private let connectionID: UInt32
     private var buffer: ByteBuffer
     private var reader = MySQLPayloadReader(limit: MySQLSession.payloadBytesMax)
-    /// Whether the server has given the transaction up. Unlike PostgreSQL it would go on with the statements that follow.
+    /// Whether the server has rolled the transaction back. Unlike PostgreSQL, it still executes later statements.
     private var isRolledBack = false
 
     init(_ server: SQLServer, _ login: SQLLogin) throws {
@@ -35,11 +35,11 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         _ = try answer()
     }
 
-    /// The number of the connection.
+    /// Returns the connection id.
     private static func logIn(
         _ login: SQLLogin, _ stream: ServerStream, _ buffer: inout ByteBuffer
     ) throws -> UInt32 {
-        // An UPDATE tells how many rows it has found, as AWS's Data API does.
+        // Have UPDATE report matched rows, as AWS's Data API does.
         var machine = MySQLBackendLogin(
             credentials: BackendCredentials(user: login.user, password: login.password), tls: .verifyFull,
             flags: .foundRows, verifiesServer: true)
@@ -57,7 +57,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         }
     }
 
-    /// In the words of AWS's Data API.
+    /// Formats the error as AWS's Data API does.
     private static func failure(_ error: MySQLServerError) -> SQLFailure {
         .refused(
             "\(error.message); Error code: \(error.code); SQLState: \(error.state)",
@@ -76,12 +76,12 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         }
         try send(.execute) { payload in
             payload.writeInteger(number, endianness: .little)
-            // No cursor, and once.
+            // No cursor, one iteration.
             payload.writeInteger(UInt8(0))
             payload.writeInteger(UInt32(1), endianness: .little)
             Self.write(values, to: &payload)
         }
-        // A procedure has several results, of which the first is given.
+        // A procedure can return several results. Only the first is kept.
         let first = try readResult(bytesMax: bytesMax, hasColumns: hasColumns)
         var status = first.status
         while status.contains(.moreResults) {
@@ -91,7 +91,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
     }
 
     func begin() throws {
-        // Also what follows a deadlock or an implicit commit waits for `finish`.
+        // Keep statements after a deadlock or an implicit commit uncommitted until `finish`, too.
         try command("SET autocommit = 0")
         try command("START TRANSACTION")
     }
@@ -103,7 +103,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
     }
 
     func end() {
-        // The server does not notice that nobody is there before the statement's end.
+        // The server would not notice a disconnect until the statement finishes.
         if let other = try? MySQLSession(server, login) {
             try? other.command("KILL \(connectionID)")
             other.close()
@@ -118,7 +118,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
 
     // MARK: - Statements
 
-    /// Has a statement ready; gives its number and how many placeholders it has.
+    /// Prepares a statement and returns its id and its number of placeholders.
     private func prepare(_ statement: String) throws -> (number: UInt32, places: Int) {
         try send(.prepare) { $0.writeString(statement) }
         var head = try answer()
@@ -127,14 +127,14 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
             let columns = head.readInteger(endianness: .little, as: UInt16.self),
             let places = head.readInteger(endianness: .little, as: UInt16.self)
         else { throw MySQLWireError.malformed }
-        // Definitions that come again with the result, and what ends them.
+        // Skip the definitions and their EOF packets. The result repeats the column definitions.
         for count in [places, columns] where count > 0 {
             for _ in 0...count { _ = try answer() }
         }
         return (number, Int(places))
     }
 
-    /// Which are NULL, their types, and the values.
+    /// Writes the NULL bitmap, the types and the values.
     private static func write(_ values: [SQLParameter], to payload: inout ByteBuffer) {
         guard !values.isEmpty else { return }
         var nulls = [UInt8](repeating: 0, count: (values.count + 7) / 8)
@@ -145,7 +145,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         for value in values { value.writeMySQL(to: &payload) }
     }
 
-    /// One result, and whether there are more.
+    /// Reads one result. Its status tells whether more follow.
     private func readResult(
         bytesMax: Int, hasColumns: Bool
     ) throws -> (result: SQLResult, status: MySQLStatus) {
@@ -167,7 +167,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         while true {
             var row = try answer()
             if Self.first(row) == 0xfe, row.readableBytes < 9 {
-                // After a byte of its own and the number of warnings.
+                // The status follows the header byte and the warning count.
                 row.moveReaderIndex(forwardBy: 3)
                 guard let status = row.readInteger(endianness: .little, as: UInt16.self) else {
                     throw MySQLWireError.malformed
@@ -201,7 +201,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         payload.getInteger(at: payload.readerIndex, as: UInt8.self)
     }
 
-    /// The next payload. Throws what the server says if that is an error.
+    /// Returns the next payload, or throws if it is an error packet.
     private func answer() throws -> ByteBuffer {
         let payload = try receive()
         guard Self.first(payload) == 0xff else { return payload }

@@ -8,10 +8,10 @@ package import NIOCore
 package enum MySQLValue {
     private static let momentBytesMax = 12
 
-    /// Throws for a row that ends too early.
+    /// Throws if the row is truncated.
     package static func read(_ row: ByteBuffer, _ columns: [MySQLColumn]) throws(MySQLWireError) -> [SQLValue] {
         var rest = row
-        // After a byte of 0 there is a bit for each column that is NULL. The first two bits are nobody's.
+        // A zero byte is followed by the NULL bitmap, whose first two bits are unused.
         guard rest.readInteger(as: UInt8.self) == 0, let nulls = rest.readBytes(length: (columns.count + 9) / 8) else {
             throw .malformed
         }
@@ -35,7 +35,7 @@ package enum MySQLValue {
         case 3, 9: return integer(&row, 4, column)
         case 8: return integer(&row, 8, column)
         case 4:
-            // In the digits that it was written with.
+            // Convert through decimal text, so that widening adds no spurious digits.
             return row.readInteger(endianness: .little, as: UInt32.self).map { bits in
                 let number = Float(bitPattern: bits)
                 return SQLValue.double(Double("\(number)") ?? Double(number))
@@ -59,13 +59,13 @@ package enum MySQLValue {
         guard let bytes = row.readBytes(length: size) else { return nil }
         let bits = bytes.reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         if column.isBoolean { return .boolean(bits != 0) }
-        // A number that has no room among those with a sign.
+        // An unsigned value that does not fit in `Int64` becomes a decimal.
         if column.isUnsigned { return Int64(exactly: bits).map(SQLValue.integer) ?? .decimal("\(bits)") }
         let unused = 64 - 8 * size
         return .integer(Int64(bitPattern: bits << unused) >> unused)
     }
 
-    /// Zeros at the end are left out of dates and times.
+    /// Reads a date or time and restores the trailing zero fields that the server omits.
     private static func fields(_ row: inout ByteBuffer) -> [Int]? {
         guard let length = row.readInteger(as: UInt8.self), length <= momentBytesMax,
             let bytes = row.readBytes(length: Int(length))

@@ -3,14 +3,14 @@
 package import Engines
 internal import ProxyCore
 
-/// A statement with named parameters, as its server takes it: `:name` becomes `$1` for PostgreSQL, each time the same
-/// for a name, and `?` for MySQL.
+/// A statement whose named parameters are rewritten for the server. `:name` becomes `?` for MySQL, and `$n` for
+/// PostgreSQL with one number per name.
 ///
-/// What is quoted or in a comment is left as it is, and so is what follows another colon, as in `::int`. A number is a name, too, as
-/// Drizzle writes them, but not between square brackets, where it may end a slice: `x[1:2]`.
+/// Quoted text, comments and casts such as `::int` are left unchanged. A number also counts as a name, since Drizzle
+/// generates those, except inside square brackets, where it may end a slice: `x[1:2]`.
 package struct NamedStatement: Sendable, Equatable {
     package private(set) var text = ""
-    /// Whose values the placeholders take, in their order.
+    /// The parameter name of each placeholder, in order.
     package private(set) var names: [String] = []
     /// Whether anything follows a semicolon: another statement, or the rest of a routine.
     package private(set) var isSeveral = false
@@ -36,15 +36,15 @@ package struct NamedStatement: Sendable, Equatable {
     }
 
     /// - Parameters:
-    ///   - isNumbered: whether placeholders have numbers, so that one may come again
-    ///   - next: gives the next token and where it is; that is empty at the end
+    ///   - isNumbered: whether placeholders are numbered and can therefore be reused
+    ///   - next: returns the next token and its range, which is empty at the end of the input
     private mutating func rewrite(
         _ source: [UInt8], isNumbered: Bool, _ next: () -> (isWord: Bool, range: Range<Int>)
     ) {
         var result: [UInt8] = []
         var copied = 0
         var numbers: [String: Int] = [:]
-        // Behind the newest colon, and where a name makes a parameter with it.
+        // The offset after the latest colon, and the offset at which a word would be a parameter name.
         var (afterColon, nameStart) = (-1, -1)
         var hasEnded = false
         var brackets = 0

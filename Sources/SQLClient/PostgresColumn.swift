@@ -3,9 +3,9 @@
 internal import NIOCore
 internal import PostgresWire
 
-/// A column of a result, as RowDescription has it.
+/// A result column from a RowDescription message.
 struct PostgresColumn {
-    /// What JDBC's driver says of a type: its number in java.sql.Types, and how many digits or characters it has.
+    /// How the JDBC driver describes a type: its java.sql.Types code, and its size in digits or characters.
     private typealias Traits = (type: Int, precision: Int, scale: Int)
 
     private static let unlimited = Int(Int32.max)
@@ -13,14 +13,14 @@ struct PostgresColumn {
     private static let array = 2003
     private static let serials = ["int2": "smallserial", "int4": "serial", "int8": "bigserial"]
 
-    /// As the statement has it.
+    /// The column's name in the statement.
     let name: String
-    /// The number of its table in the catalog; 0: it is computed.
+    /// The table's OID, or 0 for a computed column.
     let table: UInt32
-    /// Its own number there.
+    /// The column's attribute number in that table.
     let attribute: Int16
     let type: UInt32
-    /// What its type was declared with, such as a length; -1: nothing.
+    /// The type modifier, such as a declared length, or -1 if there is none.
     let modifier: Int32
 
     static func read(_ message: ByteBuffer) throws -> [PostgresColumn] {
@@ -31,7 +31,7 @@ struct PostgresColumn {
         }
         var columns: [PostgresColumn] = []
         for _ in 0..<count {
-            // Between type and modifier is the type's size, and at the end the format.
+            // Skip the type size before the modifier, and the format code after it.
             guard let name = rest.readNullTerminatedString(), let table = rest.readInteger(as: UInt32.self),
                 let attribute = rest.readInteger(as: Int16.self), let type = rest.readInteger(as: UInt32.self),
                 rest.readInteger(as: Int16.self) != nil, let modifier = rest.readInteger(as: Int32.self),
@@ -43,9 +43,9 @@ struct PostgresColumn {
         return columns
     }
 
-    /// With what the catalog has of it.
+    /// Describes the column, adding details from the catalog.
     ///
-    /// - Parameter name: its own one; nil: it is computed
+    /// - Parameter name: the column's name in its table, or nil for a computed column
     func described(
         typeName: String, isEnum: Bool, table: String, name: String?, isNullable: Bool, isAutoIncrement: Bool
     ) -> SQLColumn {
@@ -61,7 +61,7 @@ struct PostgresColumn {
     }
 
     private func traits(of type: UInt32) -> Traits {
-        // Lengths and precisions are declared with 4 added.
+        // The modifier stores the length or precision plus 4.
         let declared = Int(modifier) - 4
         switch type {
         case 16: return (-7, 1, 0)

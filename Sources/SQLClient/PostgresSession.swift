@@ -11,9 +11,9 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
     private static let messageBytesMax = 16 << 20
     /// A description of columns is far shorter.
     private static let catalogBytesMax = 4 << 20
-    /// What results are read by, whatever the user has as his defaults.
+    /// The output formats that result parsing relies on. They override the user's defaults.
     private static let formats = "SET client_encoding = 'UTF8'; SET DateStyle = 'ISO'; SET bytea_output = 'hex'"
-    /// Beginnings of what a server says of a statement that has changed rows.
+    /// The command tags of statements that change rows.
     private static let changes = ["INSERT", "UPDATE", "DELETE", "MERGE"]
 
     private struct Answer {
@@ -45,7 +45,7 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
     private static func logIn(
         _ login: SQLLogin, _ stream: ServerStream, _ buffer: inout ByteBuffer
     ) throws -> PostgresBackendSession {
-        // A server without TLS has to show that it knows the password, too.
+        // Even without TLS, the server must prove that it knows the password.
         var machine = PostgresBackendLogin(
             credentials: BackendCredentials(user: login.user, password: login.password),
             database: login.database ?? login.user, tls: .prefer,
@@ -67,9 +67,9 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
         }
     }
 
-    /// In the words of AWS's Data API. The detail is left out, as there: it has values of rows.
+    /// Formats the error as AWS's Data API does, which omits the detail because it contains row values.
     private static func failure(_ error: ServerError) -> SQLFailure {
-        // The server ends, or does not accept anybody yet.
+        // The server is shutting down or not yet accepting connections.
         guard !error.code.hasPrefix("57P") else { return .disconnected(error.message) }
         let hint = error.hint.map { "; Hint: \($0)" } ?? ""
         return .refused(
@@ -85,7 +85,7 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
         var result = SQLResult()
         let words = answer.tag.split(separator: " ")
         let isChange = words.first.map { Self.changes.contains(String($0)) } ?? false
-        // Without a result, `SELECT 5` is what CREATE TABLE AS has put into the new table.
+        // Without a result set, a tag such as `SELECT 5` counts the rows that CREATE TABLE AS inserted.
         if isChange || answer.columns == nil { result.updated = words.last.flatMap { Int64($0) } ?? 0 }
         guard let columns = answer.columns else { return result }
         for column in columns {
@@ -109,7 +109,7 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
             var request = ByteBuffer()
             StartupPacket.writeCancel(processID: processID, secret: secret, to: &request)
             try? other.write(request)
-            // It hangs up once the request has been passed on.
+            // The server closes the connection once it has forwarded the request.
             var nothing = ByteBuffer()
             try? other.read(into: &nothing)
         }
@@ -125,7 +125,7 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
 
     // MARK: - Columns
 
-    /// What RowDescription does not say of columns, from the catalog.
+    /// Queries the catalog for the column details that RowDescription lacks.
     private func describe(_ columns: [PostgresColumn]) throws -> [SQLColumn] {
         guard !columns.isEmpty else { return [] }
         let asked = columns.enumerated().map { place, column in
@@ -224,7 +224,7 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
         }
     }
 
-    /// The server waits for data, and has passed over the Sync that came instead.
+    /// Aborts a COPY FROM STDIN. The server ignored the first Sync while waiting for data, so another is needed.
     private func refuseCopy() throws {
         var bytes = ByteBuffer()
         bytes.writePostgresMessage(FrontendMessage.copyFail) { body in

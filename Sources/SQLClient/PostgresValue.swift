@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// PostgreSQL's values as text, by the numbers that its catalog has for their types (pg_type.dat).
+/// Decodes PostgreSQL's text values by type OID (pg_type.dat).
 package enum PostgresValue {
-    /// Types that AWS's Data API gives to nobody, by the names it has for them.
+    /// Types that AWS's Data API refuses to return, with its names for them.
     static let unsupported: [UInt32: String] = [
         18: "\"CHAR\"", 600: "POINT", 601: "LSEG", 602: "PATH", 603: "BOX", 604: "POLYGON", 628: "LINE", 718: "CIRCLE",
         790: "MONEY", 1186: "INTERVAL",
     ]
-    /// What the elements of an array are. Other types' arrays are given as text.
+    /// Maps array types to their element types. Other arrays are returned as text.
     static let elements: [UInt32: UInt32] = [
         199: 114, 1000: 16, 1003: 19, 1005: 21, 1007: 23, 1009: 25, 1014: 1042, 1015: 1043, 1016: 20, 1021: 700,
         1022: 701, 1115: 1114, 1182: 1082, 1183: 1083, 1185: 1184, 1231: 1700, 1561: 1560, 2951: 2950, 3807: 3802,
@@ -37,7 +37,7 @@ package enum PostgresValue {
         }
     }
 
-    /// `\x00ff`. Who has set `bytea_output` in his transaction gets another form.
+    /// Decodes the hex format, `\x00ff`. A transaction that changes `bytea_output` gets another format.
     private static func bytes(_ text: String) throws -> [UInt8] {
         let digits = text.utf8.dropFirst(2).compactMap(digit)
         guard text.hasPrefix("\\x"), digits.count == text.utf8.count - 2, digits.count % 2 == 0 else {
@@ -57,7 +57,7 @@ package enum PostgresValue {
     /// The elements of `{1,NULL,"a b"}`: <https://www.postgresql.org/docs/current/arrays.html#ARRAYS-IO>.
     private static func split(_ text: String) throws -> [String?] {
         var rest = Array(text.utf8)[...]
-        // Bounds that do not begin at 1 stand in front: `[0:1]={…}`.
+        // Bounds that do not start at 1 appear as a prefix: `[0:1]={…}`.
         if rest.first == UInt8(ascii: "[") { rest = rest.drop { $0 != UInt8(ascii: "{") } }
         rest = rest.dropFirst().dropLast()
         guard rest.first != UInt8(ascii: "{") else { throw SQLFailure.unsupported("a multidimensional array") }
@@ -68,7 +68,7 @@ package enum PostgresValue {
             if isQuoted {
                 rest.removeFirst()
                 while let byte = rest.popFirst(), byte != UInt8(ascii: "\"") {
-                    // What is behind a backslash is meant as it is.
+                    // A backslash escapes the next byte.
                     element.append(byte == UInt8(ascii: "\\") ? rest.popFirst() ?? byte : byte)
                 }
             } else {

@@ -4,7 +4,7 @@ internal import MySQLWire
 internal import NIOCore
 
 extension SQLParameter {
-    /// The type's number, as column definitions have it.
+    /// The type code, as used in column definitions.
     var mysqlType: UInt16 {
         switch self {
         case .null: 6
@@ -17,7 +17,7 @@ extension SQLParameter {
         }
     }
 
-    /// Writes the value as COM_STMT_EXECUTE has it; nothing for NULL.
+    /// Writes the value for COM_STMT_EXECUTE. Writes nothing for NULL.
     func writeMySQL(to payload: inout ByteBuffer) {
         switch self {
         case .null: break

@@ -3,7 +3,7 @@
 internal import NIOCore
 
 extension SQLParameter {
-    /// The number of its type in PostgreSQL's catalog; 0: the server finds it out.
+    /// The type's OID, or 0 to let the server infer it.
     var postgresType: UInt32 {
         switch self {
         case .null: return 0
@@ -27,7 +27,7 @@ extension SQLParameter {
     /// 0 is text, 1 is binary.
     var postgresFormat: UInt16 { if case .bytes = self { 1 } else { 0 } }
 
-    /// Writes the length and the value, as Bind has them.
+    /// Writes the length and the value for a Bind message.
     func writePostgres(to body: inout ByteBuffer) {
         let bytes: [UInt8]
         switch self {

@@ -3,13 +3,13 @@
 package import Engines
 internal import PostgresWire
 
-/// Where a database server is reached, and who vouches for it.
+/// A database server's address and certificate authority.
 package struct SQLServer: Sendable {
     let engine: EngineKind
     /// An IPv4 address.
     let host: String
     let port: Int
-    /// The path of the certificate of the authority that the server's own is from.
+    /// The path of the CA certificate that the server's certificate is verified against.
     let authority: String
 
     package init(engine: EngineKind, host: String, port: Int, authority: String) {
@@ -19,7 +19,7 @@ package struct SQLServer: Sendable {
         self.authority = authority
     }
 
-    /// A session of the user's. Blocks for seconds, and for longer while a failover is under way.
+    /// Opens a session. May block for seconds, or longer during a failover.
     package func logIn(_ login: SQLLogin) throws -> any SQLSession {
         switch engine {
         case .postgres: return try PostgresSession(self, login)
@@ -31,7 +31,7 @@ package struct SQLServer: Sendable {
 package struct SQLLogin: Sendable {
     let user: String
     let password: Secret
-    /// The one to begin in; nil: in none, or PostgreSQL's of the user's name.
+    /// The initial database. Nil means none, or in PostgreSQL the database named after the user.
     package let database: String?
 
     package init(user: String, password: String, database: String?) {
@@ -41,40 +41,40 @@ package struct SQLLogin: Sendable {
     }
 }
 
-/// A user's session with a database server. Its calls block, and come one after the other; `end` may come at any time.
+/// A user's session with a database server. Calls block and must not overlap, but `end` may be called at any time.
 package protocol SQLSession: AnyObject, Sendable {
     /// Runs one statement.
     ///
     /// - Parameters:
-    ///   - values: of the statement's placeholders, in their order
-    ///   - bytesMax: how long a result may be, as the server sends it
-    ///   - hasColumns: whether the result is to have `columns`
+    ///   - values: the placeholders' values, in order
+    ///   - bytesMax: the maximum size of the result on the wire
+    ///   - hasColumns: whether to fill in the result's `columns`
     func run(
         _ statement: String, _ values: [SQLParameter], bytesMax: Int, hasColumns: Bool
     ) throws -> SQLResult
     func begin() throws
-    /// Ends the transaction. Whether it was committed: one in which PostgreSQL has refused a statement never is.
+    /// Ends the transaction and returns whether it committed. In PostgreSQL, it cannot commit after a failed statement.
     func finish(commits: Bool) throws -> Bool
-    /// Has the server stop what it does for the session, and ends that. Blocks for seconds.
+    /// Cancels the running statement and ends the session. May block for seconds.
     func end()
     func close()
 }
 
-/// Why there is no result.
+/// Why a login or statement failed.
 package enum SQLFailure: Error, Equatable {
-    /// What the server says of a login or a statement.
+    /// The server rejected the login or statement with this message.
     case refused(String, isSyntax: Bool = false)
-    /// The result has something that is not given, such as "a multidimensional array".
+    /// The result contains something that cannot be returned, such as "a multidimensional array".
     case unsupported(String)
-    /// The result is longer than it may be. The session has to be closed.
+    /// The result exceeds the size limit. The session must be closed.
     case tooLarge
-    /// There is no session, or none any more.
+    /// The connection could not be established or was lost.
     case disconnected(String)
 }
 
-/// What takes the place of a placeholder.
+/// The value bound to a placeholder.
 package enum SQLParameter: Sendable, Equatable {
-    /// What a text stands for.
+    /// The SQL type of a text value.
     package enum TextType: String, Sendable {
         case text = ""
         case date = "DATE"
@@ -94,7 +94,7 @@ package enum SQLParameter: Sendable, Equatable {
 }
 
 package enum SQLValue: Sendable, Equatable {
-    /// What all elements of an array are.
+    /// An array's element type.
     package enum ElementKind: Sendable { case boolean, integer, double, text }
 
     case null
@@ -104,22 +104,22 @@ package enum SQLValue: Sendable, Equatable {
     /// An exact number.
     case decimal(String)
     case text(String)
-    /// A time with its distance from UTC, as PostgreSQL writes it.
+    /// A timestamp with its UTC offset, in PostgreSQL's format.
     case moment(String)
     case bytes([UInt8])
     case array([SQLValue], of: ElementKind)
 }
 
 package struct SQLResult: Sendable, Equatable {
-    /// Nil: the statement has none.
+    /// Nil if the statement has no result set.
     package var rows: [[SQLValue]]?
     /// The columns' names, as the statement gives them.
     package var labels: [String] = []
-    /// Nil: nobody asked for them.
+    /// Nil unless requested.
     package var columns: [SQLColumn]?
-    /// How many rows the statement has changed. MySQL counts those that it has found.
+    /// The number of rows changed. MySQL counts matched rows.
     package var updated: Int64 = 0
-    /// The first number that MySQL has chosen for a new row.
+    /// The first auto-increment value that MySQL generated.
     package var generated: UInt64?
 
     package init() {}
@@ -127,16 +127,16 @@ package struct SQLResult: Sendable, Equatable {
 
 /// A column as JDBC's drivers describe it.
 package struct SQLColumn: Sendable, Equatable {
-    /// As the statement calls it.
+    /// The column's name in the statement.
     package var label: String
-    /// As its table does.
+    /// The column's name in its table.
     package var name: String
-    /// Empty: it is computed.
+    /// Empty for a computed column.
     package var table: String
     package var typeName: String
-    /// Of java.sql.Types.
+    /// The java.sql.Types code.
     package var type: Int
-    /// The same of an array's elements; 0: it is no array.
+    /// The java.sql.Types code of an array's elements, or 0 if the column is not an array.
     package var elementType = 0
     package var precision: Int
     package var scale: Int

@@ -4,11 +4,11 @@ internal import Engines
 internal import Glibc
 internal import NIOCore
 
-/// Bytes to and from a database server, in the clear or through TLS. Its calls block; one thread at a time makes them.
+/// A plaintext or TLS byte stream to a database server. Calls block and must come from one thread at a time.
 final class ServerStream {
-    /// Longer than an endpoint has clients wait for a writer.
+    /// Longer than an endpoint holds clients while waiting for a writer.
     private static let loginMilliseconds = 25_000
-    /// No statement is waited for any longer.
+    /// The read timeout for statements.
     private static let statementSeconds = 86_400
     private static let chunkBytes = 64 << 10
 
@@ -27,7 +27,7 @@ final class ServerStream {
 
     deinit { Glibc.close(descriptor) }
 
-    /// Goes on through TLS, if the server has a certificate of the authority's for its address.
+    /// Switches to TLS. The server must present a certificate that the authority issued for its address.
     func startTLS() throws {
         guard let client = TLSClient(over: descriptor, host: server.host, authority: server.authority) else {
             throw SQLFailure.disconnected("\(server.host) shows no certificate of the region's authority")
@@ -35,7 +35,7 @@ final class ServerStream {
         tls = client
     }
 
-    /// From now on the server may take its time.
+    /// Switches from the login timeout to the statement timeout.
     func beginStatements() {
         var limit = timeval(tv_sec: Self.statementSeconds, tv_usec: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
@@ -61,7 +61,7 @@ final class ServerStream {
         }
     }
 
-    /// Adds what comes next, a byte at least.
+    /// Appends at least one received byte to the buffer.
     func read(into buffer: inout ByteBuffer) throws {
         buffer.discardReadBytes()
         let count = buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: Self.chunkBytes) { room in
@@ -79,7 +79,7 @@ final class ServerStream {
         }
     }
 
-    /// Nothing comes or goes any more, also for the thread that waits. Any thread may call it.
+    /// Shuts down both directions, which also wakes a blocked thread. Safe to call from any thread.
     func end() { shutdown(descriptor, Int32(SHUT_RDWR)) }
 
     private var lost: SQLFailure { .disconnected("\(server.host):\(server.port) has hung up, or does not answer") }

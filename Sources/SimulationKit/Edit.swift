@@ -6,12 +6,12 @@ internal import LogWire
 internal import NIOCore
 internal import VolumeModel
 
-/// What a part does to its group's files. It follows from the part's payload, so only that number has to travel.
+/// A part's change to its group's files. It is derived from the part's payload, so only that number is sent.
 ///
 /// There are few blocks, and only their first words are written, so that versions overlap all the time.
 struct Edit {
     static let files = [FileID(1), FileID(2)]
-    /// Blocks of a file, and 8-byte words in use in a block.
+    /// Blocks per file, and 8-byte words used per block.
     static let blocks = 2
     static let words = 8
 
@@ -19,7 +19,7 @@ struct Edit {
     var file: FileID
     var block: Int
     var word: Int
-    /// What is written there; nil if the file is truncated there.
+    /// The value written at this position, or nil if the file is truncated here.
     var value: UInt64?
 
     /// Nil for a part that has no record.
@@ -35,7 +35,7 @@ struct Edit {
         value = random.chance(1, in: 16) ? nil : part.payload
     }
 
-    /// The log record that says so.
+    /// The edit as a log record.
     var record: ByteBuffer {
         var encoder = RecordEncoder(reusing: ByteBufferAllocator().buffer(capacity: 64))
         let offset = UInt64(block * BlockKey.blockBytes + word * 8)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Events by (virtual time, sequence number): those of one instant happen in the order in which they were scheduled.
+/// Events ordered by (virtual time, sequence number). Simultaneous events run in the order they were scheduled.
 struct EventQueue<Event> {
     private struct Key {
         var time: UInt64

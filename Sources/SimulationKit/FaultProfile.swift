@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What kind of bad luck a seed has. Seeds take turns: some bugs hide behind another fault's noise.
+/// The mix of faults that a seed gets. Seeds rotate through the profiles, because one fault can mask the bugs that
+/// another would expose.
 struct FaultProfile: Sendable {
     enum Kind: Hashable, Sendable {
         case crash, crashZone, powerFailure, partition, split, takeOver, pause, rot, loseDisk, fillDisk, slowDown
         case changeMembers, grow
     }
 
-    /// Chances in 10,000 messages.
+    /// Rates per 10,000 messages.
     struct Network: Sendable {
         var lost = 0
         var doubled = 0
@@ -16,7 +17,7 @@ struct FaultProfile: Sendable {
 
     /// Microseconds between two faults.
     var interval: ClosedRange<Int>
-    /// Chances in 10,000 of losing a message, of which a seed picks one.
+    /// Loss rates per 10,000 messages. Each seed picks one.
     var lost: [Int]
     /// How likely a driver is to die in the middle of a takeover or of a change of members.
     var deaths: Int
@@ -33,7 +34,7 @@ struct FaultProfile: Sendable {
             (.rot, 10), (.loseDisk, 5), (.fillDisk, 5), (.slowDown, 5), (.changeMembers, 8), (.grow, 8),
         ])
 
-    /// Drivers come and go on a network that loses much: the log's tail lies about on few segments.
+    /// Frequent takeovers on a lossy network, which leave the log's tail scattered over few segments.
     static let restless = FaultProfile(
         interval: 1000...8000, lost: [1000, 2500, 4000], deaths: 6,
         weights: [

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The rules that a host follows when it cuts, reads and collects layers, each with a switch like those of `SafetyRules`.
+/// The rules that a host follows when it cuts, reads and collects layers, each with a switch like those of
+/// `SafetyRules`.
 struct LayerRules: Sendable {
     /// Layers are cut up to the VDL at most: a takeover may truncate what lies above it.
     var cutBelowVDL = true
@@ -8,11 +9,11 @@ struct LayerRules: Sendable {
     var readNeedsSCL = true
     /// Compaction is told of the pins.
     var collectionHonoursPins = true
-    /// A step of compaction is thrown away if it would lose an LSN that was pinned after it was planned.
+    /// A compaction step is discarded if it would lose an LSN that was pinned after the step was planned.
     var discardOvertakenSteps = true
     /// A lease is refused if its LSN has been collected already.
     var refuseLatePins = true
-    /// A node that has restarted collects nothing until the leases that it forgot could be renewed.
+    /// A restarted node collects nothing until there has been time to renew the leases that it forgot.
     var graceAfterRestart = true
 
     static let switches: [(name: String, path: any WritableKeyPath<LayerRules, Bool> & Sendable)] = [

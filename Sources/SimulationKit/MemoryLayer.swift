@@ -16,7 +16,7 @@ final class MemoryLayer: Sendable {
         self.tombstones = tombstones
     }
 
-    /// Writes one layer after another. A simulation has one, so layers keep their numbers when they are copied.
+    /// Writes layers sequentially. A simulation has a single writer, so copied layers can keep their numbers.
     final class Writer {
         private var number: UInt32 = 0
         private var entries = ByteBuffer()
@@ -63,7 +63,7 @@ final class MemoryLayer: Sendable {
         }
     }
 
-    /// Whether it may hold anything for an image's keys.
+    /// Whether this layer may hold changes in an image's key range.
     func touches(_ image: LayerDescriptor) throws -> Bool {
         var found = try Tombstone.decode(tombstones).contains { (image.first.file...image.last.file).contains($0.file) }
         try BlockEntry.scan(entries, image.first...image.last) { _ in found = true }

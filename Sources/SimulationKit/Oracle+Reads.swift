@@ -4,9 +4,9 @@ internal import LayerCore
 internal import NIOCore
 internal import VolumeModel
 
-/// What reads must give. The oracle replays the history from its beginning, and knows nothing of layers.
+/// The expected results of reads. The oracle replays the history from the start and knows nothing about layers.
 extension Oracle {
-    /// A lease as it was granted. Its node may forget it in a crash; it is bound by it all the same.
+    /// A granted lease. The node must honour it even after forgetting it in a crash.
     struct Lease {
         var holder: UInt64
         var lsn: LSN
@@ -45,7 +45,7 @@ extension Oracle {
         return block
     }
 
-    /// A segment cannot be read at an LSN any more: that must be neither recent history nor under a live lease.
+    /// Checks that an LSN at which a segment is no longer readable is neither recent history nor under a live lease.
     func collected(_ lsn: LSN, by segment: SimulatedSegment, clock: Int64, historyBytes: Int) {
         if lsn.advanced(by: historyBytes) >= end {
             fail("\(segment.node)/\(segment.group) has collected \(lsn), which is recent history")

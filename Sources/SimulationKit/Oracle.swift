@@ -3,14 +3,17 @@
 internal import SegmentCore
 internal import VolumeModel
 
-/// The judge: knows every batch that was ever made and what was ever called durable, and nothing of how the machines work.
+/// The correctness checker. It knows every batch ever created and everything ever declared durable, but nothing about
+/// the state machines' internals.
 ///
-/// It keeps one history, the batches that some driver has announced or found durable, and it only ever grows at its end.
-/// - Whatever a driver announces is in the history or extends it; only the newest driver may extend it.
-/// - A takeover's end is at or beyond the history's end, and its own past is that history (nothing lost, prefix order).
-/// - No LSN is used twice; no epoch has two writers.
-/// - What a segment calls complete is, part for part and byte for byte, the history of its group (nothing annulled is seen).
-/// - A read gives what the history says at its LSN; no LSN is collected while it is recent or under a lease (`Oracle+Reads`).
+/// It keeps one append-only history: the batches that some driver has announced or found durable.
+/// - Whatever a driver announces is in the history or extends it. Only the newest driver may extend it.
+/// - The log that a takeover finds has the whole history as a prefix, so nothing is lost or reordered.
+/// - No LSN is used twice, and no epoch has two writers.
+/// - What a segment reports as complete matches its group's history part for part and byte for byte, so no annulled
+///   part is visible.
+/// - A read returns the history's content at its LSN. No LSN is collected while it is recent or under a lease
+///   (`Oracle+Reads`).
 final class Oracle {
     struct Part {
         var header: BatchHeader
@@ -21,15 +24,15 @@ final class Oracle {
     struct Batch {
         var epoch: VolumeEpoch
         var end: LSN
-        /// The end of the batch before it in its writer's past.
+        /// The end of the preceding batch in the writer's log.
         var past: LSN
         var parts: [Part]
     }
 
     private(set) var violation: String?
-    /// Whether that is one of liveness: nothing wrong has happened, but what is right has not.
+    /// Whether the violation is of liveness rather than safety.
     private(set) var isStalled = false
-    /// Looked up by end, never walked.
+    /// Keyed by end LSN, and never iterated.
     private var batches: [LSN: Batch] = [:]
     private(set) var history: [LSN] = []
     /// By group: the parts of the history, ascending.
@@ -64,7 +67,7 @@ final class Oracle {
         writers[epoch] = vdl
     }
 
-    /// A writer calls everything up to `vdl` durable.
+    /// A writer declares everything up to `vdl` durable.
     func announced(_ epoch: VolumeEpoch, _ vdl: LSN) {
         if vdl <= end {
             let index = history.partitioningIndex { $0 > vdl }
@@ -99,7 +102,7 @@ final class Oracle {
 
     // MARK: - Segments
 
-    /// Compares what a segment calls complete in (`after`, `upTo`] with the history.
+    /// Compares the parts that a segment reports as complete in (`after`, `upTo`] with the history.
     func check(
         _ found: [Part], of group: GroupID, at node: NodeID, after: LSN, upTo: LSN, isReadable: (LSN) -> Bool
     ) {

@@ -4,20 +4,20 @@ internal import Synchronization
 
 /// Runs many seeds, each on one thread, several at once; every seed is independent of all others.
 package enum SeedRunner {
-    /// What a range of seeds came to.
+    /// The combined results of a range of seeds.
     package struct Summary: Sendable {
         package var seeds = 0
         package var totals = SimulationTotals()
-        /// In order of seed; at most as many as were asked for.
+        /// Sorted by seed. Limited to about `failuresMax`.
         package var failures: [SimulationResult] = []
         package var refused = 0
-        /// Over all seeds' digests, whatever order they ran in.
+        /// Combines all seeds' digests, independently of the order in which they ran.
         package var digest: UInt64 = 0
     }
 
     /// - Parameters:
-    ///   - workers: threads
-    ///   - failuresMax: stop after about so many failures
+    ///   - workers: the number of threads
+    ///   - failuresMax: stop after about this many failures
     package static func run(
         _ seeds: ClosedRange<UInt64>, options: SimulationOptions, workers: Int = 2, failuresMax: Int = 1
     ) async -> Summary {

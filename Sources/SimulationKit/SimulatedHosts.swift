@@ -5,26 +5,26 @@ internal import QuorumCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// A storage node: segments that share a flush, a clock and a fate.
+/// A storage node: segments that share a flush and a clock, and fail together.
 final class SimulatedNode {
     let id: NodeID
     /// By group.
     var segments: [SimulatedSegment?] = Array(repeating: nil, count: Simulation.groupsMax)
     var isUp = true
-    /// Counts restarts: timers and flushes of an earlier life are void.
+    /// Counts restarts. Timers and flushes from before a restart are ignored.
     var life = 0
-    /// Counts lost disks: connections do not survive one.
+    /// Counts disk losses. Connections do not survive a disk loss.
     var disk = 0
-    /// An operator sees it, and has the node replaced.
+    /// Visible to the operator, who then has the node replaced.
     var hasLostDisk = false
     var isFlushing = false
     var isFlushWanted = false
-    /// No flush ends before this: the disk is full.
+    /// The disk is full, and no flush completes, until this time.
     var fullUntil: UInt64 = 0
-    /// Until then each message from or to it takes up to `slowness` longer.
+    /// Until this time, each message to or from the node takes up to `slowness` longer.
     var slowUntil: UInt64 = 0
     var slowness = 0
-    /// How long its flushes take at most.
+    /// The maximum duration of a normal flush.
     var flushTime = 900
     /// Its clock's rate, in quarters.
     var clockRate = 4
@@ -37,7 +37,7 @@ final class SimulatedNode {
     func clock(at now: UInt64) -> Int64 { Int64(now) * Int64(clockRate) / 4 }
 }
 
-/// A driver: first recovering, then writing, at last stopped.
+/// A driver, which recovers, then writes, and finally stops.
 final class SimulatedDriver {
     let id: Int
     var epoch: VolumeEpoch
@@ -47,11 +47,11 @@ final class SimulatedDriver {
     var pausedUntil: UInt64 = 0
     /// Payloads pulled by the recovery, by group and end.
     var pulled: [GroupID: [LSN: UInt64]] = [:]
-    /// Whether the oracle has been told of the end found.
+    /// Whether the oracle has been told which end of the log the recovery found.
     var hasDecided = false
     /// Nodes that it has been told to replace.
     var replacements = NodeReplacements()
-    /// What its recovery could not find.
+    /// What is blocking the recovery.
     var obstacle: RecoveryObstacle?
     /// Where its first batch starts, and the end of the batch before that.
     var firstStart = LSN.zero
@@ -63,7 +63,7 @@ final class SimulatedDriver {
     }
 }
 
-/// What travels through the network.
+/// A message on the simulated network.
 enum Parcel {
     case toSegment(GroupID, SegmentMessage, payload: UInt64, from: Peer)
     /// Like an `install` from a driver, but the node makes the segment if it has none.
@@ -74,7 +74,7 @@ enum Parcel {
 
 /// What happens at a point of virtual time.
 enum SimulationEvent {
-    /// `disk` is the disk's number of the node concerned when the parcel was sent.
+    /// `disk` is the node's `disk` counter at the time the parcel was sent.
     case deliver(Parcel, node: Int, disk: Int)
     case flushed(node: Int, life: Int)
     case nodeTick(node: Int, life: Int)

@@ -7,8 +7,8 @@ internal import VolumeModel
 
 /// A segment's host: its journal, its payloads and its layers.
 ///
-/// The journal's un-flushed end is lost at a crash, from some record on. A record can rot: it is found out when it is
-/// read, at start-up or for a peer. Control records are kept twice on a real disk, so they do not rot.
+/// A crash loses a suffix of the journal's unflushed records. A record can rot, which is detected when it is read at
+/// start-up or for a peer. Control records do not rot, because a real disk stores them twice.
 final class SimulatedSegment {
     struct Record {
         var record: Durable
@@ -54,14 +54,14 @@ final class SimulatedSegment {
         }
     }
 
-    /// The power fails: `kept` of the un-flushed records made it to the disk.
+    /// Simulates a power failure in which only `kept` of the unflushed records reached the disk.
     func crash(keeping kept: Int) {
         journal.removeLast(journal.count - flushed - kept)
         flushed = journal.count
         flushing = flushed
     }
 
-    /// A new machine from what is on the disk.
+    /// Rebuilds the state machine from the disk.
     func restart() {
         machine = SegmentMachine(volume: volume, group: group, node: node, rules: rules)
         rotten.removeAll()

@@ -6,7 +6,8 @@ internal import VolumeModel
 
 /// Segments merge layers and collect old versions, as in `LayerStore+Compaction`.
 ///
-/// A step is planned and written at one tick of its node and committed at the next. Pins, cuts, copies and crashes come between.
+/// A step is planned and written on one node tick and committed on the next. Pins, cuts, copies and crashes can occur
+/// in between.
 extension Simulation {
     enum Compaction {
         /// Nothing to do until there are new layers.

@@ -8,7 +8,7 @@ internal import VolumeModel
 extension Simulation {
     // MARK: - Taking over
 
-    /// Starts a driver, which the control plane now wants.
+    /// Starts a driver and makes it the control plane's designated writer.
     func spawn() {
         let driver = SimulatedDriver(id: drivers.count, epoch: knownEpoch.next)
         drivers.append(driver)
@@ -100,7 +100,7 @@ extension Simulation {
     ) {
         guard !driver.isStopped else { return }
         if driver.pausedUntil > now {
-            // It wakes as a zombie and finds its mail.
+            // The driver receives the message when it wakes up as a zombie.
             guard let index = index(of: node) else { return }
             return queue.schedule(
                 .deliver(parcel, node: index, disk: nodes[index].disk),
@@ -218,7 +218,7 @@ extension Simulation {
 
     // MARK: - Time
 
-    /// In ticks; short, for a run lasts some hundred.
+    /// In ticks. Kept short because a run lasts only a few hundred.
     private static let heartbeatRound = 20
 
     func driverTick(_ driver: SimulatedDriver) {

@@ -4,7 +4,8 @@ internal import QuorumCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// The end of a run: faults stop, and then a writer must be able to commit and all segments must agree, in bounded time.
+/// The end of a run: faults stop, and then a writer must be able to commit and all segments must agree, in bounded
+/// time.
 extension Simulation {
     private static let patience: UInt64 = 30_000_000
 
@@ -47,7 +48,7 @@ extension Simulation {
         powerFailure()
     }
 
-    /// The last fault: disks are lost while a driver takes over, and no other one comes that would find things easier.
+    /// A final fault: disks are lost during a takeover, and no later driver gets to retry under easier conditions.
     private func strikeTakeover() {
         spawn()
         let until = now + UInt64(random.pick(300...3000))
@@ -66,7 +67,7 @@ extension Simulation {
 
     private var isWriting: Bool { wanted.map { drivers[$0].writer != nil && !drivers[$0].isStopped } ?? false }
 
-    /// Whether every member of every group has all of the group's history and nothing beside it.
+    /// Whether every member of every group has the group's entire history and nothing else.
     private var hasConverged: Bool { divergence == "" }
 
     private var divergence: String {
@@ -88,7 +89,7 @@ extension Simulation {
                 }
                 let machine = segment.machine
                 let end = oracle.end(of: group)
-                // A VDL beyond the group's last part is no news to it.
+                // A segment need not learn of a VDL beyond its group's last part.
                 guard machine.scl == end, machine.knownVDL >= end else {
                     return "\(node)/\(group): SCL \(machine.scl) and VDL \(machine.knownVDL) of \(end)"
                 }
@@ -100,7 +101,7 @@ extension Simulation {
         return ""
     }
 
-    /// Puts what everybody has into the trace.
+    /// Writes the state of every segment and of the designated driver to the trace.
     private func describe() {
         for node in nodes {
             for case let segment? in node.segments {

@@ -4,7 +4,7 @@ internal import QuorumCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// What goes wrong, and what an operator does meanwhile.
+/// Injected faults and concurrent operator actions.
 extension Simulation {
     func fault() {
         guard !isHealed else { return }
@@ -45,7 +45,7 @@ extension Simulation {
         for index in nodes.indices where nodes[index].id.zone == zone { crash(index, for: duration) }
     }
 
-    /// All hosts lose power at once, with whatever had not been flushed.
+    /// All hosts lose power at once, and unflushed writes may be lost.
     func powerFailure() {
         totals.powerFailures += 1
         note("power failure")
@@ -60,7 +60,7 @@ extension Simulation {
         for from in blocked.indices { for to in blocked.indices { blocked[from][to] = false } }
     }
 
-    /// The network falls in two; the old driver is on one side and does not know, a new one starts on the other.
+    /// Splits the network in two. The old driver carries on unaware on one side, and a new one starts on the other.
     private func split() {
         guard let wanted, drivers[wanted].writer != nil else { return }
         totals.partitions += 1
@@ -87,7 +87,7 @@ extension Simulation {
         node.slowness = random.pick(1000...30000)
     }
 
-    /// Cuts one direction of some links, or mends all.
+    /// Cuts one direction of some links, or restores all links.
     private func partition() {
         if random.chance(1, in: 2) { return mend() }
         totals.partitions += 1
@@ -101,7 +101,7 @@ extension Simulation {
 
     // MARK: - Drivers
 
-    /// Starts another driver; the old one is killed, or lives on and does not know.
+    /// Starts another driver. The old one is either killed or keeps running unaware.
     private func takeOver() {
         guard let wanted, drivers[wanted].writer != nil || random.chance(1, in: 4) else { return }
         let driver = drivers[wanted]
@@ -112,7 +112,7 @@ extension Simulation {
             note("driver \(driver.id) dies")
             respawn()
         case 2:
-            // A rival while the old one writes.
+            // Start a rival while the old driver is still writing.
             spawn()
             if random.chance(1, in: 3) { spawn() }
         default:
@@ -123,7 +123,7 @@ extension Simulation {
         }
     }
 
-    /// Whether a driver dies now, in the middle of a list of messages that it was to send.
+    /// Randomly kills a driver partway through sending a list of messages. Returns whether it died.
     func diesMidway(_ driver: SimulatedDriver, _ one: Int, in many: Int) -> Bool {
         guard !isHealed, !driver.isStopped, random.chance(one, in: many) else { return false }
         totals.driverCrashes += 1
@@ -133,7 +133,7 @@ extension Simulation {
         return true
     }
 
-    /// Whether another driver takes over now, when some members have been told of a change of members, and others have not.
+    /// Randomly starts a takeover while only some members know of a membership change. Returns whether it did.
     func isOvertaken(_ driver: SimulatedDriver, changing group: GroupID) -> Bool {
         guard isRivalDue, !isHealed, driver.id == wanted, let writer = driver.writer,
             writer.membership(of: group) != writer.membershipInForce(of: group), random.chance(1, in: 4)
@@ -161,7 +161,7 @@ extension Simulation {
         node.fullUntil = now + UInt64(random.pick(5000...60000))
     }
 
-    /// One flushed part rots, if what is left of its copies is enough.
+    /// Corrupts one copy of a flushed part, provided that enough good copies remain.
     private func rot() {
         let index = random.pick(0...(nodes.count - 1))
         guard let segment = random.pick(nodes[index].segments), segment.flushed > 0 else { return }
@@ -186,8 +186,8 @@ extension Simulation {
         rots.append((index(of: segment.node) ?? 0, header))
     }
 
-    /// Whether a copy of a part may rot: any four surviving members must still include a good one, and only one copy of a
-    /// batch is bad at a time, because a copy that was acknowledged counts for the writer although it is gone.
+    /// Whether a copy of a part may rot. Any four surviving members must still include a good copy. Only one copy of a
+    /// batch may be bad at a time, because the writer still counts an acknowledged copy after it is lost.
     private func mayRot(_ header: BatchHeader, at index: Int) -> Bool {
         forgetRepaired()
         guard !rots.contains(where: { $0.1 == header }) else { return false }
@@ -204,7 +204,7 @@ extension Simulation {
     /// Whether every part of the group that may have been acknowledged is safe after a loss.
     private func survives(_ group: GroupID, only end: LSN?, without lost: [Int], rottenAt: Int?) -> Bool {
         let place = Int(group.value)
-        // One that has not flushed its first tenure is no copy yet: after a crash it would take part in nothing.
+        // A segment that has not flushed its first tenure is not yet a copy: after a crash it would not participate.
         let readable = nodes.indices.map { index in
             lost.contains(index)
                 ? nil
@@ -224,7 +224,7 @@ extension Simulation {
             let members = set.compactMap { self.index(of: $0) }
             let surviving = members.filter { readable[$0] != nil }
             guard surviving.count >= Membership.writeQuorum else { return false }
-            // A part beyond the history has been acknowledged by few: the writer's count is not known here.
+            // Skip parts beyond the history. Few have acknowledged them, and the writer's count is unknown here.
             for end in ends where end <= oracle.end {
                 guard surviving.filter({ has(end, $0) }).count > surviving.count - Membership.writeQuorum else {
                     return false
@@ -234,7 +234,8 @@ extension Simulation {
         return true
     }
 
-    /// The sets of every membership that any segment of the group knows or a writer has proposed: one of them is in force.
+    /// The sets of every membership that any segment of the group knows or a writer has proposed: one of them is in
+    /// force.
     func memberships(of group: GroupID) -> [[NodeID]] {
         var sets: [[NodeID]] = []
         for node in nodes {
@@ -258,7 +259,7 @@ extension Simulation {
         guard rots.isEmpty, let lost = choices.first(where: { maySpare($0) }) else { return }
         if lost.count > 1 { totals.lostProcesses += 1 }
         for index in lost { destroy(index) }
-        // The next thing to fail is what the lost copies were a spare for.
+        // Follow up with the kind of failure that the lost copies would have covered.
         if random.chance(1, in: 3) { split() }
     }
 
@@ -302,11 +303,11 @@ extension Simulation {
         guard let wanted, let members = drivers[wanted].writer?.membership(of: .namespace)?.nodes else { return }
         replace(random.pick(members))
         isRivalDue = random.chance(1, in: 2)
-        // Another node is away, and comes back into the middle of it.
+        // Take another node down, so that it returns in the middle of the change.
         if random.chance(1, in: 2) { crash(random.pick(0...(nodes.count - 1)), for: random.pick(5000...60000)) }
     }
 
-    /// The last protection group is full, and often a zone is away that the next one needs.
+    /// The last protection group fills up, often while a zone that the next group needs is down.
     private func grow() {
         guard groupsWanted < Self.groupsMax else { return }
         groupsWanted += 1
@@ -327,7 +328,7 @@ extension Simulation {
             let members = memberships(of: .namespace).first ?? []
             for node in members.prefix(random.pick(3...4)) { if let index = index(of: node) { destroy(index) } }
         } else {
-            // The newest history rots on many.
+            // Corrupt the newest history on many nodes.
             guard let last = oracle.parts.first?.last?.header.end else { return }
             for node in nodes {
                 for segment in node.segments.compactMap({ $0 }) {

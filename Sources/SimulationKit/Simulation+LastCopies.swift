@@ -3,9 +3,9 @@
 internal import SegmentCore
 internal import VolumeModel
 
-/// A zone and one node more lose their disks, and one of them takes part again with nothing, as `VolumeReader+LastCopies` has it.
+/// A zone and one more node lose their disks, and one of these nodes rejoins empty, as in `VolumeReader+LastCopies`.
 extension Simulation {
-    /// If all groups have their six copies, on the same nodes.
+    /// Does nothing unless all groups have their six copies on the same nodes.
     func loseZoneAndNode() {
         forgetRepaired()
         let groups = (0..<Self.groupsMax).filter { place in nodes.contains { $0.segments[place] != nil } }
@@ -16,7 +16,7 @@ extension Simulation {
         guard hosts.allSatisfy({ host in groups.allSatisfy { nodes[host].segments[$0]?.flushed ?? 0 > 0 } }) else {
             return
         }
-        // The worst ones to lose: those that have most.
+        // Lose the nodes with the most data, which is the worst case.
         let best = hosts.sorted {
             nodes[$0].segments[0]?.machine.scl ?? .zero > nodes[$1].segments[0]?.machine.scl ?? .zero
         }
@@ -26,14 +26,14 @@ extension Simulation {
         totals.lostWriteQuorums += 1
         for index in lost { destroy(index) }
         reinstatement = (nodes[lost[0]].id, groups, members)
-        // A takeover comes while the only one is away that may have the last batches.
+        // Start a takeover while the only node that may have the last batches is down.
         crash(others[1], for: 100_000)
         spawn()
         let until = now + 80_000
         while oracle.violation == nil, now < until, step() {}
     }
 
-    /// Whenever the node is up again: it may have crashed before it had them on disk.
+    /// Runs at every restart, because the node may have crashed before its new segments were on disk.
     func reinstate(_ index: Int) {
         guard let (node, groups, members) = reinstatement, node == nodes[index].id else { return }
         let tenure = Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [members]))

@@ -5,11 +5,11 @@ internal import NIOCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// Segments cut layers and copy their peers', as in `StorageHost+Layers` and `StorageHost+Copy`.
+/// Segments cut layers and copy layers from peers, as in `StorageHost+Layers` and `StorageHost+Copy`.
 ///
 /// Layers are durable at once and the floor only with the next flush, so a crash can leave them ahead of the journal.
 extension Simulation {
-    /// Makes layers of what is history, if it can be read.
+    /// Cuts layers from the durable part of the log, if it is readable.
     /// - Parameter lag: about how many bytes of the log to leave out
     func cut(_ segment: SimulatedSegment, lag: Int, into actions: inout [SegmentAction]) throws {
         let limit = options.layerRules.cutBelowVDL ? segment.machine.complete : segment.machine.scl
@@ -47,7 +47,7 @@ extension Simulation {
         segment.layered = origin.layered.filter { $0.header.end <= floor.lsn }
         segment.layers = origin.layers
         segment.compaction = .due
-        // Repair outranks a lease: a peer that had not granted it may have collected its LSN.
+        // Repair takes priority over leases: a peer that did not grant a lease may have collected its LSN.
         let live = segment.leases.filter { $0.until > nodes[index].clock(at: now) }
         segment.leases = live.filter { origin.layers.isReadable(at: $0.lsn, in: group) }
         totals.leasesLostToCopies += live.count - segment.leases.count

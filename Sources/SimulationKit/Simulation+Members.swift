@@ -3,21 +3,22 @@
 internal import QuorumCore
 internal import VolumeModel
 
-/// How a region replaces storage nodes, and what an operator orders.
+/// Storage node replacement, and the operator's orders that drive it.
 ///
-/// One node at a time takes the place of another, under a name that was never used. Every driver is told of it again and again;
-/// when no group has the old node any more, its process removes it. A node that has lost its disk is replaced only because somebody
-/// orders it; if the new one loses its disk half-way, the order is called off, and the old one is a member until the next order;
-/// or a third one takes the place of both.
+/// Nodes are replaced one at a time, and each new node gets a name that was never used. Every driver is told
+/// repeatedly. Once no group includes the old node, its process removes it. A node that has lost its disk is replaced
+/// only on an operator's order. If the new node loses its disk midway, either the order is cancelled and the old node
+/// remains a member until the next order, or a third node replaces both.
 extension Simulation {
     struct Replacement {
         var old: NodeID
         var new: NodeID
-        /// Those that were to take the place of `old`, and are gone.
+        /// Earlier replacements for `old` that have since been removed.
         var givenUp: [NodeID] = []
     }
 
-    /// Tells a driver of the replacement under way. What the wanted one then says of its groups decides how it goes on.
+    /// Tells a driver about the replacement in progress. The designated driver's view of its groups decides the next
+    /// step.
     func tendNodes(_ driver: SimulatedDriver) {
         guard !driver.isStopped else { return }
         if let replacement {
@@ -85,7 +86,7 @@ extension Simulation {
         replacement = Replacement(old: order.new, new: order.old, givenUp: order.givenUp)
     }
 
-    /// A zone has room for three nodes here, so the one without a disk goes at once.
+    /// A simulated zone has room for only three nodes, so the node without a disk is removed immediately.
     private func replaceAgain(_ order: Replacement) {
         guard let index = index(of: order.new), remove(order.new) else { return }
         totals.thirdNodes += 1
@@ -93,7 +94,7 @@ extension Simulation {
         replacement = Replacement(old: order.old, new: nodes[index].id, givenUp: order.givenUp + [order.new])
     }
 
-    /// The node's process, once it runs, removes it with its files, and has room for another one.
+    /// Removes a node and its files, which frees a slot for another. Returns false while the node's process is down.
     private func remove(_ node: NodeID) -> Bool {
         guard let index = index(of: node), nodes[index].isUp else { return false }
         note("\(node) is removed")

@@ -7,8 +7,8 @@ internal import VolumeModel
 
 /// Mounts pin an LSN and read there, and nodes answer as `StorageHost+Pins` and `StorageHost+Calls` do.
 ///
-/// A mount asks any node, whether or not it has a lease there: a node may refuse, but never answer with wrong bytes. The oracle
-/// judges answers where they are given, so they do not travel back.
+/// A mount asks any node, whether or not it holds a lease there. A node may refuse, but must never return wrong bytes.
+/// The oracle checks replies at the node, so they are not sent back.
 extension Simulation {
     /// In microseconds of a node's clock. On the fastest clocks, leases expire between two renewals.
     static let lease: Int64 = 60_000
@@ -42,7 +42,7 @@ extension Simulation {
         let mount = mounts[id] ?? Mount(holder: random.next(), lsn: recentLSN())
         mounts[id] = mount
         for node in nodes.indices { ask(node, .pin(mount)) }
-        // The second read is under no lease.
+        // The second read is not covered by a lease.
         for lsn in [mount.lsn, recentLSN()] {
             let group = GroupID(UInt32(random.pick(0...(oracle.parts.count - 1))))
             let complete = oracle.parts(of: group, asOf: lsn).last?.header.end ?? .zero

@@ -4,7 +4,7 @@ internal import LayerCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// The storage nodes' hosts: they translate, and decide nothing.
+/// The storage nodes' hosts. They pass messages and actions to and from the state machines, and make no decisions.
 extension Simulation {
     /// The bytes that belong to a part.
     func payload(of header: BatchHeader) -> UInt64 {
@@ -40,7 +40,7 @@ extension Simulation {
             segment.machine.tick(random: &random, into: &actions)
         }
         let retained = segment.machine.complete
-        // Layers follow the history at a distance, so that gossip mostly finds headers.
+        // Layers lag behind the history, so that gossip usually still finds the headers.
         if !isQuiet, random.chance(1, in: 6), retained > segment.machine.floor.lsn.advanced(by: 2000) {
             try cut(segment, lag: max(0, random.pick(-500...1500)), into: &actions)
         }
@@ -98,7 +98,7 @@ extension Simulation {
         inspect(segment)
     }
 
-    /// Lets the oracle see what has become history here.
+    /// Has the oracle check the parts that have newly become complete on this segment.
     private func inspect(_ segment: SimulatedSegment) {
         let complete = segment.machine.complete
         if complete <= segment.checked {
@@ -145,7 +145,7 @@ extension Simulation {
         let node = nodes[index]
         guard node.life == life, node.isUp else { return }
         if !isHealed, random.chance(1, in: 4000) {
-            // What a failed flush has written is unknown: the host stops and reads its disk again.
+            // It is unknown what a failed flush wrote, so the host restarts and rereads its disk.
             totals.failedFlushes += 1
             return crash(index, for: random.pick(2000...60000))
         }
@@ -172,7 +172,7 @@ extension Simulation {
         node.life += 1
         node.isFlushing = false
         node.isFlushWanted = false
-        // A process that ends takes its connections with it; of a node that shares the driver's process nobody hears.
+        // A process exit closes its connections, but the crash of a node inside the driver's process goes unnoticed.
         if random.chance(1, in: 2) { disconnect(node.id) }
         for (place, segment) in node.segments.enumerated() {
             guard let segment else { continue }

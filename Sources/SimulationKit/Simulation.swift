@@ -5,18 +5,18 @@ internal import QuorumCore
 internal import SegmentCore
 internal import VolumeModel
 
-/// One volume, its storage nodes, drivers and mounts, in virtual time: the machines that ship, on a disk and a network that
-/// fail as a seed says.
+/// One volume with its storage nodes, drivers and mounts, in virtual time. The production state machines run on disks
+/// and a network whose failures are determined by a seed.
 ///
-/// Time is in microseconds. One thread, one queue of events, one random generator; nothing walks a dictionary or a set.
-/// After each event the oracle compares what the segment touched calls complete, and whatever a driver announced.
-/// It also judges every read, and every LSN that a segment has collected.
+/// Time is in microseconds. There is one thread, one event queue and one random generator, and nothing iterates over a
+/// dictionary or a set. After each event, the oracle checks what the affected segment reports as complete and whatever
+/// a driver announced. It also checks every read, and every LSN that a segment has collected.
 ///
-/// Faults, within the promise: messages lost, late, doubled, reordered; one-way partitions; crashes of nodes and drivers,
-/// with un-flushed writes lost; drivers that pause and wake as zombies; rivals for one epoch; flushes that fail and disks
-/// that fill; records that rot; disks that are lost, also all of a process together; skewed clocks. One copy of a batch may
-/// rot as long as any four surviving members still include a good one. A connection does not outlive its node's disk, so a
-/// message sent to or from a disk that has been lost is not delivered.
+/// Faults within the durability guarantee: lost, late, duplicated and reordered messages; one-way partitions; node and
+/// driver crashes that lose unflushed writes; drivers that pause and wake as zombies; rivals for one epoch; failed
+/// flushes and full disks; bit rot in records; lost disks, including all those of a process at once; skewed clocks. One
+/// copy of a batch may rot as long as any four surviving members still include a good one. A connection does not
+/// outlive its node's disk, so a message sent to or from a lost disk is not delivered.
 package final class Simulation {
     static let groupsMax = 3
     static let volume = VolumeID(7)
@@ -36,21 +36,21 @@ package final class Simulation {
     var limits = CompactionLimits()
     /// How much of the log stays readable at every LSN.
     var historyBytes = 0
-    /// The driver that the control plane wants, and the newest epoch that it knows of.
+    /// The control plane's designated driver, and the newest epoch that the control plane knows of.
     var wanted: Int?
     var knownEpoch = VolumeEpoch.none
     /// Protection groups that the volume's content needs.
     var groupsWanted = 1
     /// The storage node that is being replaced, and whether another driver is to take over in the middle of it.
     var replacement: Replacement?
-    /// The node that is to get empty segments of groups that have three copies left, and their members.
+    /// The node that is to rejoin with empty segments, the groups that are down to three copies, and their members.
     var reinstatement: (node: NodeID, groups: [Int], members: [NodeID])?
     var isRivalDue = false
     var totals = SimulationTotals()
     var digest: UInt64 = 0
     var isHealed = false
     var isQuiet = false
-    /// Beyond the promise: the copies are gone, what follows is judged for silence only.
+    /// Whether too many copies have been destroyed (`beyondPromise`). From then on only silent loss is a violation.
     var isBroken = false
     var brokenAt: UInt64 = 0
     var batchesMade = 0

@@ -6,15 +6,16 @@ package import SegmentCore
 package struct SimulationOptions: Sendable {
     package var rules = SafetyRules.all
     var layerRules = LayerRules()
-    /// Lose more copies than the quorums survive. Then service may end, but nothing acknowledged may be lost in silence.
+    /// Lose more copies than the quorums tolerate. The volume may then become unavailable, but must not silently lose
+    /// acknowledged data.
     package var beyondPromise = false
-    /// How many batches a seed writes at least before its faults stop.
+    /// The minimum number of batches that a seed writes before its faults stop.
     package var batches = 300
     package var isVerbose = false
 
     package init() {}
 
-    /// Switches a rule by name: `off` or `on`, for `writeQuorum` a number.
+    /// Sets a rule by name to `off` or `on`, or `writeQuorum` to a number.
     /// - Returns: false if there is no such rule or value
     package mutating func set(rule name: String, to value: String) -> Bool {
         if name == "writeQuorum" {
@@ -33,22 +34,22 @@ package struct SimulationOptions: Sendable {
     }
 }
 
-/// What a seed's run came to.
+/// The result of one seed's run.
 package struct SimulationResult: Sendable {
     package var seed: UInt64
     /// What was violated; nil if nothing was.
     package var violation: String?
-    /// Whether that was liveness, and not safety.
+    /// Whether the violation is of liveness rather than safety.
     package var isStalled = false
-    /// Over all events, their times and what the machines did: equal for equal seeds and equal code.
+    /// A hash of all events, their times and the machines' actions. The same seed and code give the same digest.
     package var digest: UInt64 = 0
     package var totals = SimulationTotals()
-    /// Beyond the promise only: the volume was never served again.
+    /// With `beyondPromise` only: the volume never became available again.
     package var isRefused = false
     package var trace: [String] = []
 }
 
-/// Counts, so that a run that exercised nothing is seen.
+/// Event counters, which reveal a run that exercised nothing.
 package struct SimulationTotals: Sendable, Hashable {
     package var events = 0
     package var batches = 0
@@ -73,7 +74,7 @@ package struct SimulationTotals: Sendable, Hashable {
     package var lostDisks = 0
     /// Storage processes that lost the disks of all their nodes at once.
     package var lostProcesses = 0
-    /// A zone and one node more that did so.
+    /// Times that a zone and one more node lost their disks at once.
     package var lostWriteQuorums = 0
     package var replacements = 0
     package var reversals = 0
@@ -81,10 +82,10 @@ package struct SimulationTotals: Sendable, Hashable {
     package var thirdNodes = 0
     /// Nodes that came back while another one was being replaced.
     package var returnsInChange = 0
-    /// Takeovers that began while a change of members had been told to some of them.
+    /// Takeovers that began while only some members knew of a membership change.
     package var halfToldChanges = 0
     package var groups = 0
-    /// Groups whose making began while one of their nodes was away.
+    /// Groups whose creation began while one of their nodes was down.
     package var awaitedGroups = 0
     package var snapshots = 0
     package var layered = 0
@@ -97,7 +98,7 @@ package struct SimulationTotals: Sendable, Hashable {
     /// Images that reached a round's target without being rewritten.
     package var advancedImages = 0
     package var retirements = 0
-    /// Steps of compaction that were thrown away because of a new pin, and that a crash cut short.
+    /// Compaction steps discarded because of a new pin, and steps interrupted by a crash.
     package var overtakenSteps = 0
     package var crashedSteps = 0
     package var leases = 0
@@ -106,7 +107,8 @@ package struct SimulationTotals: Sendable, Hashable {
     package var leasesLostToCopies = 0
     /// Mounts that died and left their leases to expire.
     package var abandonedMounts = 0
-    /// Reads of blocks that were answered; those of them below the retired LSN, where only pins are kept; those refused as collected.
+    /// Block reads that were served, the subset below the retired LSN (where only pins are kept), and reads refused
+    /// because their LSN was collected.
     package var blockReads = 0
     package var pinnedReads = 0
     package var refusedReads = 0

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A small seeded generator (SplitMix64: Steele, Lea, Flood, OOPSLA 2014). Equal seeds give equal runs on every machine.
+/// A small seeded generator (SplitMix64: Steele, Lea, Flood, OOPSLA 2014). Equal seeds give equal runs on every
+/// machine.
 package struct SimulationRandom: RandomNumberGenerator, Sendable {
     private var state: UInt64
 
@@ -22,7 +23,7 @@ package struct SimulationRandom: RandomNumberGenerator, Sendable {
     /// True in `n` of `m` cases.
     package mutating func chance(_ n: Int, in m: Int) -> Bool { Int(next() % UInt64(m)) < n }
 
-    /// A number of the range; the bias of the remainder does not matter here.
+    /// A random number in the range. Modulo bias does not matter here.
     package mutating func pick(_ range: ClosedRange<Int>) -> Int {
         range.lowerBound + Int(next() % UInt64(range.upperBound - range.lowerBound + 1))
     }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What a protection group is sent of one batch, without the payload.
+/// The header of one protection group's part of a batch.
 ///
-/// A batch is the driver's unit of shipping: the records of the LSN range (`start`, `end`], which never splits an engine
-/// call, so every batch end is a consistency point. Each group that has records in the range gets a *part*; group 0 gets
-/// one always, and its part lists the other participants. Two chains run through the parts: `start` is the end of the
-/// volume's previous batch (or the upper bound of a truncation), `previous` the end of the group's previous part. A hole
-/// in either is visible.
+/// A batch is the driver's unit of shipping: the records of the LSN range (`start`, `end`], which never splits an
+/// engine call, so every batch end is a consistency point. Each group that has records in the range gets a *part*;
+/// group 0 gets one always, and its part lists the other participants. Two chains run through the parts: `start` is the
+/// end of the volume's previous batch (or the upper bound of a truncation), `previous` the end of the group's previous
+/// part. A hole in either is visible.
 public struct BatchHeader: Hashable, Sendable {
     public var volume: VolumeID
     public var group: GroupID
@@ -39,8 +39,8 @@ public struct BatchHeader: Hashable, Sendable {
     }
 }
 
-/// The annulled part of a log after a change of writer: no batch of an epoch before `epoch` that ends in
-/// (`from`, `bound`] exists any more, wherever it turns up.
+/// The part of a log annulled by a takeover. Any batch of an epoch before `epoch` that ends in (`from`, `bound`] is
+/// void, wherever it is found.
 public struct Truncation: Hashable, Sendable {
     public var epoch: VolumeEpoch
     public var from: LSN

@@ -58,7 +58,8 @@ public struct SegmentID: Hashable, Comparable, Sendable, CustomStringConvertible
         self.node = node
     }
 
-    // By hand, because every commit looks up segments: numbers are compared and hashed in one go.
+    // Written by hand because every commit looks up segments: the raw numbers are compared directly and hashed as one
+    // word.
     public static func == (a: SegmentID, b: SegmentID) -> Bool {
         a.volume.value == b.volume.value && a.group.value == b.group.value && a.node.value == b.node.value
     }

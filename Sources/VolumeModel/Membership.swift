@@ -22,7 +22,7 @@ public struct Membership: Hashable, Sendable {
     /// Every node of any set, sorted.
     public var nodes: [NodeID] { sets.count == 1 ? sets[0] : Set(sets.joined()).sorted() }
 
-    /// Whether so many of every set hold the predicate.
+    /// Whether at least `needed` nodes of every set satisfy the predicate.
     public func hasQuorum(_ needed: Int, _ holds: (NodeID) -> Bool) -> Bool {
         sets.allSatisfy { set in set.reduce(0) { $0 + (holds($1) ? 1 : 0) } >= needed }
     }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension RandomAccessCollection {
-    /// The first index whose element satisfies the predicate, as all behind it have to; the end if none does. O(log n).
+    /// The first index whose element satisfies the predicate, or `endIndex` if none does. All later elements must
+    /// satisfy it too. O(log n).
     @inlinable
     public func partitioningIndex(where isBehind: (Element) throws -> Bool) rethrows -> Index {
         var first = startIndex

@@ -5,9 +5,9 @@ internal import ControlPlane
 internal import Foundation
 internal import Region
 
-/// The access keys of the AWS API: each user may have one of their own, and lose it alone.
+/// Manages the access keys of the AWS API. Each user can have a separate key, which can be revoked on its own.
 ///
-/// Users are IAM's, so the running control plane is asked, as `aws iam` asks it.
+/// Users belong to IAM, so this command calls the running control plane, as `aws iam` does.
 struct AccessKey: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "access-key", abstract: "List, create and delete access keys of the AWS API, and limit them.",
@@ -19,7 +19,7 @@ struct AccessKey: ParsableCommand {
 
     private struct Printed: Encodable {
         var user: String
-        /// Nil: the user has none.
+        /// Nil if the user has no key.
         var accessKeyId: String?
         var secretAccessKey: String?
         var mayDo: String
@@ -29,7 +29,7 @@ struct AccessKey: ParsableCommand {
         struct User: Decodable {
             var name: String
             var keys: [String]
-            /// `everything`, `nothing`, or that policies say it.
+            /// `everything`, `nothing`, or a note that policies decide.
             var rights: String
         }
 
@@ -46,7 +46,7 @@ struct AccessKey: ParsableCommand {
 
     private struct Nothing: Decodable {}
 
-    /// The text of a policy's file.
+    /// Reads a policy file.
     private static func document(_ file: String) throws -> String {
         let path = DataDirectory.resolve(file)
         guard let data = FileManager.default.contents(atPath: path), let text = String(data: data, encoding: .utf8)

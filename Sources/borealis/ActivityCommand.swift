@@ -8,7 +8,7 @@ internal import Keyring
 internal import Logging
 internal import Region
 
-/// A cluster's activity stream, for people.
+/// Prints a cluster's activity stream in human-readable form.
 struct ActivityCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "activity", abstract: "See what a cluster's clients do, if it has an activity stream.",

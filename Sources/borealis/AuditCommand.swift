@@ -5,7 +5,7 @@ internal import ControlPlane
 internal import Foundation
 internal import Region
 
-/// The audit trail of the AWS API, read from its files: also when nothing runs.
+/// Reads the audit trail of the AWS API from its files, so it works even when the region is down.
 struct AuditCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "audit",

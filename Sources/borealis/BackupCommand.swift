@@ -42,7 +42,7 @@ struct BackupCommand: ParsableCommand {
                 ["CLUSTER", "EARLIEST", "LATEST", "SIZE", "VOLUME", ""],
                 report.clusters.map { cluster in
                     [
-                        // The whole second that begins before it cannot be restored.
+                        // Round up: an earlier time cannot be restored.
                         cluster.cluster, text(cluster.earliest?.rounded(.up)), text(cluster.latest),
                         "\(cluster.bytes >> 20) MB", cluster.volume, Self.remark(cluster, among: report.clusters),
                     ]
@@ -79,7 +79,7 @@ struct BackupCommand: ParsableCommand {
 
         func run() throws {
             let cluster = try target.find()
-            // One that is being made is waited for, and one that could not be made is tried again.
+            // Wait for a snapshot that is still being created, and retry one that failed.
             let known = try BackupCommand.report(target.region, isFresh: true).snapshots.first { $0.name == name }
             guard known.map({ $0.state == .creating && $0.cluster == cluster.id }) ?? true else {
                 throw RegionError("there is a snapshot \(name) already", remedy: "choose another name")
@@ -159,13 +159,13 @@ struct BackupCommand: ParsableCommand {
             if let source = data.source, !target.json {
                 Self.tellOfBackup(of: source, target.region.client, until: isThere)
             }
-            // What is in no backup yet is backed up first.
+            // Data that is not yet in a backup is backed up first.
             try new.make(of: data, target)
             isThere.open()
             try new.start(target, action: "restored")
         }
 
-        /// Says how far the backup of a cluster is that the region makes before it answers.
+        /// Reports the progress of the backup that the region takes before it replies.
         private static func tellOfBackup(of cluster: String, _ client: AdminClient, until isThere: Latch) {
             Thread.detachNewThread {
                 var last = ""

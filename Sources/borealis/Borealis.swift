@@ -4,7 +4,7 @@ internal import ArgumentParser
 internal import Foundation
 internal import Glibc
 
-/// The one program: every process of a deployment is one of its subcommands.
+/// The single executable: every process of a deployment runs one of its subcommands.
 struct Borealis: ParsableCommand {
     static let version = "0.1.0"
 
@@ -28,8 +28,8 @@ struct Borealis: ParsableCommand {
 
 @main
 enum Program {
-    /// Each client and engine has open files. The usual limit is low for the sake of old programs; engines have it too,
-    /// and MariaDB makes room for all that it allows.
+    /// Every client and engine needs file descriptors, and the default limit is kept low for old programs. The raised
+    /// limit is capped because engines inherit it, and MariaDB allocates memory for as many files as it allows.
     private static let filesMax: rlim_t = 1 << 18
 
     private static func allowOpenFiles() {
@@ -40,7 +40,8 @@ enum Program {
         setrlimit(resource, &limit)
     }
 
-    /// Else a file of ours would get the number, and with it whatever is printed.
+    /// Opens /dev/null on any closed standard stream. Otherwise one of our files would get that descriptor and receive
+    /// the printed output.
     private static func openStandardStreams() {
         for stream in Int32(0)...2 where fcntl(stream, F_GETFD) < 0 { _ = open("/dev/null", O_RDWR) }
     }

@@ -4,7 +4,7 @@ internal import ArgumentParser
 internal import Glibc
 internal import Region
 
-/// Which cluster a command is about, and how it answers.
+/// Options that select a command's cluster and control its output.
 struct ClusterTarget: ParsableArguments {
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("The cluster. Default: the only one, or demo.", valueName: "id")) var cluster: String?
@@ -20,15 +20,15 @@ struct ClusterTarget: ParsableArguments {
         }
     }
 
-    /// The cluster that is meant, as the status has it now.
+    /// Returns the current status of the selected cluster.
     func find() throws -> StatusReport.Cluster {
         try ClusterChoice.find(cluster, among: region.status().clusters, \.id)
     }
 
-    /// Says what is going on, until something is there. As long as that gets on it is waited for: there may be much to copy.
+    /// Prints progress until a result is available. Any progress resets the timeout, since there may be much to copy.
     ///
-    /// - Parameter look: gives what is there, or what is going on
-    /// - Returns: nil if there was no waiting to be done
+    /// - Parameter look: returns the result, if any, and a progress message
+    /// - Returns: nil if the timeout is 0
     func follow<Found>(_ what: String, _ look: () throws -> (Found?, String)) throws -> Found? {
         var last = ""
         var end = ContinuousClock.now + .seconds(timeout)
@@ -50,8 +50,8 @@ struct ClusterTarget: ParsableArguments {
         return nil
     }
 
-    /// Asks for the status until something is found in it.
-    /// - Returns: nil if there was no waiting to be done
+    /// Polls the status until `look` returns a result.
+    /// - Returns: nil if the timeout is 0
     func wait<Found>(
         for what: String, in cluster: String, _ look: (StatusReport.Cluster) -> Found?
     ) throws -> Found? {

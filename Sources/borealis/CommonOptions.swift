@@ -6,7 +6,7 @@ internal import Glibc
 internal import Region
 internal import VolumeModel
 
-/// Which region a command is about.
+/// Options that select a command's region.
 struct RegionOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -18,7 +18,7 @@ struct RegionOptions: ParsableArguments {
         return DataDirectory(path: DataDirectory.resolve(data ?? DataDirectory.standard(environment: environment)))
     }
 
-    /// For commands that look into it themselves: to those who may not, all that is there would seem not to be.
+    /// For commands that read the directory directly. Without this check, an unreadable directory would look empty.
     func readableDirectory() throws -> DataDirectory {
         let found = directory
         guard access(found.path, R_OK) == 0 || errno != EACCES else {
@@ -31,11 +31,11 @@ struct RegionOptions: ParsableArguments {
     /// The supervisor's admin socket.
     var client: AdminClient { AdminClient(path: directory.regionSocket) }
 
-    /// How the region is now.
+    /// Fetches the region's current status.
     func status() throws -> StatusReport { try client.send(AdminRequest(.status)).required(\.region, "status") }
 }
 
-/// Whose programs run the engines on this machine, and under which account.
+/// Options that select the engine binaries on this machine and the account that runs them.
 struct EnginePrograms: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -54,7 +54,7 @@ struct EnginePrograms: ParsableArguments {
             valueName: "account"))
     var engineUser: String?
 
-    /// The same options for a process that stays.
+    /// These options as arguments for a background process.
     var arguments: [(String, String?)] {
         [
             ("--pg-bin", pgBin.map(DataDirectory.resolve)), ("--mariadb-bin", mariaBin.map(DataDirectory.resolve)),
@@ -125,7 +125,7 @@ struct TimeSpan: ExpressibleByArgument {
     }
 }
 
-/// A moment: ISO 8601, or how long ago.
+/// A point in time: ISO 8601, or a time span before now.
 struct Moment: ExpressibleByArgument {
     let date: Date
 

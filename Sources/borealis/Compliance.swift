@@ -5,7 +5,7 @@ internal import ControlPlane
 internal import Foundation
 internal import Region
 
-/// What the region's AWS Config says, as one report.
+/// Prints the region's AWS Config findings as one report.
 struct Compliance: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Judge the region by security rules, and print the evidence.",

@@ -11,7 +11,7 @@ internal import Region
 internal import StorageNode
 internal import Synchronization
 
-/// The control plane's process, started by the supervisor. When it dies, engines and volumes go on.
+/// The control plane process, started by the supervisor. Engines and volumes keep running if it dies.
 struct ControlRole: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "control", abstract: "Serve the AWS API as a configuration says.", shouldDisplay: false)
@@ -73,7 +73,7 @@ struct ControlRole: ParsableCommand {
                 Self.fail(error, configuration, logger: log)
             }
         }
-        // What was asked for is stored before it is answered, so there is only the leadership to hand over.
+        // Requests are persisted before they are answered, so only the leadership needs handing over.
         _ = signals.wait()
         leadership.resign()
         audit.close()
@@ -86,8 +86,8 @@ struct ControlRole: ParsableCommand {
         _exit(1)
     }
 
-    /// A file on this machine, or an etcd once this control plane leads there. Losing the lead ends the process: it starts
-    /// again and waits.
+    /// Opens the state store: a local file, or etcd once this control plane is the leader. On losing leadership the
+    /// process exits, is restarted and waits again.
     private static func store(
         _ configuration: ControlConfiguration, _ leadership: Leadership, logger: Logger
     ) async throws -> any StateStore {
@@ -106,13 +106,13 @@ struct ControlRole: ParsableCommand {
         return store
     }
 
-    /// The store that this process leads with, for its orderly end.
+    /// Holds the store in which this process is the leader, so that it can resign at shutdown.
     private final class Leadership: Sendable {
         private let store = Mutex<EtcdStateStore?>(nil)
 
         func begin(_ store: EtcdStateStore) { self.store.withLock { $0 = store } }
 
-        /// Without it the next leader would wait for the lease's end.
+        /// Saves the next leader from waiting for the lease to expire.
         func resign() {
             guard let store = store.withLock({ $0 }) else { return }
             let done = Latch()
@@ -124,7 +124,7 @@ struct ControlRole: ParsableCommand {
         }
     }
 
-    /// Made at the first start; the endpoint is where the API is this time.
+    /// Loads the keys, creating them on first start, and updates them with the API's current endpoint.
     private static func keys(_ configuration: ControlConfiguration) throws -> AccessKeys {
         let endpoint = "http://\(configuration.host):\(configuration.port)"
         var keys =
@@ -136,13 +136,13 @@ struct ControlRole: ParsableCommand {
         return keys
     }
 
-    /// Takes those out of the file that the desired state has taken over by now.
+    /// Removes the users from the key file once they have been migrated to the desired state.
     private static func forgetUsers(_ configuration: ControlConfiguration) throws {
         guard let keys = try AccessKeys.load(configuration.accessKeys), keys != keys.withoutUsers else { return }
         try ConfigurationFile.save(keys.withoutUsers, to: configuration.accessKeys)
     }
 
-    /// Whether somebody accepts connections at the endpoint.
+    /// Whether a process is listening on the endpoint's port.
     static func isListening(_ keys: AccessKeys) -> Bool {
         guard let port = URL(string: keys.endpoint)?.port else { return false }
         return !Ports.isFree(port)

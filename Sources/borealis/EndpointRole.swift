@@ -7,7 +7,7 @@ internal import Glibc
 internal import Logging
 internal import Region
 
-/// The endpoints' process, started by the supervisor: passes clients' connections on to the instances.
+/// The endpoint process, started by the supervisor. It routes client connections to the instances.
 struct EndpointRole: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "endpoint", abstract: "Run the region's endpoints as a configuration says.", shouldDisplay: false)
@@ -27,7 +27,7 @@ struct EndpointRole: ParsableCommand {
         let client = AdminClient(path: configuration.regionSocket)
         Task { try await service.run { try await Self.ask(client, $0) } }
         _ = signals.wait()
-        // Clients notice the end of the process; there is nothing to finish for them here.
+        // Clients notice when the process exits, so they need no cleanup here.
         withExtendedLifetime(lock) {}
     }
 

@@ -43,7 +43,7 @@ struct Env: ParsableCommand {
         )
     }
 
-    /// The keys, once the API listens; nil if it does not within some seconds.
+    /// Waits for the API to listen and returns its keys. Returns nil on timeout.
     static func awaitKeys(_ directory: DataDirectory) -> AccessKeys? {
         let end = ContinuousClock.now + .seconds(10)
         while ContinuousClock.now < end {

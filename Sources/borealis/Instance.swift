@@ -112,7 +112,7 @@ extension Instance {
                     "\(id) is the only instance of \(cluster.id)",
                     remedy: "add another one first; `aws rds delete-db-instance` and `delete-db-cluster` remove both")
             }
-            // The order is carried out step by step; it is given until the last one is done.
+            // Removal takes several steps. Repeat the order until the last one is done.
             let end = ContinuousClock.now + .seconds(max(target.timeout, 1))
             repeat {
                 _ = try target.send(ClusterOrder(.removeInstance, instance: id))

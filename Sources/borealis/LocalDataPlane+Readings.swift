@@ -6,9 +6,9 @@ internal import Foundation
 internal import Proxy
 internal import Region
 
-/// The numbers behind CloudWatch's metrics, of a region, its engines, and the proxies on this machine.
+/// Collects CloudWatch metric readings from the region, its engines and the proxies on this machine.
 extension LocalDataPlane {
-    /// What a proxy says of itself that CloudWatch has a name for; those that are true grow.
+    /// The proxy statistics that are CloudWatch metrics. True marks a counter, false a gauge.
     private static let proxyMetrics = [
         "ClientConnections": false, "DatabaseConnections": false, "DatabaseConnectionsCurrentlyBorrowed": false,
         "DatabaseConnectionsCurrentlySessionPinned": false, "MaxDatabaseConnectionsAllowed": false,
@@ -18,7 +18,8 @@ extension LocalDataPlane {
     func measure() async throws -> [MetricReading] {
         let report = try await status()
         return await withTaskGroup(of: [MetricReading].self) { group in
-            // One that does not answer says nothing of the others, and keeps nobody waiting for more than its own time.
+            // Query concurrently, so that an unresponsive process loses only its own readings and costs at most one
+            // timeout.
             for process in report.processes where process.role.hasPrefix("proxy-") {
                 guard let pid = process.pid else { continue }
                 let file = DataDirectory(path: report.directory).configuration(process.role)
@@ -53,7 +54,7 @@ extension LocalDataPlane {
             found.append(MetricReading(whole, "VolumeBytesUsed", "Bytes", Double(bytes)))
         }
         guard let writer = cluster.writer, let epoch = cluster.epoch else { return found }
-        // A driver counts from its attach on, which takes a new epoch.
+        // A driver's counters restart at each attach, which also starts a new epoch.
         let kind = MetricReading.Kind.rate(counter: "\(epoch)")
         for count in cluster.volumeTraffic {
             found.append(MetricReading(.instance(writer.id), count.name, count.unit, Double(count.value), kind))
@@ -69,7 +70,7 @@ extension LocalDataPlane {
             MetricReading(subject, "CPUUtilization", "Percent", percent, .rate(counter: "\(usage.pid)")),
             MetricReading(subject, "EngineUptime", "Seconds", usage.uptimeSeconds),
         ]
-        // The machine's, which all its engines share.
+        // This is the machine's memory, shared by all its engines.
         if let free = machine.memory["MemAvailable"] {
             found.append(MetricReading(subject, "FreeableMemory", "Bytes", free * 1024))
         }

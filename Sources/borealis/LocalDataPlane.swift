@@ -8,14 +8,14 @@ internal import Keyring
 internal import NetworkModel
 internal import Region
 
-/// The data plane of a region: its supervisor, behind its admin socket.
+/// A region's data plane, reached through the supervisor's admin socket.
 struct LocalDataPlane: DataPlane {
     private static let timeoutSeconds = 30
-    /// The object store may keep these waiting, and nobody else waits for them.
+    /// For calls that may wait on the object store and that block nothing else.
     private static let storeTimeoutSeconds = 300
-    /// For what may take the first backup of a cluster.
+    /// For calls that may trigger a cluster's first backup.
     private static let backupTimeoutSeconds = 3600
-    /// The supervisor takes 64 requests at a time, and questions to instances that hang are not to have all of these.
+    /// The supervisor serves 64 requests at a time. Inspections of hung instances must not occupy all of them.
     private static let inspections = DispatchSemaphore(value: 16)
 
     private let client: AdminClient

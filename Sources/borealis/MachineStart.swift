@@ -3,13 +3,14 @@
 internal import Engines
 internal import Region
 
-/// Has this process go on as what its machine is in a region of several: the supervisor, or a host.
+/// Re-executes this process in its machine's role in a multi-machine region: supervisor or host.
 struct MachineStart {
     let region: RegionOptions
     let programs: EnginePrograms
     let logLevel: String
 
-    /// - Parameter isSuccessor: whether this machine has just taken the region over, and makes way for others if it cannot run it
+    /// - Parameter isSuccessor: whether this machine has just taken over the region, in which case it steps down if it
+    ///   cannot run the region
     func become(_ role: MachineRole, isSuccessor: Bool = false) throws -> Never {
         var arguments: [String]
         switch role {

@@ -3,7 +3,7 @@
 internal import ArgumentParser
 internal import Region
 
-/// The cluster that a command makes of another one's data.
+/// Options for a new cluster that a command creates from another cluster's data.
 struct NewCluster: ParsableArguments {
     @Argument(help: "The new cluster's name.") var name: String
     @Option(help: ArgumentHelp("Where it listens. Default: the port of the old one.", valueName: "port"))
@@ -21,7 +21,7 @@ struct NewCluster: ParsableArguments {
         }
     }
 
-    /// Has it made, without an instance.
+    /// Creates the cluster, without an instance.
     func make(of data: RestoreWish, _ target: ClusterTarget) throws {
         var order = ClusterOrder(.ensureCluster, cluster: name)
         order.port = port
@@ -35,9 +35,9 @@ struct NewCluster: ParsableArguments {
         }
     }
 
-    /// Gives it its first instance, and says where it accepts connections.
+    /// Adds the cluster's first instance and prints where it accepts connections.
     ///
-    /// - Parameter action: what is done to it, as in "restored"
+    /// - Parameter action: the verb for the status message, such as "restored"
     func start(_ target: ClusterTarget, action: String) throws {
         _ = try target.send(ClusterOrder(.ensureInstance, cluster: name, instance: firstInstance))
         let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String) in

@@ -8,7 +8,7 @@ internal import Logging
 internal import Proxy
 internal import Region
 
-/// The connection proxy, in front of any PostgreSQL, MariaDB or MySQL servers, and what the running ones say.
+/// Runs the connection proxy in front of any PostgreSQL, MariaDB or MySQL servers, or queries running proxies.
 struct ProxyRole: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "proxy", abstract: "Run the connection proxy, or ask running ones.",
@@ -68,7 +68,7 @@ struct ProxyRole: ParsableCommand {
             if let error = outcome.error { throw error }
         }
 
-        /// The configuration as it is in the file at each SIGHUP; one that is no good changes nothing.
+        /// Reloads the configuration file on each SIGHUP. An invalid file changes nothing.
         private func reloads(_ logger: Logger) -> (AsyncStream<ProxyConfiguration>, any DispatchSourceSignal) {
             let (stream, continuation) = AsyncStream.makeStream(of: ProxyConfiguration.self)
             signal(SIGHUP, SIG_IGN)
@@ -117,7 +117,7 @@ struct ProxyRole: ParsableCommand {
         static let meaning = "Counters and gauges."
     }
 
-    /// The command that puts a question to proxies that run and prints their answers as one table.
+    /// Queries the running proxies and prints their replies as one table.
     struct Ask<Question: ProxyQuestion>: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(commandName: Question.subject, abstract: Question.meaning)
@@ -138,7 +138,7 @@ struct ProxyRole: ParsableCommand {
                     columns = ["proxy"] + table.columns
                     rows += table.rows.map { [configuration.name] + $0 }
                 } catch {
-                    // One that is down says nothing of the others.
+                    // One proxy being down must not hide the others' replies.
                     Terminal.note("\(configuration.name): \(error)")
                     isComplete = false
                 }
@@ -175,7 +175,7 @@ struct ProxyRole: ParsableCommand {
     }
 }
 
-/// What a running proxy can be asked, named as the path at which its metrics address answers.
+/// A query for a running proxy. `subject` is its path at the proxy's metrics address.
 protocol ProxyQuestion {
     static var subject: String { get }
     /// For `--help`.

@@ -5,7 +5,7 @@ internal import Region
 internal import StorageNode
 internal import Synchronization
 
-/// The way of a command to the region's AWS API.
+/// Gives commands access to the region's AWS API.
 extension RegionOptions {
     func accessKeys() throws -> AccessKeys {
         let directory = try readableDirectory()

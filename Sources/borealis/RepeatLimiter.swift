@@ -5,12 +5,13 @@ internal import Synchronization
 
 /// Lets a message through a few times a minute and counts the rest, so that an error that repeats cannot fill the disk.
 ///
-/// Messages are constant text with their values in the metadata, so there are few different ones, and an identical text
-/// is the same event. The count comes with the next one that is let through. Debugging output is not limited.
+/// Messages are constant strings with their values in the metadata, so there are few distinct ones, and identical text
+/// means the same event. The suppressed count is attached to the next occurrence that is logged. Debug output is not
+/// limited.
 struct RepeatLimiter: LogHandler {
     private static let window: Duration = .seconds(60)
     private static let perWindow = 10
-    /// More different messages than this are not told apart.
+    /// Distinct messages beyond this many share one counter.
     private static let messagesMax = 1024
 
     private struct Count {
@@ -47,7 +48,7 @@ struct RepeatLimiter: LogHandler {
         next.log(event: event)
     }
 
-    /// Nil: not now. Otherwise how many were not let through since the last one that was.
+    /// Returns nil to suppress the message, or else the number suppressed since it was last logged.
     private static func admit(_ text: String, now: ContinuousClock.Instant) -> Int? {
         counts.withLock { counts in
             let key = counts.count < messagesMax || counts[text] != nil ? text : ""

@@ -23,7 +23,7 @@ struct InstanceRole: ParsableCommand {
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String?
 
     func run() throws {
-        // `borealis instance` alone leads here.
+        // Reached by `borealis instance` without arguments.
         guard let config else { throw CleanExit.helpRequest(Instance.self) }
         try RoleCommand.run(config)
     }
@@ -43,7 +43,7 @@ enum RoleCommand {
     static func run(_ path: String) throws {
         Terminal.bootstrapLogging()
         try RoleProcess.run(configurationPath: path, logger: Logger(label: "borealis"))
-        // Not `return`: threads that still wait for something must not keep the process alive.
+        // Exit rather than return: blocked threads must not keep the process alive.
         exit(EXIT_SUCCESS)
     }
 }

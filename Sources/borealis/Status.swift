@@ -43,7 +43,7 @@ struct Status: ParsableCommand {
         for cluster in report.clusters {
             if let reason = cluster.reason { warn("  \(cluster.id): \(reason)") }
             if let trouble = cluster.backupTrouble { warn("  \(cluster.id) is not backed up: \(trouble)") }
-            // Whoever brings a key of his own expects all to be under it.
+            // Users who supply their own key expect all their data to be encrypted under it.
             for instance in cluster.members where cluster.masterKey != nil && instance.isCacheEncrypted == false {
                 warn("  \(instance.id): its file system cannot encrypt its local cache (ext4: `tune2fs -O encrypt`)")
             }

@@ -4,7 +4,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 
-/// What the program says to people: facts on stdout, progress on stderr, colour only where somebody looks.
+/// Human-readable output: results on stdout, progress on stderr, and colour only on a terminal.
 enum Terminal {
     enum Colour: Int {
         case red = 31
@@ -19,14 +19,14 @@ enum Terminal {
         hasColour ? "\u{1b}[\(colour.rawValue)m\(text)\u{1b}[0m" : text
     }
 
-    /// What clients say may have anything in it, also what a terminal obeys.
+    /// Strips control characters, since text from clients may contain terminal escape sequences.
     static func printable(_ text: String) -> String {
         String(String.UnicodeScalarView(text.unicodeScalars.filter { $0.properties.generalCategory != .control }))
     }
 
-    /// A line about what is going on.
+    /// Prints a progress line to stderr.
     static func note(_ text: String) {
-        // A pipe that nobody reads, or a full disk, is no reason to crash.
+        // A broken pipe or a full disk must not crash the process.
         try? FileHandle.standardError.write(contentsOf: Data("borealis: \(text)\n".utf8))
     }
 

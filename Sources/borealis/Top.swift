@@ -6,7 +6,7 @@ internal import Engines
 internal import Foundation
 internal import Region
 
-/// The load of an instance now, without the control plane.
+/// Shows an instance's current load, without using the control plane.
 struct Top: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Watch an instance for some seconds, and show what its sessions are busy with.",
@@ -15,7 +15,7 @@ struct Top: ParsableCommand {
             Performance Insights keeps the same for weeks: see docs/api/monitoring.md.
             """)
 
-    /// InnoDB tells anew of its transactions after a tenth of a second in which nobody has asked.
+    /// InnoDB refreshes its transaction list only after 0.1 s without a query for it.
     private static let looksASecond = 8
     private static let rowsMax = 10
     private static let barLength = 20

@@ -5,7 +5,7 @@ internal import ControlPlane
 internal import Foundation
 internal import Region
 
-/// Receivers of SNS topics that whoever runs the region chooses.
+/// Manages the SNS topic receivers that the region's operator configures.
 struct Topic: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Lead SNS topics of event subscriptions and alarms to HTTP receivers.",

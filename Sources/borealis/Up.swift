@@ -149,7 +149,7 @@ struct Up: ParsableCommand {
         300
     @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error.", valueName: "level")) var logLevel = "info"
     @Flag(help: "Print the status as JSON once it accepts connections.") var json = false
-    /// Then stderr is a log: when things happened matters there, and passwords are none of its business.
+    /// In the background stderr is a log, so it needs timestamps and must not contain passwords.
     @Flag(help: ArgumentHelp("Be what --detach leaves running.", visibility: .hidden)) var background = false
     @Flag(help: ArgumentHelp("Be a host again if the region does not start.", visibility: .hidden)) var successor =
         false
@@ -234,7 +234,7 @@ struct Up: ParsableCommand {
             Terminal.note("shutting down; ^C again to kill it")
         }
         Thread.detachNewThread {
-            // The shell and the kernel each tell of a terminal that is closed.
+            // When the terminal closes, the shell and the kernel each send a SIGHUP.
             while signals.wait() == SIGHUP {}
             _exit(130)
         }
@@ -245,7 +245,7 @@ struct Up: ParsableCommand {
         try start.become(.host)
     }
 
-    /// Says what the region does until everything is available.
+    /// Prints the region's progress until everything is available.
     private static func follow(_ supervisor: Supervisor, quiet: Bool) -> StatusReport {
         var last = ""
         while true {
@@ -258,7 +258,7 @@ struct Up: ParsableCommand {
     }
 
     private func announce(_ report: StatusReport) throws {
-        // Whoever reads through a pipe waits for this line.
+        // A process reading through a pipe is waiting for this output.
         defer { fflush(nil) }
         if json { return try report.printJSON() }
         if let host = report.host {
@@ -291,7 +291,7 @@ struct Up: ParsableCommand {
         ) { text in if !json { Terminal.note(text) } }
     }
 
-    /// The same command for the process that stays.
+    /// The arguments that repeat this command in the detached process.
     private var foregroundArguments: [String] {
         var arguments = ["up", "--background", "--data", region.directory.path, "--log-level", logLevel]
         if takeOver { arguments.append("--take-over") }

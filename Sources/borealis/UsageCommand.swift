@@ -5,7 +5,7 @@ internal import ControlPlane
 internal import Foundation
 internal import Region
 
-/// What clusters have used, read from the control plane's ledger: also when nothing runs.
+/// Reads cluster usage from the control plane's ledger, so it works even when the region is down.
 struct UsageCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "usage", abstract: "See what each cluster has used: instances, storage, reads and writes.",
@@ -38,7 +38,7 @@ struct UsageCommand: ParsableCommand {
         }
 
         var description: String { date.formatted(Self.format) }
-        /// Since 1970.
+        /// Days since 1970.
         var number: Int64 { Int64(date.timeIntervalSince1970) / 86_400 }
     }
 

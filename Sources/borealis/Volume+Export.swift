@@ -39,7 +39,7 @@ extension Volume {
             Terminal.note("written \(bytes >> 20) MB, as of \(export.lsn)")
         }
 
-        /// Under another name until it is complete, for tar(1) may take a part of an archive for all of it.
+        /// Writes under a temporary name first, because tar(1) may mistake a partial archive for a complete one.
         private func save(_ export: VolumeExport) throws -> Int {
             guard access(file, F_OK) != 0 else { throw RegionError("\(file) exists", remedy: "name a new file") }
             let part = "\(file).part"

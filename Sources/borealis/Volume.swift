@@ -13,7 +13,7 @@ struct Volume: ParsableCommand {
         ])
 }
 
-/// What the commands about a volume share.
+/// Options shared by the volume commands.
 struct VolumeTarget: ParsableArguments {
     @OptionGroup var region: RegionOptions
     @Option(
@@ -81,7 +81,7 @@ extension Volume {
             let cluster = try target.find()
             let order = VolumeOrder(.detachCache, cluster: cluster.id)
             let note = try target.region.client.send(AdminRequest(.volume, volume: order)).note ?? "done"
-            // Until there is a new epoch, it is the old engine that is available.
+            // Until the epoch changes, "available" refers to the old engine.
             let epoch = cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in
                 now.status == "available" && (now.epoch ?? 0) > epoch ? now : nil

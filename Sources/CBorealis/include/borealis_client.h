@@ -18,10 +18,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define BX_TAKEN 6 /* ASCII's ACK */
+#define BX_TAKEN 6 /* ASCII ACK */
 
 struct bx_client_message {
-    uint16_t port; /* the knock's, host order */
+    uint16_t port; /* the knock's source port, in host byte order */
     struct iovec part;
     struct msghdr header;
     union {
@@ -47,14 +47,15 @@ static inline int bx_mailbox_address(const char *path, struct sockaddr_un *addre
     return 0;
 }
 
-/* The mailbox at `path`, non-blocking, in the place of one that nobody has any more. -1 with errno; EADDRINUSE: somebody has it. */
+/* Binds a non-blocking mailbox at `path`, replacing a stale socket file. Returns the descriptor, or -1 with errno
+   (EADDRINUSE if the mailbox is in use). */
 static inline int bx_open_mailbox(const char *path) {
     struct sockaddr_un address;
     if (bx_mailbox_address(path, &address) != 0) return -1;
     const struct sockaddr *to = (const struct sockaddr *)&address;
     int mailbox = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (mailbox < 0 || bind(mailbox, to, sizeof address) == 0) return mailbox;
-    /* A socket can be connected to another's address while that one lives. */
+    /* ECONNREFUSED means that no socket is bound to the file any more. */
     if (errno == EADDRINUSE && connect(mailbox, to, sizeof address) != 0 && errno == ECONNREFUSED && unlink(path) == 0 &&
         bind(mailbox, to, sizeof address) == 0)
         return mailbox;
@@ -64,7 +65,8 @@ static inline int bx_open_mailbox(const char *path) {
     return -1;
 }
 
-/* Puts the connection `client` into the mailbox at `path`; the caller keeps its own descriptor. -1 with errno; EAGAIN: it is full. */
+/* Sends the connection `client` to the mailbox at `path`. The caller keeps its own descriptor. Returns 0, or -1 with
+   errno (EAGAIN if the mailbox is full). */
 static inline int bx_post_client(const char *path, uint16_t port, int client) {
     struct sockaddr_un address;
     if (bx_mailbox_address(path, &address) != 0) return -1;
@@ -84,8 +86,8 @@ static inline int bx_post_client(const char *path, uint16_t port, int client) {
     return sent < 0 ? -1 : 0;
 }
 
-/* The next connection in the mailbox, close-on-exec, and the port of its knock. -1 with errno; EAGAIN: there is none;
-   EMFILE: there was one, for which this process has no descriptor. */
+/* Returns the mailbox's next connection, close-on-exec, and stores the port of its knock. On failure, returns -1 with
+   errno: EAGAIN if the mailbox is empty, EMFILE if this process had no free descriptor for the connection. */
 static inline int bx_take_client(int mailbox, uint16_t *port) {
     struct bx_client_message message;
     bx_prepare_message(&message);

@@ -40,9 +40,9 @@
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
 #define BX_BLOCK 8192u                /* unit in which content is versioned by the storage nodes */
 #define BX_PATH_MAX 1024u
-/* Longest data of one entry. An engine's write is cut at every multiple of it, which none of its pages crosses. */
+/* Maximum data in one entry. Writes are split at multiples of this size, which no engine page crosses. */
 #define BX_WRITE_MAX (256u * 1024u)
-/* No file is longer: 16 TiB, as on ext4. */
+/* Maximum file size: 16 TiB, as on ext4. */
 #define BX_FILE_MAX 0x100000000000ull
 
 enum { BX_OPEN = 0, BX_FAILED = 1 };
@@ -91,15 +91,15 @@ typedef struct bx_entry { /* 64 bytes; the body follows */
     uint64_t offset; /* of the engine's call */
     uint64_t length; /* of the engine's call: with offset, the bytes in doubt while reserved */
     uint32_t body_length;
-    uint32_t ranges;    /* BX_OP_WRITE: number of bx_range; 0 ranges with length > 0: nothing changed but the size may grow */
-    uint64_t file_size; /* BX_OP_WRITE: size the file has at least after this call, 0 = did not grow */
+    uint32_t ranges;    /* BX_OP_WRITE: bx_range count; 0 with length > 0: no bytes changed, but the file may grow */
+    uint64_t file_size; /* BX_OP_WRITE: minimum file size after this call, 0 = did not grow */
     uint32_t reserved[2];
 } bx_entry;
 
 /* bx_file.flags */
 enum {
     BX_FILE_HOLES = 1,  /* may lack blocks: a hole in the local file is a block to fetch */
-    BX_FILE_MAPPED = 2, /* somebody reads it through a mapping: no block of it may be evicted any more */
+    BX_FILE_MAPPED = 2, /* a process reads the file through a mapping, so its blocks must not be evicted */
 };
 
 typedef struct bx_file { /* 32 bytes */
@@ -149,10 +149,10 @@ typedef struct bx_fetch { /* 64 bytes; data at fetch_data_offset + index * BX_FE
     uint64_t reserved[4];
 } bx_fetch;
 
-/* Whether a thread that waits stays awake, or sleeps and has to be woken. Only engine processes use it. */
+/* Decides whether a waiting thread spins or sleeps. Only engine processes use it. */
 typedef struct bx_watch {
-    uint32_t rest;    /* atomic: so many waits sleep at once before one stays awake; BX_WATCHED while one does */
-    uint32_t penalty; /* what `rest` was set to last; 0 after one that saw what it waited for */
+    uint32_t rest;    /* atomic: waits left that sleep before one spins; BX_WATCHED while a thread is spinning */
+    uint32_t penalty; /* the last backoff assigned to `rest`; 0 after a successful spin */
     uint32_t last;    /* atomic: the thread that waited last */
 } bx_watch;
 #define BX_WATCHED 1024u
@@ -175,7 +175,7 @@ typedef struct bx_ring {
     uint8_t pad2[56];
     uint64_t durable; /* atomic: all entries ending at or below are durable on a write quorum */
     uint8_t pad3[56];
-    uint64_t wanted; /* atomic max: somebody waits for this position */
+    uint64_t wanted; /* atomic max: the highest position that a thread waits for */
     uint8_t pad4[56];
     uint32_t consumer_asleep; /* futex word: 0 awake, 1 wake for waiters, 2 wake for any entry */
     uint32_t durable_seq;     /* futex word, changes with every advance of durable or state */
@@ -190,7 +190,7 @@ typedef struct bx_ring {
     uint64_t barrier;   /* atomic max: fetches wait for this position */
     uint32_t fetch_seq; /* futex word, changes when a slot becomes BX_FETCH_ASKED or BX_FETCH_HINTED */
     uint8_t pad6[44];
-    uint64_t write_bytes_max; /* atomic: beyond it writes pause, so that eviction keeps up with them; 0: no limit */
+    uint64_t write_bytes_max; /* atomic: writes pause beyond this, so that eviction can keep up; 0: no limit */
 
     /* Counters, relaxed; for tests and `borealis volume stat`. */
     uint64_t writes, write_bytes, shipped_bytes, syncs, sync_waits, fetches, wakes, creates;
@@ -198,7 +198,7 @@ typedef struct bx_ring {
     uint32_t locks[BX_LOCKS]; /* range locks: 0 free, else owner's tid (| 0x80000000 when contended) */
 } bx_ring;
 
-/* Raises `wanted`, which both sides do. */
+/* Atomic maximum. Both the shim and the driver use it to raise `wanted`. */
 static inline void bx_max64(uint64_t *p, uint64_t v) {
     uint64_t seen = __atomic_load_n(p, __ATOMIC_ACQUIRE);
     while (seen < v && !__atomic_compare_exchange_n(p, &seen, v, 0, __ATOMIC_SEQ_CST, __ATOMIC_ACQUIRE)) continue;

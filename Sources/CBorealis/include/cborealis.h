@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Thin C helpers for what Swift on Linux cannot say directly: CRC32C in hardware, atomics on shared memory, futexes,
+// Thin C helpers for what Swift on Linux cannot do directly: CRC32C in hardware, atomics on shared memory, futexes,
 // spawning a process under another account.
 #ifndef CBOREALIS_H
 #define CBOREALIS_H
@@ -12,11 +12,11 @@
 
 #include "borealis_ring.h"
 
-/* CRC32C (Castagnoli), continuing from `crc` (0 to start). Uses SSE4.2 or ARMv8 CRC instructions where there are any. */
+/* CRC32C (Castagnoli), continuing from `crc` (0 to start). Uses SSE4.2 where available, otherwise a lookup table. */
 uint32_t bx_crc32c(uint32_t crc, const void *data, size_t length);
 
-/* RFC 1952. Both give the length of what they have written, or 0: `room` was too little, or `data` is not of gzip's. To compress, 64
-   bytes more than `length` and an eighth of it are enough. */
+/* RFC 1952. Both return the output length, or 0 if `room` is too small or the data to decompress is not valid gzip. For
+   compression, a `room` of length + length / 8 + 64 is enough. */
 size_t bx_gzip(const void *data, size_t length, void *out, size_t room);
 size_t bx_gunzip(const void *data, size_t length, void *out, size_t room);
 
@@ -38,8 +38,8 @@ void bx_futex_wake(uint32_t *word, int count);
 /* Sleeps while *word == value, at most `milliseconds` (negative: no limit). */
 void bx_futex_wait(uint32_t *word, uint32_t value, int milliseconds);
 
-/* Maps a file shared and writable; NULL and errno on failure. Where somebody truncates the file, or there is no memory for a page,
-   no access fails: all of the mapping is zeros of this process's own from then on. */
+/* Maps a file shared and writable. Returns NULL with errno on failure. If the file is truncated or a page cannot be
+   allocated, the access does not crash: the whole mapping is replaced with private zero pages. */
 void *bx_map_shared(int fd, size_t length);
 void bx_unmap(void *address, size_t length);
 
@@ -51,80 +51,83 @@ typedef struct bx_spawn {
     const char *directory; /* NULL: inherit */
     int uid, gid;          /* -1: keep */
     int output_fd;         /* stdout and stderr; -1: inherit */
-    int kept_fd;           /* a descriptor that it has as well, under the same number; -1: none */
-    int die_with_parent;   /* SIGKILL when the calling thread's process ends */
+    int kept_fd;           /* an extra descriptor that the child inherits under the same number; -1: none */
+    int die_with_parent;   /* SIGKILL when the calling thread exits */
     int new_session;
-    int is_batch; /* SCHED_BATCH: when woken, it interrupts nobody who runs */
+    int is_batch; /* SCHED_BATCH: the child does not preempt running tasks when it wakes */
 } bx_spawn;
 /* Returns the process id, or -1 with errno set (also when exec itself failed). */
 pid_t bx_spawn_process(const bx_spawn *what);
-/* Whether a process is gone, or only waits for its parent. */
+/* Whether a process has exited, even if it has not been reaped yet. */
 _Bool bx_has_ended(pid_t process);
 
-/* Account and group ids of a user name; 0, or -1 if there is none. */
+/* Looks up a user's uid and gid. Returns 0, or -1 if there is no such user. */
 int bx_user_ids(const char *name, int *uid, int *gid);
-/* The calling thread, if it is root's, has an account's rights to files from now on; -1 changes nothing. A process that is to die
-   with its parent still does. */
+/* Sets the calling thread's file system uid and gid, if it runs as root. -1 leaves an id unchanged. Preserves the
+   parent-death signal. */
 void bx_files_as(int uid, int gid);
-/* It has the process's own again. */
+/* Resets the calling thread's file system uid and gid to those of the process. */
 void bx_files_as_process(void);
-/* For a TCP connection between a region's machines: nothing waits for more to send, and it ends when the other machine has not been
-   heard for so long, or has taken nothing. One that has lost its power says nothing. */
+/* Configures a TCP connection between a region's machines: sets TCP_NODELAY, and times out once the peer has been
+   silent or has accepted no data for `limit_seconds`. A machine that loses power never closes its connections. */
 void bx_watch_peer(int fd, int limit_seconds);
-/* Sets the effective user of the calling thread alone, which System V's shared memory goes by. */
+/* Sets the effective uid of the calling thread only. System V shared memory checks this id. */
 void bx_thread_acts_as(int uid);
-/* A descriptor N by which /proc/self/fd/N is what an absolute path names now. Neither of its last two parts is followed if it is a link:
-   an engine's account has put there what it likes. -1 with errno. */
+/* Opens an absolute path with O_PATH, for use as /proc/self/fd/N. Symbolic links in the last two components are not
+   followed, because an engine's account controls them. Returns N, or -1 with errno. */
 int bx_open_place(const char *path);
 
-/* Whether a text is among some bytes. */
+/* Whether `bytes` contains the string `text`. */
 _Bool bx_contains(const void *bytes, size_t count, const char *text);
 
 /* fallocate and lseek modes Glibc's module does not export. */
 int bx_punch_hole(int fd, int64_t offset, int64_t length);
-/* Where there is data, or a hole, at or after an offset; -1 if there is none. The end of a file counts as a hole. */
+/* The offset of the next data or hole at or after `offset`, or -1 if there is none. End of file counts as a hole. */
 int64_t bx_next_data(int fd, int64_t offset);
 int64_t bx_next_hole(int fd, int64_t offset);
-/* Has room for a part of a file; 0, or -1 with errno. */
+/* Allocates disk space for a range of a file. Returns 0, or -1 with errno. */
 int bx_preallocate(int fd, int64_t offset, int64_t length);
-/* Whether the device has refused something that was written to the file, and nobody was told so before. Flushes nothing. */
+/* Whether the file has a writeback error that has not been reported yet. Flushes nothing. */
 _Bool bx_has_lost_writes(int fd);
-/* Opens a file for direct I/O, or without on a file system that cannot do that; the descriptor, or -1 with errno. */
+/* Opens a file for direct I/O, or for buffered I/O if the file system lacks support. Returns the descriptor, or -1 with
+   errno. */
 int bx_open_direct(const char *path, int flags);
 
-/* Encryption by the file system that `fd`, a directory, is on. All give 0, or -1 with errno; EOPNOTSUPP or ENOTTY: it has none. */
+/* Encryption by the file system that holds the directory `fd`. All functions return 0, or -1 with errno. EOPNOTSUPP or
+   ENOTTY means that the file system does not support encryption. */
 #define BX_FSCRYPT_KEY_BYTES 64
 typedef struct bx_key_id {
     uint64_t high, low;
 } bx_key_id;
-/* Every account can use the files under a key from when it is added until it is removed, or the file system is unmounted. To remove
-   one writes out what is dirty there, whoever's it is. */
+/* An added key unlocks its files for every account until it is removed or the file system is unmounted. Removing a key
+   flushes all dirty data on the file system, regardless of owner. */
 int bx_fscrypt_add_key(int fd, const void *key, bx_key_id *id);
 int bx_fscrypt_remove_key(int fd, bx_key_id id);
-/* Has all that will be in an empty directory encrypted under a key that was added. */
+/* Encrypts all future contents of an empty directory under a previously added key. */
 int bx_fscrypt_encrypt(int fd, bx_key_id id);
-/* ENODATA: the directory is not encrypted. The id is zero if its policy is of version 1. */
+/* Fails with ENODATA if the directory is not encrypted. The id is zero for a version 1 policy. */
 int bx_fscrypt_key_of(int fd, bx_key_id *id);
 
-/* Has this machine take all IPv4 addresses that begin with so many bits of `first` for its own, or not any more; 0, or -1 with errno.
-   EEXIST, ESRCH: that was so already. It takes CAP_NET_ADMIN. */
+/* Adds or removes a route that makes the IPv4 range `first`/`bits` local to this machine. Returns 0, or -1 with errno
+   (EEXIST or ESRCH if it was already added or removed). Requires CAP_NET_ADMIN. */
 int bx_change_local_range(const char *first, int bits, _Bool is_wanted);
-/* Tells the local network that an IPv4 address is this machine's, if it is of one; 0, or -1 with errno. It takes CAP_NET_RAW. */
+/* Sends a gratuitous ARP for an IPv4 address, if it belongs to a directly attached network. Returns 0, or -1 with
+   errno. Requires CAP_NET_RAW. */
 int bx_announce_address(const char *address);
 int64_t bx_monotonic_ns(void);
 /* Bounds glibc's malloc arenas and lets it give memory back early. */
 void bx_limit_malloc_arenas(int arenas);
-/* Names the calling thread, of which Linux keeps 15 bytes, and gives it the niceness and the processors of the process's first
-   one, and the process's rights to files: it has inherited those of the thread that started it. */
+/* Names the calling thread (Linux keeps 15 bytes) and resets what it inherited from its creator: niceness and CPU
+   affinity to the main thread's, and file system ids to the process's. */
 void bx_thread_begins(const char *name);
-/* What the calling thread does is for later: it gives way to others, and back-pressure has to see to it that it gets enough.
-   (Linux: niceness is per thread.) */
+/* Lowers the calling thread's priority for background work (niceness is per thread on Linux). Back-pressure must ensure
+   that the thread still gets enough CPU time. */
 void bx_thread_is_background(void);
-/* Every commit waits for the calling thread, which works for microseconds at a time: on a busy machine it goes before the engine's
-   processes. Where that is not allowed (root, CAP_SYS_NICE or RLIMIT_NICE is) nothing changes. */
+/* Raises the calling thread's priority above the engine's processes. Meant for threads that every commit waits for and
+   that run for microseconds at a time. Has no effect without root, CAP_SYS_NICE or a sufficient RLIMIT_NICE. */
 void bx_thread_is_commit_path(void);
-/* Keeps the calling thread on one of `shares` equal shares of the processors that it may use, numbered from 0. If there is none
-   for it, as for the last of three shares of two processors, it stays free. */
+/* Pins the calling thread to one of `shares` equal shares of its allowed CPUs, numbered from 0. If that share is empty,
+   like the last of three shares of two CPUs, the thread stays unpinned. */
 void bx_thread_takes_share(int share, int shares);
 
 #endif
