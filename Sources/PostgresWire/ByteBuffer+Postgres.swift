@@ -49,6 +49,12 @@ extension ByteBuffer {
         writeInteger(UInt8(0))
     }
 
+    /// The same for text in a client's own encoding.
+    public mutating func writePostgresString(_ text: [UInt8]) {
+        writeBytes(text)
+        writeInteger(UInt8(0))
+    }
+
     /// Writes one message: type, length, and whatever `body` writes.
     @inline(__always)
     public mutating func writePostgresMessage(_ kind: UInt8, _ body: (inout ByteBuffer) -> Void) {
@@ -66,6 +72,10 @@ extension ByteBuffer {
     }
 
     public mutating func writePostgresQuery(_ text: String) {
+        writePostgresMessage(FrontendMessage.query) { $0.writePostgresString(text) }
+    }
+
+    public mutating func writePostgresQuery(_ text: [UInt8]) {
         writePostgresMessage(FrontendMessage.query) { $0.writePostgresString(text) }
     }
 

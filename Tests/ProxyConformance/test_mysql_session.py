@@ -108,6 +108,18 @@ def test_strings_mean_what_they_meant(maria):
     assert maria.no_pins()
 
 
+@pytest.mark.parametrize("text, result", [('SELECT "é"', "é"), ('SELECT GET_LOCK("prepared", 0)', 1)])
+def test_a_prepared_text_that_cannot_move_pins(maria, text, result):
+    with maria.connect() as c:
+        run(c, "SET NAMES latin1")
+        c.encoding = "latin1"
+        run(c, f"PREPARE s FROM '{text}'")
+        churn(maria)
+        assert one(c, "EXECUTE s") == result
+        assert maria.reasons()
+    assert maria.no_pins()
+
+
 def test_procedures_with_effects_on_the_session(maria):
     c = maria.connect()
     run(c, "CREATE OR REPLACE PROCEDURE effects() BEGIN SET SESSION max_join_size = 12345; SET @inside = 5; END",

@@ -121,6 +121,24 @@ def test_set_role_is_replayed(cluster):
     assert c.execute("SELECT current_user").fetchone()[0] == "postgres"
 
 
+def test_prepared_statements_keep_the_bytes_of_the_clients_encoding(cluster):
+    with cluster.connect(client_encoding="LATIN1") as c:
+        c.execute("PREPARE p (text) AS SELECT 'à' || $1")
+        for _ in range(3):
+            churn(cluster)
+            assert c.execute("EXECUTE p('é')", prepare=False).fetchone()[0] == "àé"
+        assert cluster.no_pins()
+
+
+@pytest.mark.parametrize("statement", ["SET app.tenant = 'é'", "SELECT set_config('app.tenant', 'é', false)"])
+def test_settings_keep_the_bytes_of_the_clients_encoding(cluster, statement):
+    with cluster.connect(client_encoding="LATIN1") as c:
+        c.execute(statement)
+        for _ in range(3):
+            churn(cluster)
+            assert c.execute("SHOW app.tenant").fetchone()[0] == "é"
+
+
 def test_sql_prepared_statements_are_shared_by_name(cluster):
     a, b = cluster.connect(), cluster.connect()
     a.execute("PREPARE p (int) AS SELECT $1 + 1")

@@ -291,13 +291,20 @@ public struct MySQLClassifier: Sendable {
         var probe = scanner
         let after = probe.next()
         if token == .string, after == .end || after == MySQLClassifier.semicolon {
-            effects.changes.append(.prepare(name, scanner.string(start..<end)))
-            // The prepared text takes effect only at EXECUTE.
+            let text = scanner.string(start..<end)
+            effects.changes.append(.prepare(name, text))
+            if text.isLossy || quotedTextPins(scanner) { effects.pins.insert(.processState) }
             body(&scanner, &effects)
         } else {
             effects.pins.insert(.processState)
             body(&scanner, &effects)
         }
+    }
+
+    /// Whether the statement in the current string token would pin. Its EXECUTE does not show that.
+    private func quotedTextPins(_ scanner: MySQLScanner) -> Bool {
+        let quoted = scanner.text[scanner.token].dropFirst().dropLast()
+        return !effects(of: UnsafeRawBufferPointer(rebasing: quoted)).pins.isEmpty
     }
 
     private func deallocate(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {

@@ -20,6 +20,7 @@ extension PostgresClientSession {
         case .rollbackToSavepoint:
             if !uncommitted.isEmpty || isPinned { needsAudit = true }
         case .set(let name, let assignment):
+            if assignment.isLossy { pin(.processState, by: "SET \(name)") }
             if !isReported(name, backend) { uncommitted.assign(name, .text(assignment)) }
         case .reset(let name):
             uncommitted.assign(name, nil)
@@ -188,6 +189,7 @@ extension PostgresClientSession {
         var values: [String: SessionSettings.Assignment] = [:]
         for (name, value) in finding.settings {
             values[name] = .value(value)
+            if value.isLossy { pin(.processState, by: "SET \(name)") }
         }
         if let authorization = settings.values["session_authorization"] {
             values["session_authorization"] = authorization

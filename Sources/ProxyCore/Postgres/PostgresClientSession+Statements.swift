@@ -8,10 +8,11 @@ import PostgresWire
 /// A statement that the backend lacks is prepared first, in the same write.
 extension PostgresClientSession {
     /// The text of a query with SQL-level names of prepared statements replaced; nil when it stays as it is.
+    /// It is in the client's encoding, which need not be UTF-8.
     func rewritten(
         _ effects: [StatementEffect], _ input: ByteBuffer, _ start: Int, _ end: Int, _ detail: ExpectationDetail,
         _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool
-    ) -> String? {
+    ) -> [UInt8]? {
         var replacements: [(range: Range<Int>, name: String)] = []
         for (offset, effect) in effects.enumerated() {
             switch effect.kind {
@@ -48,7 +49,7 @@ extension PostgresClientSession {
                     pin(.largeStatement, by: "PREPARE \(name)")
                     continue
                 }
-                let text = input.getString(at: start, length: end - start) ?? ""
+                let text = input.getBytes(at: start, length: end - start) ?? []
                 var body = StatementEffect(.plain)
                 body.include(effect)
                 let statement = registry.statement(doing: body) { splice(text, [(range, $0)]) }
@@ -62,12 +63,11 @@ extension PostgresClientSession {
                 continue
             }
         }
-        guard !replacements.isEmpty, let text = input.getString(at: start, length: end - start) else { return nil }
+        guard !replacements.isEmpty, let text = input.getBytes(at: start, length: end - start) else { return nil }
         return splice(text, replacements)
     }
 
-    private func splice(_ text: String, _ replacements: [(range: Range<Int>, name: String)]) -> String {
-        let bytes = Array(text.utf8)
+    private func splice(_ bytes: [UInt8], _ replacements: [(range: Range<Int>, name: String)]) -> [UInt8] {
         var result: [UInt8] = []
         var at = 0
         for (range, name) in replacements where range.lowerBound >= at && range.upperBound <= bytes.count {
@@ -75,8 +75,7 @@ extension PostgresClientSession {
             result += name.utf8
             at = range.upperBound
         }
-        result += bytes[at...]
-        return String(decoding: result, as: UTF8.self)
+        return result + bytes[at...]
     }
 
     /// The variant of `statement` for the client's current settings. A backend that lacks the statement parses it under
@@ -182,8 +181,8 @@ extension PostgresClientSession {
         _ turn: inout Turn, _ backend: PostgresBackendSession
     ) {
         let input = turn.input
-        var text = input.getString(at: textStart, length: textEnd - textStart) ?? ""
-        pin(.processState, by: text.withUTF8 { Fingerprint.of(UnsafeRawBufferPointer($0)) })
+        var text = input.getBytes(at: textStart, length: textEnd - textStart) ?? []
+        pin(.processState, by: text.withUnsafeBytes { Fingerprint.of($0) })
         // Each execution of a PREPARE creates its statement again, under the client's own name on this backend.
         let isNew = if case .prepare(let made, _)? = list.first?.kind { statements.find(made) == nil } else { false }
         let names = ExpectationDetail()

@@ -21,7 +21,7 @@ public final class SharedStatement {
         /// The body of a Parse message after the name: query text, zero, parameter types.
         case parse(ByteBuffer)
         /// The text of a SQL `PREPARE` with the server name already in place.
-        case sql(String)
+        case sql([UInt8])
     }
 
     public let id: UInt32
@@ -45,7 +45,7 @@ public final class SharedStatement {
     var length: Int {
         switch origin {
         case .parse(let tail): tail.readableBytes
-        case .sql(let text): text.utf8.count
+        case .sql(let text): text.count
         }
     }
 
@@ -110,14 +110,14 @@ public final class StatementRegistry {
     }
 
     /// A statement made by SQL `PREPARE`; never shared, as its text may depend on the session.
-    public func statement(doing effect: StatementEffect, sql makeText: (String) -> String) -> SharedStatement {
+    public func statement(doing effect: StatementEffect, sql makeText: (String) -> [UInt8]) -> SharedStatement {
         let id = takeID()
         return SharedStatement(id: id, origin: .sql(makeText("bp\(id)")), effects: .statements([effect]))
     }
 
     /// A statement that belongs to one client on one backend and is never prepared on another.
     func unsharedStatement(_ effects: ScriptEffects) -> SharedStatement {
-        SharedStatement(id: takeID(), origin: .sql(""), effects: effects)
+        SharedStatement(id: takeID(), origin: .sql([]), effects: effects)
     }
 
     /// After a schema change new preparations get new names, so that no client inherits a stale result type.

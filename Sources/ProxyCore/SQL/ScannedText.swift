@@ -86,3 +86,8 @@ extension ScannedText {
     @inline(__always)
     public func lowercasedFirst(_ at: Int) -> UInt8 { text[at] | 0x20 }
 }
+
+extension String {
+    /// Whether decoding as UTF-8 may have replaced some of the client's bytes, so that the text must not be replayed.
+    var isLossy: Bool { unicodeScalars.contains("\u{FFFD}") }
+}
