@@ -121,6 +121,15 @@ def test_set_role_is_replayed(cluster):
     assert c.execute("SELECT current_user").fetchone()[0] == "postgres"
 
 
+def test_settings_are_not_replayed_under_another_clients_role(cluster):
+    a, b = (cluster.connect(user="postgres", password="pw", dbname="app") for _ in range(2))
+    a.execute("SET log_statement = 'ddl'; SET ROLE app")
+    b.execute("SET ROLE app")
+    for _ in range(3):
+        assert a.execute("SELECT current_user, current_setting('log_statement')").fetchone() == ("app", "ddl")
+        assert b.execute("SELECT current_user, current_setting('log_statement')").fetchone() == ("app", "none")
+
+
 def test_prepared_statements_keep_the_bytes_of_the_clients_encoding(cluster):
     with cluster.connect(client_encoding="LATIN1") as c:
         c.execute("PREPARE p (text) AS SELECT 'à' || $1")
@@ -137,6 +146,20 @@ def test_settings_keep_the_bytes_of_the_clients_encoding(cluster, statement):
         for _ in range(3):
             churn(cluster)
             assert c.execute("SHOW app.tenant").fetchone()[0] == "é"
+
+
+def test_a_replay_that_fails_is_tried_again(cluster):
+    with cluster.connect() as c:
+        c.execute("PREPARE p AS SELECT 7")
+        # No backend has the statement after this.
+        with cluster.primary.connect() as direct:
+            direct.execute("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'app'")
+        c.execute("BEGIN; SAVEPOINT s")
+        for statement in "SELECT 1/0", "EXECUTE p":
+            with pytest.raises(psycopg.Error):
+                c.execute(statement, prepare=False)
+        c.execute("ROLLBACK TO s")
+        assert c.execute("EXECUTE p", prepare=False).fetchone()[0] == 7
 
 
 def test_sql_prepared_statements_are_shared_by_name(cluster):

@@ -306,7 +306,8 @@ public final class PostgresBackendSession {
         copyIn = false
         isBatchOpen = false
         if front.swallowed {
-            if let detail = front.detail {
+            // A replayed PREPARE belongs to the client's request, and nothing waits for its end.
+            if let detail = front.detail, detail.statement == nil {
                 internalRows = detail.rows ?? []
                 if !detail.error { internalError = nil }
                 internalFinished = true
@@ -330,6 +331,7 @@ public final class PostgresBackendSession {
         guard let front = queue.first else { return client != nil }
         copyIn = false
         if front.swallowed, front.kind == .query {
+            if error.code != "42P05", let statement = front.detail?.statement { forget(statement) }
             front.detail?.error = true
             internalError = error
             return false

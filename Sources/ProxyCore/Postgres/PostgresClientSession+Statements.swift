@@ -109,7 +109,7 @@ extension PostgresClientSession {
                 backend.expect(Expectation(.sync, swallowed: true))
             }
         case .sql:
-            backend.expect(Expectation(.query, swallowed: true))
+            backend.expect(Expectation(.query, swallowed: true, detail: detail))
             backend.unnamedSerial = nil
         }
         backend.remember(statement)

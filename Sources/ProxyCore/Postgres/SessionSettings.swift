@@ -71,7 +71,8 @@ public final class SessionSettings: Sendable, Equatable {
         func sorted(_ names: some Sequence<String>) -> [String] {
             names.sorted { (order($0), $0) < (order($1), $1) }
         }
-        let gone = sorted(applied.values.keys.filter { values[$0] == nil })
+        if self == applied { return "" }
+        let gone = sorted(applied.values.keys.filter { values[$0] == nil || $0 == "role" })
         for name in gone.reversed() {
             if name == "session_authorization" {
                 statements.append("RESET SESSION AUTHORIZATION")
@@ -80,7 +81,7 @@ public final class SessionSettings: Sendable, Equatable {
             }
         }
         for name in sorted(values.keys) {
-            guard let wanted = values[name], wanted != applied.values[name] else { continue }
+            guard let wanted = values[name], wanted != applied.values[name] || name == "role" else { continue }
             switch wanted {
             case .text(let text): statements.append("SET \(text)")
             case .value(let value):
