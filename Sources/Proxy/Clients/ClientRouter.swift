@@ -32,7 +32,7 @@ final class ClientRouter: Sendable {
             guard let peer = peers[proxy] else { return }
             let loop = threads.next()
             return loop.execute {
-                CancelSender.send(to: peer, processID: number, secret: secret, on: loop) {}
+                CancelSender.send(to: peer, processID: number, secret: secret, on: loop) { _ in }
             }
         }
         let loop = loop(of: number)

@@ -214,6 +214,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             connection.releaseDeferred = true
             return
         }
+        if connection.mayBeCancelled { return discard(connection) }
         guard connection.isOpen else { return }
         if !isWanted(connection.target) || connection.openedAt < renewedAt || isOwed(connection) {
             machine.lost()

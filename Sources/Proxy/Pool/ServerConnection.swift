@@ -36,6 +36,7 @@ class ServerConnection: RelayEnd {
     /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     final var cancelsUnderWay = 0
     final var releaseDeferred = false
+    final var mayBeCancelled = false
     final private(set) var usesTLS = false
     /// Bytes received during the login and not yet parsed.
     final var buffer = ByteBuffer()
@@ -167,13 +168,13 @@ extension PooledBackend where Self: ServerConnection {
         }
     }
 
-    /// Called when a cancel request finishes. Completes a deferred release, or discards the connection if the request
-    /// could still hit its next client.
-    func cancelEnded(_ pool: BackendPool<Self>?, isCertain: Bool = true) {
+    /// Called when a cancel request finishes or, if not `isCertain`, times out. Completes a deferred release.
+    func cancelEnded(_ pool: BackendPool<Self>?, isCertain: Bool) {
+        if !isCertain { mayBeCancelled = true }
         cancelsUnderWay -= 1
         if cancelsUnderWay == 0, releaseDeferred {
             releaseDeferred = false
-            if isCertain { pool?.release(self) } else { pool?.discard(self) }
+            pool?.release(self)
         }
     }
 }

@@ -28,7 +28,7 @@ enum CancelSender {
     /// with TLS, as libpq's did before version 17; PostgreSQL accepts that.
     static func send(
         to target: ProxyConfiguration.Address, processID: UInt32, secret: [UInt8], on loop: any EventLoop,
-        done: @escaping () -> Void
+        done: @escaping (_ isCertain: Bool) -> Void
     ) {
         var packet = ByteBuffer()
         StartupPacket.writeCancel(processID: processID, secret: secret, to: &packet)
@@ -43,9 +43,12 @@ enum CancelSender {
             }
             .connect(host: target.host, port: target.port)
             .flatMap { channel in
-                loop.scheduleTask(in: .seconds(5)) { channel.close(promise: nil) }
-                return channel.closeFuture
+                let deadline = loop.now + .seconds(5)
+                loop.scheduleTask(deadline: deadline) { channel.close(promise: nil) }
+                return channel.closeFuture.map { loop.now < deadline }
             }
-            .whenComplete { _ in finish.value() }
+            // Without a connection, nothing was sent.
+            .recover { _ in true }
+            .whenSuccess { finish.value($0) }
     }
 }

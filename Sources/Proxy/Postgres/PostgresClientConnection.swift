@@ -495,7 +495,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         let pool = lender
         CancelSender.send(
             to: backend.target, processID: state.processID, secret: state.secret, on: loop.eventLoop
-        ) { backend.cancelEnded(pool) }
+        ) { backend.cancelEnded(pool, isCertain: $0) }
     }
 
     override func idledTooLong() {
