@@ -559,12 +559,15 @@ package final class MetadataStore: Sendable {
     }
 
     /// Atomically changes the writer and records the failover.
-    /// - Returns: false if the writer is no longer `failover.from`
+    /// - Returns: false if the writer is no longer `failover.from`, or `failover.to` has been stopped or removed
     package func decide(_ failover: FailoverRecord, cluster: String) throws -> Bool {
         let text = try Self.text(failover)
         return try database.write {
             try $0.execute(
-                sql: "UPDATE cluster SET writer = ?, failover = ? WHERE id = ? AND writer = ?",
+                sql: """
+                    UPDATE cluster SET writer = ?1, failover = ?2 WHERE id = ?3 AND writer = ?4
+                    AND EXISTS (SELECT 1 FROM instance WHERE instance.id = ?1 AND isRunning)
+                    """,
                 arguments: [failover.to, text, cluster, failover.from])
             return $0.changesCount > 0
         }

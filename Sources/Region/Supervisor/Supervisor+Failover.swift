@@ -47,6 +47,9 @@ extension Supervisor {
                 remedy: "add one with `borealis instance add`, or wait until it is available")
         }
         try failOver(cluster, to: target.id, reason: order.reason ?? "it was asked for", isPlanned: true)
+        guard try !setup.metadata.clusters().contains(where: { $0.writer == writer }) else {
+            throw RegionError("\(target.id) has just been stopped or removed", remedy: "fail over to another reader")
+        }
         return target.id
     }
 
