@@ -190,7 +190,10 @@ extension Supervisor {
             guard try !cluster(id).isPaused else { throw Self.changed(id) }
             try stopEngines(of: exchange.cluster, nodes)
             CrashPoint.pass("backtrack-stopped")
-            guard try setup.metadata.exchange(exchange) else { throw Self.changed(id) }
+            // A node replacement that has begun meanwhile may not know of the new volume.
+            guard try setup.metadata.nodes().placement == nodes, try setup.metadata.exchange(exchange) else {
+                throw Self.changed(id)
+            }
         } catch {
             // If this fails too, the next client connection resumes the cluster.
             _ = try? resume(id)
@@ -209,7 +212,6 @@ extension Supervisor {
 
     private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
         let records = try ordering.withLock { _ in
-            // No node replacement completes while the cluster has no writer.
             let isDecided = try failing.withLock { _ in
                 let now = try self.cluster(cluster.id)
                 return try now.writer == cluster.writer && now.failover?.isComplete != false

@@ -159,7 +159,7 @@ extension Supervisor {
                 memory.resuming.insert(record.id)
             }
         }
-        for record in records { Thread.detachNewThread { [self] in startAgain(record) } }
+        defer { for record in records { Thread.detachNewThread { [self] in startAgain(record) } } }
         try setup.saveRoles()
     }
 
@@ -185,6 +185,10 @@ extension Supervisor {
         let end = ContinuousClock.now + Self.endpointPatience
         while ContinuousClock.now < end, endpointReports.contains(where: { $0.id == address }) {
             usleep(5_000)
+        }
+        // After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
+        while !isEnding, Succession.isEnough(hosts.count - 1), !Succession.isEnough(setup.copies.carried) {
+            usleep(10_000)
         }
         memory.withLock { _ = $0.resuming.remove(record.id) }
         do { try adopt(record, keyKnown: true) } catch {
