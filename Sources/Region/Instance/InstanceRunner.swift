@@ -631,6 +631,8 @@ package final class InstanceRunner: Sendable {
         logger.info("the engine accepts connections", metadata: ["pid": "\(process.pid)"])
         // Reload any configuration that `reconfigure` has written since the engine started.
         if let signal = engine.reloadSignal { process.signal(signal) }
+        // MariaDB can miss a signal during startup.
+        if state.withLock({ $0.tending.isRestarting }) { process.signal(engine.stopSignal) }
         onChange()
         return true
     }
