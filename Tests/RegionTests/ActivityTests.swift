@@ -83,6 +83,13 @@ import Testing
         #expect(log.contains("2026-12-20 14:03:00.123 UTC [7] LOG:  checkpoint complete\n"))
     }
 
+    @Test(arguments: ["/* why */ ALTER ROLE x PASSWORD", "BEGIN;CREATE USER x PASSWORD"])
+    func `a password is masked wherever its statement begins`(start: String) throws {
+        let lines = ["ERROR:  no", "STATEMENT:  \(start)'secret'"].map { Self.line($0, state: "42704") }
+        let (events, _) = try read(.postgres, Self.arrival + lines + [Self.line("LOG:  checkpoint complete")])
+        #expect(events.last?["commandText"] as? String == "\(start) <REDACTED>")
+    }
+
     @Test func `who cannot log in is told of, and cannot write records of others`() throws {
         let forged = "x\n\t" + Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,forged,<none>,1", session: "b.2")
         let (events, _) = try read(

@@ -3,6 +3,7 @@
 package import AWSProtocol
 package import Foundation
 internal import Glibc
+internal import Keyring
 package import Logging
 internal import Synchronization
 
@@ -98,9 +99,12 @@ package final class StreamStore: Sendable {
         let path = "\(folder)/\(start)"
         // An empty last file is reused.
         guard last?.path != path else { return path }
-        guard FileManager.default.createFile(atPath: path, contents: nil, attributes: [.posixPermissions: 0o600]) else {
-            throw ControlError(
-                "cannot make \(path): \(String(cString: strerror(errno)))", remedy: "make room on its disk")
+        try PrivateFile.write(Data(), to: path)
+        if last == nil {
+            // The folder's own name has to be durable too.
+            let parent = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            fsync(parent)
+            close(parent)
         }
         return path
     }

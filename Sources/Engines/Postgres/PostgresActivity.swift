@@ -232,10 +232,10 @@ struct PostgresActivity: ActivityReader {
         failed?.command = command
         failed?.kind = Self.classes[command] ?? "MISC"
         // Redact passwords, as pgaudit does for successful statements.
-        let isSecret = ["CREATE", "ALTER"].contains(command)
-        failed?.text =
-            isSecret
-            ? String(statement).replacing(/(?i)(password)\b.*/.dotMatchesNewlines(), with: { "\($0.1) <REDACTED>" })
-            : String(statement)
+        // The statement that sets one may follow a comment or another statement.
+        let text = String(statement)
+        let start = text.firstRange(of: /(?i)\b(?:create|alter)\b/.wordBoundaryKind(.simple))?.upperBound
+        let keyword = start.flatMap { text[$0...].firstRange(of: /(?i)password\b/.wordBoundaryKind(.simple)) }
+        failed?.text = keyword.map { "\(text[..<$0.upperBound]) <REDACTED>" } ?? text
     }
 }

@@ -122,6 +122,7 @@ package final class ActivityCollector: Sendable {
             take(&state, isComplete: chunk.isEmpty)
             try flush(&state)
             if chunk.count < Self.chunkBytes { return }
+            skipBacklog(of: file, &state)
         }
     }
 
