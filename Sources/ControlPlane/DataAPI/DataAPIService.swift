@@ -92,12 +92,13 @@ struct DataAPIService: AWSService {
         let results = try await run(input, on: target) { session in
             if isAlone { try session.begin() }
             let results = try sets.map { values in
-                try run(statement, values, bytesMax: bytesMax, hasColumns: false, in: session)
+                // Rows are dropped at once: the limit on their size is per statement.
+                Self.generated(try run(statement, values, bytesMax: bytesMax, hasColumns: false, in: session))
             }
             if isAlone { _ = try session.finish(commits: true) }
             return results
         }
-        return ["updateResults": .list(results.map { ["generatedFields": Self.generated($0)] })]
+        return ["updateResults": .list(results.map { ["generatedFields": $0] })]
     }
 
     private func begin(_ input: Input) async throws -> AWSValue {
