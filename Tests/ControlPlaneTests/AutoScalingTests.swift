@@ -121,4 +121,12 @@ import Testing
         #expect(try await readers(at: 2, alarm: "High") == 2)
         #expect(try await readers(at: 2, connections: 15, alarm: "High") == 3)
     }
+
+    @Test func `a renamed cluster keeps its policies`() async throws {
+        _ = try await fixture.perform(
+            "ModifyDBCluster", ["DBClusterIdentifier": "c", "NewDBClusterIdentifier": "d", "ApplyImmediately": true])
+        let state = fixture.keeper.state
+        #expect(state.scalableTargets.mapValues(\.policies.count) == ["d": 1])
+        #expect(state.alarms.keys.map { $0.contains("cluster:d") } == [true, true])
+    }
 }

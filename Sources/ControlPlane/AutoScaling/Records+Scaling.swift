@@ -111,6 +111,15 @@ extension DesiredState {
         scalableTargets[target]?.policies.removeAll(where: isRemoved)
     }
 
+    /// Follows a cluster's new name. The alarms are named after it and watch its metrics, so they are recreated.
+    mutating func renameScalableTarget(_ old: String, to new: String, _ account: Account) {
+        guard var target = scalableTargets[old] else { return }
+        removeScalableTarget(old)
+        target.id = new
+        scalableTargets[new] = target
+        for alarm in target.policies.flatMap({ target.alarms(of: $0, account) }) { alarms[alarm.id] = alarm }
+    }
+
     /// Leaves the cluster's readers in place.
     mutating func removeScalableTarget(_ id: String) {
         removePolicies(of: id) { _ in true }

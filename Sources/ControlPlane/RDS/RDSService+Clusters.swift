@@ -415,6 +415,7 @@ extension RDSService {
         if let secret = record.masterSecret {
             state.secrets[secret]?.tags = SecretRecord.tags(masterOf: record, account)
         }
+        state.renameScalableTarget(old, to: id, account)
         state.renameSource("db-cluster", from: old, to: id)
         state.note(.clusterRenamed(from: old, to: id), cluster: record, account: account, now: .now)
     }
