@@ -83,9 +83,7 @@ extension RDSService {
             throw AWSError.invalidCombination(
                 "Global cluster \(global.name) has the engine \(global.engine) \(global.engineVersion).")
         }
-        guard state.clusters[record.id] == nil else {
-            throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
-        }
+        try checkRoom(for: record, in: state)
         let own = ["MasterUsername", "MasterUserPassword", "ManageMasterUserPassword", "DatabaseName"]
         if global.primary != nil, global.primary != account.region, let extra = own.first(where: input.has) {
             throw AWSError.invalidCombination("\(extra) is the primary cluster's: leave it out.")

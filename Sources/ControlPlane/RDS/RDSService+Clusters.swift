@@ -79,17 +79,29 @@ extension RDSService {
         return cluster
     }
 
+    /// Throws if a new cluster's name is taken or the quota is reached.
+    func checkRoom(for record: ClusterRecord, in state: DesiredState) throws(AWSError) {
+        guard state.clusters[record.id] == nil else {
+            throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
+        }
+        guard state.clusters.count < Quota.clusters else {
+            throw fault("DBClusterQuotaExceededFault", "The quota of \(Quota.clusters) DB clusters is reached.")
+        }
+    }
+
     /// Adds a new cluster to the desired state.
     ///
     /// - Parameter managesPassword: whether the region generates the master password and keeps it in a secret
     func add(_ cluster: ClusterRecord, managesPassword: Bool = false) async throws -> AWSValue {
         try await update { state in
             var record = cluster
-            guard state.clusters[record.id] == nil else {
-                throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
-            }
-            guard state.clusters.count < Quota.clusters else {
-                throw fault("DBClusterQuotaExceededFault", "The quota of \(Quota.clusters) DB clusters is reached.")
+            try checkRoom(for: record, in: state)
+            if case .snapshot(let source)? = record.origin {
+                // It may have been deleted since the earlier check.
+                guard let snapshot = state.snapshots.values.first(where: { $0.planeID == source }) else {
+                    throw fault("DBClusterSnapshotNotFoundFault", "The DB cluster snapshot has been deleted.")
+                }
+                try checkAvailable(snapshot)
             }
             // A security group may have been deleted since the earlier check.
             try checkSecurityGroups(record.securityGroups, of: record.vpcID, in: state)

@@ -12,7 +12,8 @@ extension RDSService {
 
     private struct Tagged {
         var tags: [Tag]
-        var set: @Sendable (inout DesiredState, [Tag]) -> Void
+        /// Nil for an automated snapshot, which is derived from its cluster and not stored.
+        var set: (@Sendable (inout DesiredState, [Tag]) -> Void)?
     }
 
     private func tagged(_ arn: String, in state: DesiredState) throws -> Tagged {
@@ -28,6 +29,7 @@ extension RDSService {
             return Tagged(tags: record.tags) { $0.clusters[record.id]?.tags = $1 }
         case "cluster-snapshot":
             let record = try snapshot(name, in: state)
+            guard state.snapshots[record.id] != nil else { return Tagged(tags: record.tags) }
             return Tagged(tags: record.tags) { $0.snapshots[record.id]?.tags = $1 }
         case "db":
             let record = try instance(name, in: state)
@@ -93,7 +95,8 @@ extension RDSService {
         return try await update { state in
             let resource = try tagged(arn, in: state)
             guard let tags = change.applied(to: resource.tags) else { throw AWSError.invalidValue(TagChange.tooMany) }
-            resource.set(&state, tags)
+            guard let set = resource.set else { throw AWSError.invalidValue("The tags of \(arn) cannot be changed.") }
+            set(&state, tags)
             return [:]
         }
     }
