@@ -256,7 +256,7 @@ struct LocalDataPlane: DataPlane {
         order.settings = wish.settings
         order.zone = wish.zone
         order.tier = wish.promotionTier
-        order.memoryBytes = wish.memoryBytes
+        order.memoryBytes = wish.instanceClass == nil ? nil : wish.memoryBytes
         order.instanceClass = wish.instanceClass
         try await perform(order)
     }

@@ -641,7 +641,7 @@ package actor Reconciler {
     ) async throws {
         guard let running = found?.instance(instance.planeID), let session = session(cluster, running) else { return }
         try await learnCatalog(cluster, session)
-        if running.promotionTier != instance.promotionTier, instance.generation > 0 {
+        if running.promotionTier != instance.promotionTier {
             try await plane.ensureInstance(wish(instance, cluster, isRunning: true))
         }
         let settings = InstanceSettings(instance, cluster, keeper.state)
