@@ -43,7 +43,7 @@ package actor GlobalReconciler {
     /// accept writes.
     package func run() async {
         let end = ContinuousClock.now + Self.wordPatience
-        while await !link.exchangeOnce(), hasFollowers, ContinuousClock.now < end, !Task.isCancelled {
+        while await !link.exchangeOnce().isSuperset(of: followers), ContinuousClock.now < end, !Task.isCancelled {
             try? await Task.sleep(for: Self.busyInterval)
         }
         async let exchange: Void = link.exchange()
@@ -60,11 +60,10 @@ package actor GlobalReconciler {
         await exchange
     }
 
-    /// Whether another region may have taken over from this one.
-    private var hasFollowers: Bool {
-        keeper.state.globalClusters.values.contains {
-            !$0.isDeleted && $0.primary == account.region && $0.members.count > 1
-        }
+    /// The regions that may have taken over from this one. Only such a region itself is sure to know.
+    private var followers: [String] {
+        keeper.state.globalClusters.values.filter { !$0.isDeleted && $0.primary == account.region }
+            .flatMap(\.members).map(\.region).filter { $0 != account.region }
     }
 
     private func pass(_ members: [ClusterRecord]) async {

@@ -79,13 +79,13 @@ package actor RegionLink {
 
     /// Contacts every region once, waiting for each to respond or time out.
     ///
-    /// - Returns: whether any region responded
-    func exchangeOnce() async -> Bool {
-        await withTaskGroup { group in
-            for peer in known.current.peers { group.addTask { await self.exchange(with: peer) } }
-            var isAnswered = false
-            for await answers in group where answers { isAnswered = true }
-            return isAnswered
+    /// - Returns: the regions that responded
+    func exchangeOnce() async -> Set<String> {
+        await withTaskGroup(of: String?.self) { group in
+            for peer in known.current.peers { group.addTask { await self.exchange(with: peer) ? peer.region : nil } }
+            var regions: Set<String> = []
+            for await case let region? in group { regions.insert(region) }
+            return regions
         }
     }
 
