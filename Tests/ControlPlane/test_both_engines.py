@@ -208,6 +208,9 @@ def test_instances_of_the_command_line(api, trio):
     assert trio.shown(parameter)[name] == expected
     # From here on it is like any other: it is changed, rebooted, and goes by the command line as it came.
     trio.rds.modify_db_instance(DBInstanceIdentifier=name, PromotionTier=5)
+    until("the region has the new tier", lambda: any(
+        (reader["id"], reader["tier"]) == (name, 5)
+        for cluster in api.region.status()["clusters"] for reader in cluster["readers"]))
     trio.rds.reboot_db_instance(DBInstanceIdentifier=name)
     api.wait("db_instance_available", DBInstanceIdentifier=name)
     assert trio.shown(parameter)[name] == expected

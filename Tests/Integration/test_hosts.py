@@ -6,6 +6,7 @@ import json
 import socket
 import sqlite3
 import struct
+import time
 import urllib.parse
 
 import botocore.exceptions
@@ -15,7 +16,7 @@ import pytest
 from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
 from harness.hosts import ADDRESSES, Machines
-from harness.region import until
+from harness.region import timestamp, until
 
 
 @pytest.fixture(scope="module")
@@ -154,6 +155,21 @@ def test_faults_and_replacements_reach_a_host(machines, committer):
     committer.wait(20)
     region.wait("c3 has its place", lambda s: [n["id"] for n in s["nodes"] if n["az"] == "c"] == ["c1", "c3"])
     assert not list(machines.by_zone["c"].directory.glob("storage/*/c2"))
+
+
+@pytest.mark.long
+def test_a_backtrack_serves_only_when_a_host_knows_of_it(machines):
+    region = machines.region
+    before = wait_all(region, 3)
+    copies = [machines.by_zone[zone].directory / f"storage/storage-{zone}/metadata.sqlite" for zone in "bc"]
+    for copy in copies:
+        copy.unlink()
+        copy.mkdir()
+    result = region.command("backtrack", "--to", timestamp(time.time()), "--timeout", 12, check=False)
+    for copy in copies:
+        copy.rmdir()
+    assert "is not available" in result.stderr
+    assert wait_all(region, 3)["volume"] != before["volume"]
 
 
 def test_the_region_outlives_its_supervisor(machines):
