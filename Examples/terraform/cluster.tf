@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The cluster, its key, its parameters, its instances, and more readers while these are busy.
+# The cluster with its key, parameters and instances, and auto scaling for its readers.
 
 data "aws_rds_engine_version" "postgres" {
   engine = "aurora-postgresql"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster as teams have it at AWS: its own VPC and key, a managed password, readers, a proxy, a topic, an alarm, an activity stream.
-# Nothing here knows of Borealis. The provider finds the region through the environment:
+# A typical AWS setup: a cluster with its own VPC and key, a managed password, readers, a proxy, a topic, an alarm and
+# an activity stream. Nothing here is specific to Borealis. The provider finds the region through the environment:
 #
 #     eval "$(borealis env)"
 #     terraform init && terraform apply
@@ -22,12 +22,12 @@ provider "aws" {
 }
 
 variable "team" {
-  description = "Whose all of this is: a tag of each resource."
+  description = "The owning team, added as a tag to every resource."
   default     = "web"
 }
 
 variable "instances" {
-  description = "The writer and its readers."
+  description = "The number of instances, including the writer."
   default     = 2
 }
 
@@ -49,6 +49,6 @@ output "proxy" {
 }
 
 output "secret" {
-  description = "Has the master user's name and password: aws secretsmanager get-secret-value --secret-id ..."
+  description = "Holds the master user's name and password: aws secretsmanager get-secret-value --secret-id ..."
   value       = local.master_secret
 }

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A topic that hears of failovers and of readers that fall behind, a record of what clients do, and the engines' logs.
+# An SNS topic for failover events and replica lag alarms, an activity stream, and the engine logs.
 
 variable "pager" {
-  description = "The URL of a receiver for the topic's messages, which confirms its subscription by itself."
+  description = "The URL of a receiver for the topic's messages. It must confirm its subscription automatically."
   type        = string
   default     = null
 }

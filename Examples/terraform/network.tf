@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Where the cluster is, who may connect, and a way to the RDS API on which one can only look.
+# The cluster's VPC and security group, and a read-only VPC endpoint for the RDS API.
 
 variable "clients" {
-  description = "The addresses of those who may connect."
+  description = "The CIDR range that clients may connect from."
   default     = "127.0.0.0/8"
 }
 

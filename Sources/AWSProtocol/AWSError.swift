@@ -50,9 +50,9 @@ extension AWSError {
         "InvalidClientTokenId", "The security token included in the request is invalid.", status: 403)
 
     package static let requestTooLarge = AWSError(
-        "RequestEntityTooLarge", "The request's body is longer than what is read of one.", status: 413)
+        "RequestEntityTooLarge", "The request body exceeds the maximum size.", status: 413)
 
     package static let internalFailure = AWSError(
-        "InternalFailure", "The request failed because of an error of the control plane; its log says which.",
+        "InternalFailure", "The request failed because of an internal error. See the control plane's log.",
         status: 500)
 }

@@ -92,7 +92,7 @@ package enum CBORCodec {
             (.double, .double), (.float, .double):
             return value
         default:
-            throw AWSError("SerializationException", "The member '\(path)' has another type than it should have.")
+            throw AWSError("SerializationException", "The member '\(path)' has the wrong type.")
         }
     }
 
@@ -106,7 +106,7 @@ package enum CBORCodec {
             switch (shape, value) {
             case (.structure(let members), .structure(let fields)):
                 let present = members.compactMap { member in fields[member.name].map { (member, $0) } }
-                precondition(present.count == fields.count, "an answer has a member that its shape lacks")
+                precondition(present.count == fields.count, "a response member is not in its shape")
                 begin(5, UInt64(present.count))
                 for (member, field) in present {
                     write(member.wireName)
@@ -133,7 +133,7 @@ package enum CBORCodec {
             case (.timestamp, .timestamp(let moment)):
                 begin(6, 1)
                 write(moment.epochSeconds)
-            default: preconditionFailure("the answer has another type than its shape")
+            default: preconditionFailure("the response's type does not match its shape")
             }
         }
 

@@ -24,7 +24,7 @@ struct CBORParser {
     /// The one item of a body. Throws `SerializationException` for anything else.
     mutating func document() throws(AWSError) -> AWSValue? {
         let value = try item(depth: 0)
-        guard rest.isEmpty else { throw Self.malformed("something follows the first item") }
+        guard rest.isEmpty else { throw Self.malformed("unexpected data after the first item") }
         return value
     }
 
@@ -33,14 +33,14 @@ struct CBORParser {
     }
 
     private mutating func take(_ count: UInt64) throws(AWSError) -> ArraySlice<UInt8> {
-        guard count <= UInt64(rest.count) else { throw Self.malformed("it ends too early") }
+        guard count <= UInt64(rest.count) else { throw Self.malformed("unexpected end of input") }
         let taken = rest.prefix(Int(count))
         rest = rest.dropFirst(Int(count))
         return taken
     }
 
     private mutating func head() throws(AWSError) -> Head {
-        guard let first = rest.popFirst() else { throw Self.malformed("it ends too early") }
+        guard let first = rest.popFirst() else { throw Self.malformed("unexpected end of input") }
         var head = Head(type: first >> 5, detail: first & 31)
         switch head.detail {
         case 0..<24: head.argument = UInt64(head.detail)
@@ -49,13 +49,13 @@ struct CBORParser {
             for byte in try take(1 << UInt64(head.detail - 24)) { number = number << 8 | UInt64(byte) }
             head.argument = number
         case 31: break
-        default: throw Self.malformed("an item begins with a byte that has no meaning")
+        default: throw Self.malformed("an item has an invalid initial byte")
         }
         return head
     }
 
     private mutating func item(depth: Int) throws(AWSError) -> AWSValue? {
-        guard depth < Self.depthMax else { throw Self.malformed("it is too deep") }
+        guard depth < Self.depthMax else { throw Self.malformed("it is nested too deeply") }
         let start = try head()
         switch (start.type, start.argument) {
         case (0, let number?): return Self.number(number)
@@ -63,7 +63,7 @@ struct CBORParser {
         case (2, _): return .blob(try string(start))
         case (3, _):
             guard let text = String(validating: try string(start), as: UTF8.self) else {
-                throw Self.malformed("a text is not UTF-8")
+                throw Self.malformed("a text string is not valid UTF-8")
             }
             return .string(text)
         case (4, let count): return .list(try list(count, depth: depth + 1))
@@ -73,7 +73,7 @@ struct CBORParser {
             guard tag == 1 else { return value }
             return try Self.time(value)
         case (7, let bits?): return try Self.simple(start.detail, bits)
-        default: throw Self.malformed("an item has no length, or a break ends nothing")
+        default: throw Self.malformed("unexpected indefinite length or break code")
         }
     }
 
@@ -84,7 +84,7 @@ struct CBORParser {
         while !takeBreak() {
             let chunk = try head()
             guard chunk.type == start.type, let length = chunk.argument else {
-                throw Self.malformed("a string has a part that is none")
+                throw Self.malformed("a string contains an invalid chunk")
             }
             bytes += try take(length)
         }
@@ -104,7 +104,7 @@ struct CBORParser {
         var left = count
         var entries: [String: AWSValue] = [:]
         while hasMore(&left) {
-            guard case .string(let key)? = try item(depth: depth) else { throw Self.malformed("a key is not a text") }
+            guard case .string(let key)? = try item(depth: depth) else { throw Self.malformed("a key is not a string") }
             entries[key] = try item(depth: depth)
         }
         return entries
@@ -145,7 +145,7 @@ struct CBORParser {
             default: nil
             }
         guard let moment = seconds.flatMap({ Timestamp(epochSeconds: $0) }) else {
-            throw malformed("a time is not a number of seconds")
+            throw malformed("a timestamp is not a number of seconds")
         }
         return .timestamp(moment)
     }
@@ -158,7 +158,7 @@ struct CBORParser {
         case 25: return .double(Double(Float16(bitPattern: UInt16(truncatingIfNeeded: bits))))
         case 26: return .double(Double(Float(bitPattern: UInt32(truncatingIfNeeded: bits))))
         case 27: return .double(Double(bitPattern: bits))
-        default: throw malformed("a simple value is not known")
+        default: throw malformed("unknown simple value")
         }
     }
 }

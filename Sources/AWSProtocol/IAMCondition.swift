@@ -95,9 +95,9 @@ struct IAMCondition: Sendable {
         if mayBeAbsent { base.removeLast(Self.ifExists.count) }
         guard let kind = Self.kinds[Self.opposites[base] ?? base],
             base != "Null" || !mayBeAbsent && quantifier == nil
-        else { throw IAMPolicy.Invalid(path, "is no operator that is known here") }
+        else { throw IAMPolicy.Invalid(path, "is not a supported operator") }
         guard key.contains(":") else {
-            throw IAMPolicy.Invalid("\(path).\(key)", "is no condition key: it would begin as aws: or rds: does")
+            throw IAMPolicy.Invalid("\(path).\(key)", "is not a condition key: it needs a prefix such as aws: or rds:")
         }
         guard let test = Self.test(kind, values, hasVariables: hasVariables) else {
             throw IAMPolicy.Invalid("\(path).\(key)", "has a value that \(base) cannot compare")

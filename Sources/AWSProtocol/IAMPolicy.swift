@@ -98,7 +98,7 @@ package struct IAMPolicy: Sendable {
         var parser = JSONParser(bytes, refusesDoubles: true)
         do throws(AWSError) { return try parser.document() } catch {
             let line = 1 + bytes.prefix(parser.position).count { $0 == UInt8(ascii: "\n") }
-            throw Invalid("line \(line)", "is not valid JSON, or has a member for the second time")
+            throw Invalid("line \(line)", "is not valid JSON, or has a duplicate key")
         }
     }
 

@@ -33,7 +33,7 @@ struct IAMStatement: Sendable {
         switch fields["Effect"] {
         case .string("Allow")?: forbids = false
         case .string("Deny")?: forbids = true
-        default: throw IAMPolicy.Invalid("\(path).Effect", "has to be Allow or Deny")
+        default: throw IAMPolicy.Invalid("\(path).Effect", "must be Allow or Deny")
         }
         actions = try Self.choice(
             "Action", fields, IAMPattern.Reading(ignoresCase: true), at: path, isValid: Self.isAction,
@@ -64,7 +64,7 @@ struct IAMStatement: Sendable {
     ) throws(IAMPolicy.Invalid) -> Choice {
         let opposite = "Not\(name)"
         guard let value = fields[name] ?? fields[opposite], fields[name] == nil || fields[opposite] == nil else {
-            throw IAMPolicy.Invalid(path, "has to have either \(name) or \(opposite)")
+            throw IAMPolicy.Invalid(path, "must have either \(name) or \(opposite)")
         }
         let isNegated = fields[name] == nil
         let place = "\(path).\(isNegated ? opposite : name)"
@@ -126,10 +126,10 @@ extension JSONValue {
     ///
     /// - Parameter names: the allowed member names, or nil to allow any
     func members(_ names: [String]? = nil, at path: String) throws(IAMPolicy.Invalid) -> [String: JSONValue] {
-        guard case .object(let fields) = self else { throw IAMPolicy.Invalid(path, "has to be an object") }
+        guard case .object(let fields) = self else { throw IAMPolicy.Invalid(path, "must be an object") }
         if let names, let other = fields.keys.filter({ !names.contains($0) }).min() {
             let known = names.joined(separator: ", ")
-            throw IAMPolicy.Invalid(path, "has '\(other.prefix(100))', which is none of \(known)")
+            throw IAMPolicy.Invalid(path, "has '\(other.prefix(100))', which is not one of \(known)")
         }
         return fields
     }
@@ -140,7 +140,7 @@ extension JSONValue {
         if case .array(let several) = self { items = several }
         let texts = items.compactMap(\.text)
         guard !texts.isEmpty, texts.count == items.count else {
-            throw IAMPolicy.Invalid(path, "has to be a text or a list of texts")
+            throw IAMPolicy.Invalid(path, "must be a string or a list of strings")
         }
         return texts
     }

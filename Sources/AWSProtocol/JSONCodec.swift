@@ -102,7 +102,7 @@ package enum JSONCodec {
             if let bytes = Base64Codec.decode(text) { return .blob(bytes) }
         default: break
         }
-        throw AWSError("SerializationException", "The member '\(path)' has another type than it should have.")
+        throw AWSError("SerializationException", "The member '\(path)' has the wrong type.")
     }
 
     // MARK: - Writing
@@ -111,7 +111,7 @@ package enum JSONCodec {
         switch (shape, value) {
         case (.structure(let members), .structure(let fields)):
             let present = members.compactMap { member in fields[member.name].map { (member, $0) } }
-            precondition(present.count == fields.count, "an answer has a member that its shape lacks")
+            precondition(present.count == fields.count, "a response member is not in its shape")
             object(present.map { ($0.0.wireName, $0.1, model.shape($0.0.target)) }, model, into: &bytes)
         case (.map(_, let target, _, _, _), .structure(let fields)):
             let shape = model.shape(target)
@@ -126,12 +126,12 @@ package enum JSONCodec {
         case (.timestamp, .timestamp(let moment)): bytes += "\(moment.epochSeconds)".utf8
         case (.string, _), (.blob, _):
             guard let text = Primitive.write(value, as: shape) else {
-                preconditionFailure("the answer has another type than its shape")
+                preconditionFailure("the response's type does not match its shape")
             }
             quote(text, into: &bytes)
         default:
             guard let text = Primitive.write(value, as: shape) else {
-                preconditionFailure("the answer has another type than its shape")
+                preconditionFailure("the response's type does not match its shape")
             }
             bytes += text.utf8
         }

@@ -29,7 +29,7 @@ struct JSONParser {
     mutating func document() throws(AWSError) -> JSONValue {
         let value = try value(depth: 0)
         skipBlanks()
-        guard rest.isEmpty else { throw Self.malformed("something follows the document") }
+        guard rest.isEmpty else { throw Self.malformed("unexpected data after the document") }
         return value
     }
 
@@ -49,7 +49,7 @@ struct JSONParser {
     }
 
     private mutating func value(depth: Int) throws(AWSError) -> JSONValue {
-        guard depth < Self.depthMax else { throw Self.malformed("it is too deep") }
+        guard depth < Self.depthMax else { throw Self.malformed("it is nested too deeply") }
         skipBlanks()
         switch rest.first {
         case UInt8(ascii: "{"): return try object(depth: depth)
@@ -63,7 +63,7 @@ struct JSONParser {
     }
 
     private mutating func word(_ text: String, _ value: JSONValue) throws(AWSError) -> JSONValue {
-        guard rest.starts(with: text.utf8) else { throw Self.malformed("a value is not known") }
+        guard rest.starts(with: text.utf8) else { throw Self.malformed("invalid literal") }
         rest = rest.dropFirst(text.utf8.count)
         return value
     }
@@ -77,9 +77,9 @@ struct JSONParser {
             let name = try string()
             guard take(UInt8(ascii: ":")) else { throw Self.malformed("a member has no colon") }
             let before = fields.updateValue(try value(depth: depth + 1), forKey: name)
-            guard before == nil || !refusesDoubles else { throw Self.malformed("a member is there twice") }
+            guard before == nil || !refusesDoubles else { throw Self.malformed("duplicate key") }
         } while take(UInt8(ascii: ","))
-        guard take(UInt8(ascii: "}")) else { throw Self.malformed("an object does not end") }
+        guard take(UInt8(ascii: "}")) else { throw Self.malformed("unterminated object") }
         return .object(fields)
     }
 
@@ -88,7 +88,7 @@ struct JSONParser {
         var items: [JSONValue] = []
         if take(UInt8(ascii: "]")) { return .array(items) }
         repeat { items.append(try value(depth: depth + 1)) } while take(UInt8(ascii: ","))
-        guard take(UInt8(ascii: "]")) else { throw Self.malformed("an array does not end") }
+        guard take(UInt8(ascii: "]")) else { throw Self.malformed("unterminated array") }
         return .array(items)
     }
 
@@ -124,7 +124,7 @@ struct JSONParser {
             default: bytes.append(byte)
             }
         }
-        throw Self.malformed("a string does not end")
+        throw Self.malformed("unterminated string")
     }
 
     private mutating func escape() throws(AWSError) -> [UInt8] {
@@ -139,15 +139,15 @@ struct JSONParser {
         case UInt8(ascii: "u"):
             var unit = try codeUnit()
             if (0xd800..<0xdc00).contains(unit) {
-                guard rest.starts(with: "\\u".utf8) else { throw Self.malformed("half of a surrogate pair") }
+                guard rest.starts(with: "\\u".utf8) else { throw Self.malformed("unpaired surrogate") }
                 rest = rest.dropFirst(2)
                 let low = try codeUnit()
-                guard (0xdc00..<0xe000).contains(low) else { throw Self.malformed("half of a surrogate pair") }
+                guard (0xdc00..<0xe000).contains(low) else { throw Self.malformed("unpaired surrogate") }
                 unit = 0x10000 + (unit - 0xd800) << 10 + (low - 0xdc00)
             }
-            guard let scalar = UnicodeScalar(unit) else { throw Self.malformed("half of a surrogate pair") }
+            guard let scalar = UnicodeScalar(unit) else { throw Self.malformed("unpaired surrogate") }
             return Array(String(Character(scalar)).utf8)
-        default: throw Self.malformed("an escape is not known")
+        default: throw Self.malformed("invalid escape sequence")
         }
     }
 

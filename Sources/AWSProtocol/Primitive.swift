@@ -43,13 +43,13 @@ enum Primitive {
 
     private static func expected(_ shape: Shape) -> String {
         switch shape {
-        case .integer: "an integer of 32 bits"
-        case .long: "an integer of 64 bits"
+        case .integer: "a 32-bit integer"
+        case .long: "a 64-bit integer"
         case .boolean: "true or false"
-        case .timestamp: "a time, such as 2015-08-30T12:36:00Z"
+        case .timestamp: "a timestamp, such as 2015-08-30T12:36:00Z"
         case .double, .float: "a number"
         case .blob: "base64"
-        case .string, .structure, .list, .map: "what was expected"
+        case .string, .structure, .list, .map: "of the expected type"
         }
     }
 }

@@ -30,7 +30,7 @@ package enum QueryCodec {
                 let parts = name.split(separator: ".", maxSplits: QueryCodec.depthMax, omittingEmptySubsequences: false)
                     .map(String.init)
                 guard parts.count <= QueryCodec.depthMax else {
-                    throw .malformed("The parameter name \(name.prefix(100)) is too deep.")
+                    throw .malformed("The parameter name \(name.prefix(100)) is nested too deeply.")
                 }
                 Self.insert(value, at: parts[...], into: &root)
             }
@@ -82,7 +82,7 @@ package enum QueryCodec {
             _ node: Parameters.Node, _ members: [Shape.Member], at path: String
         ) throws(AWSError) -> AWSValue? {
             if !path.isEmpty, let value = node.value, !value.isEmpty {
-                throw .malformed("\(path): a structure was expected, a text was found.")
+                throw .malformed("\(path): a structure was expected, but a string was found.")
             }
             var fields: [String: AWSValue] = [:]
             for member in members {
@@ -100,7 +100,7 @@ package enum QueryCodec {
         ) throws(AWSError) -> AWSValue? {
             // `Name=` is an empty list.
             if let value = node.value {
-                guard value.isEmpty else { throw .malformed("\(path): a list was expected, a text was found.") }
+                guard value.isEmpty else { throw .malformed("\(path): a list was expected, but a string was found.") }
                 if node.children.isEmpty { return .list([]) }
             }
             let holder = isFlat ? node : node.children[name] ?? node.children["member"] ?? Parameters.Node()
@@ -141,7 +141,7 @@ package enum QueryCodec {
             var found: [(Int, Parameters.Node)] = []
             for (name, child) in children {
                 guard let number = Int(name), number >= 0 else {
-                    throw .malformed("\(path): \(name.prefix(100)) is not the number of a list element.")
+                    throw .malformed("\(path): \(name.prefix(100)) is not a valid list index.")
                 }
                 found.append((number, child))
             }

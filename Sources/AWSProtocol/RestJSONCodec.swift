@@ -145,7 +145,7 @@ package enum RestJSONCodec {
         switch shape {
         case .timestamp:
             guard let moment = Timestamp(http: text) ?? Timestamp(iso8601: text) else {
-                throw .malformed("\(name): `\(text.prefix(100))` is not a time.")
+                throw .malformed("\(name): `\(text.prefix(100))` is not a timestamp.")
             }
             return .timestamp(moment)
         case .list(let item, _, _):
@@ -167,7 +167,7 @@ package enum RestJSONCodec {
             return items.map { text(of: $0, model.shape(item), model) }.joined(separator: ",")
         default:
             guard let text = Primitive.write(value, as: shape) else {
-                preconditionFailure("the answer has another type than its shape")
+                preconditionFailure("the response's type does not match its shape")
             }
             return text
         }
@@ -215,7 +215,7 @@ package enum RestJSONCodec {
         case .string: return body.isEmpty ? nil : .string(String(decoding: body, as: UTF8.self))
         case .structure(let members):
             return body.isEmpty ? nil : .structure(try JSONCodec.decode(body, members: members, model: model))
-        default: throw .malformed("The body cannot be read as what it should be.")
+        default: throw .malformed("The request body cannot be parsed as the expected type.")
         }
     }
 }

@@ -193,7 +193,7 @@ package struct ServiceModel: Sendable {
         case "error":
             errors[words[0]] = ErrorShape(
                 code: words[1], status: Int(words[2]) ?? 400, isSenderFault: words[3] == "sender")
-        default: preconditionFailure("a shape table has the line \(line)")
+        default: preconditionFailure("a shape table has the invalid line \(line)")
         }
     }
 
@@ -204,7 +204,7 @@ package struct ServiceModel: Sendable {
         case "json": .json(version: words[1])
         case "rest-json": .restJSON
         case "smithy-rpc-v2-cbor": .cbor
-        default: preconditionFailure("a shape table has the protocol \(words[0])")
+        default: preconditionFailure("a shape table has the unknown protocol \(words[0])")
         }
     }
 

@@ -76,7 +76,7 @@ package struct SignatureV4: Sendable {
         }
         let hash = SHA256.hash(data: request.body).hexadecimal
         if let stated = request.header("x-amz-content-sha256"), stated != hash {
-            throw Self.mismatch("The provided x-amz-content-sha256 does not match what was computed of the body.")
+            throw Self.mismatch("The provided x-amz-content-sha256 does not match the computed hash of the body.")
         }
         let text = Self.textToSign(
             request, signedHeaders: claim.signedHeaders, bodyHash: hash, date: claim.signed.basic, scope: claim.scope)
@@ -99,7 +99,7 @@ package struct SignatureV4: Sendable {
     private static func expired(_ claim: Claim, now: Timestamp) -> AWSError {
         AWSError(
             "RequestExpired",
-            "Request has expired. It is dated \(claim.signed.basic), and the time here is \(now.basic).")
+            "Request has expired. It is dated \(claim.signed.basic), but the server time is \(now.basic).")
     }
 
     /// - Parameter scope: date, region, service and `aws4_request`, separated by slashes
@@ -258,7 +258,7 @@ extension SignatureV4 {
                 throw Self.incomplete("Credential must have exactly 5 slash-delimited elements.")
             }
             guard let signed = Timestamp(basic: date), date.hasPrefix(parts[1]), parts[1].utf8.count == 8 else {
-                throw Self.incomplete("Date must be in ISO-8601 'basic format' and agree with Credential's.")
+                throw Self.incomplete("Date must be in ISO-8601 'basic format' and match the date in Credential.")
             }
             let hex = Array(signature.utf8)
             let digits = hex.compactMap(PercentEncoding.digit)
@@ -279,7 +279,7 @@ extension SignatureV4 {
             guard zip(signedHeaders, signedHeaders.dropFirst()).allSatisfy({ $0 < $1 }),
                 signedHeaders.allSatisfy({ $0 == $0.lowercased() })
             else {
-                throw Self.incomplete("SignedHeaders must be in lower case, sorted, and each there once.")
+                throw Self.incomplete("SignedHeaders must be lowercase, sorted and free of duplicates.")
             }
             let covered = Set(signedHeaders)
             let own = request.headers.map(\.name).filter { $0 == "host" || $0.hasPrefix("x-amz-") }

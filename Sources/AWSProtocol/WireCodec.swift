@@ -27,7 +27,7 @@ package enum WireCodec {
 
     private static func unknownPath(_ request: HTTPRequestMessage) -> AWSError {
         AWSError(
-            "UnknownOperationException", "There is nothing at \(request.method) \(request.path.prefix(100)).",
+            "UnknownOperationException", "No operation matches \(request.method) \(request.path.prefix(100)).",
             status: 404)
     }
 

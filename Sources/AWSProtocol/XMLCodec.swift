@@ -89,7 +89,7 @@ package enum XMLCodec {
                 written += 1
             }
             precondition(
-                written == fields.count, "an answer has a member that its shape lacks: \(fields.keys.sorted())")
+                written == fields.count, "a response member is not in its shape: \(fields.keys.sorted())")
         }
 
         private mutating func write(_ value: AWSValue, _ shape: Shape, as name: String) {
@@ -114,7 +114,7 @@ package enum XMLCodec {
                 if !isFlat { close(name) }
             case .string, .integer, .long, .boolean, .timestamp, .double, .float, .blob:
                 guard let text = Primitive.write(value, as: shape) else {
-                    preconditionFailure("the answer's member \(name) has another type than its shape")
+                    preconditionFailure("the type of response member \(name) does not match its shape")
                 }
                 element(name, text: text)
             }

@@ -101,7 +101,7 @@ package struct BackupCatalog: Sendable {
     func segment(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) throws -> ArchivedSegment {
         let name = Self.name(volume, group, manifest: manifest)
         guard let data = try store.get(name) else {
-            throw ObjectStoreError("\(store.address)/\(name) is gone", remedy: "choose another moment or snapshot")
+            throw ObjectStoreError("\(store.address)/\(name) is missing", remedy: "choose another time or snapshot")
         }
         return try ArchivedSegment(volume, group, decoding: ByteBuffer(data: data))
     }

@@ -145,7 +145,7 @@ package final class VolumeBackup: Sendable {
             first: first, bytes: groups.reduce(0) { $0 + $1.bytes }, groups: groups)
         // If another region claimed the volume or the store was emptied meanwhile, this point's objects may be gone.
         guard try catalog.owner(of: volume) == state.owner else {
-            throw ObjectStoreError("somebody else has changed the backups of \(volume)", remedy: "it is tried again")
+            throw ObjectStoreError("the backups of \(volume) were modified externally", remedy: "the backup will retry")
         }
         try catalog.save(point, of: volume)
         return point
@@ -203,8 +203,8 @@ package final class VolumeBackup: Sendable {
     private func save(_ segment: ArchivedSegment, of group: GroupID, at lsn: LSN) throws {
         guard segment.isReadable(at: lsn) else {
             throw ObjectStoreError(
-                "the storage nodes have merged away what \(volume) was when the backup began",
-                remedy: "it is tried again, and has less to send then")
+                "the storage nodes no longer retain \(volume) as of the start of the backup",
+                remedy: "the backup will retry, with less left to upload")
         }
         try catalog.save(segment, volume, group, manifest: lsn.value)
     }
@@ -212,9 +212,9 @@ package final class VolumeBackup: Sendable {
     private static func tail(_ reader: VolumeReader, atLeast lsn: LSN) throws -> VolumeTail {
         do { return try reader.tail(reaching: lsn) } catch {
             throw ObjectStoreError(
-                "the storage nodes do not give \(reader.volume): \(error)",
+                "cannot read \(reader.volume) from the storage nodes: \(error)",
                 remedy: """
-                    it is tried again; if the region was restored from an older copy of itself, name another place with \
+                    the backup will retry; if the region was restored from an older copy, choose a new location with \
                     `borealis up --backups`
                     """)
         }

@@ -68,11 +68,11 @@ package struct VolumeRestore {
     package func run(into root: String, owner: (uid: Int32, gid: Int32), progress: (String) -> Void) throws {
         defer { try? FileManager.default.removeItem(atPath: staging) }
         guard let point = try catalog.point(order.point, of: volume) else {
-            throw ObjectStoreError("the restore point is gone", remedy: "choose another moment or snapshot")
+            throw ObjectStoreError("the restore point no longer exists", remedy: "choose another time or snapshot")
         }
         let stores = try fetch(point, progress)
         guard let first = stores[.namespace] else {
-            throw ObjectStoreError("the restore point has no files", remedy: "choose another moment or snapshot")
+            throw ObjectStoreError("the restore point has no files", remedy: "choose another time or snapshot")
         }
         let timeline = try first.timeline(tail: TailIndex())
         let lsn = order.time.map { point.place(of: $0, in: timeline) } ?? LSN(point.lsn)
@@ -148,7 +148,7 @@ package struct VolumeRestore {
                 }
                 defer { close(fd) }
                 written += try write(id, of: namespace, at: lsn, stores, to: fd, path)
-                progress("written \(written >> 20) MB")
+                progress("\(written >> 20) MB written")
             }
         }
         // One sync waits for all that was written before it.

@@ -16,7 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* The interface of the network that the address is of, but not loopback's; NULL: there is none. */
+/* The non-loopback interface whose network contains the address, or NULL if there is none. */
 static const char *find_interface(const struct ifaddrs *all, in_addr_t address) {
     for (const struct ifaddrs *one = all; one; one = one->ifa_next) {
         if (!one->ifa_addr || !one->ifa_netmask || one->ifa_addr->sa_family != AF_INET) continue;

@@ -60,7 +60,7 @@ pid_t bx_spawn_process(const bx_spawn *what) {
         if (what->kept_fd >= 0) fcntl(what->kept_fd, F_SETFD, 0);
         if (what->gid >= 0 && (setgroups(0, NULL) != 0 || setgid((gid_t)what->gid) != 0)) error = errno;
         if (!error && what->uid >= 0 && setuid((uid_t)what->uid) != 0) error = errno;
-        /* No set-user-id program gives it back what it has just lost. */
+        /* Keeps the child from regaining privileges through a set-user-id program. */
         if (what->uid >= 0) prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
         if (!error && what->directory && chdir(what->directory) != 0) error = errno;
         if (!error && what->die_with_parent) {
@@ -123,13 +123,13 @@ void bx_watch_peer(int fd, int limit_seconds) {
         {IPPROTO_TCP, TCP_KEEPIDLE, 5},
         {IPPROTO_TCP, TCP_KEEPINTVL, 2},
         {IPPROTO_TCP, TCP_USER_TIMEOUT, 1000 * limit_seconds},
-        /* Else one that is back is tried again after as long as it was away. */
+        /* Caps the retransmission backoff, which would otherwise grow as long as the peer's outage. */
         {IPPROTO_TCP, TCP_RTO_MAX_MS, 1000}};
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
         setsockopt(fd, options[i][0], options[i][1], &options[i][2], sizeof(int));
 }
 
-/* Linux forgets a thread's death signal with each change of its ids. */
+/* Linux clears a thread's parent-death signal whenever its ids change. */
 typedef struct death_signal {
     pid_t parent;
     int number;
@@ -144,13 +144,13 @@ static death_signal note_death_signal(void) {
 static void restore_death_signal(death_signal noted) {
     if (noted.number == 0) return;
     prctl(PR_SET_PDEATHSIG, noted.number);
-    /* The parent may have ended in between. */
+    /* The parent may have exited in the meantime. */
     if (getppid() != noted.parent) raise(noted.number);
 }
 
 void bx_thread_acts_as(int uid) {
     const death_signal noted = note_death_signal();
-    /* Not libc's, which changes all threads. */
+    /* A raw system call, because libc's wrapper changes all threads. */
     syscall(SYS_setresuid, -1, uid, -1);
     restore_death_signal(noted);
 }
@@ -198,8 +198,8 @@ int bx_preallocate(int fd, int64_t offset, int64_t length) {
 }
 
 _Bool bx_has_lost_writes(int fd) {
-    /* Linux keeps such an error with the file until a call tells it. This one waits for pages that are being written out, and
-       there are none so far beyond the end. */
+    /* Linux keeps a writeback error with the file until a call reports it. This call waits only for pages under
+       writeback in its range, and there are none that far past the end of the file. */
     return sync_file_range(fd, INT64_MAX - 1, 1, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
            (errno == EIO || errno == ENOSPC || errno == EDQUOT);
 }

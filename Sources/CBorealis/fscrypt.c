@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Directories that the file system encrypts: Documentation/filesystems/fscrypt.rst of Linux, policies of version 2.
+// Directory encryption by the file system, with version 2 policies: see Linux's Documentation/filesystems/fscrypt.rst.
 #define _GNU_SOURCE
 #include "cborealis.h"
 
@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-_Static_assert(sizeof(bx_key_id) == FSCRYPT_KEY_IDENTIFIER_SIZE, "a key's identifier");
+_Static_assert(sizeof(bx_key_id) == FSCRYPT_KEY_IDENTIFIER_SIZE, "bx_key_id must match fscrypt's key identifier");
 _Static_assert(BX_FSCRYPT_KEY_BYTES == FSCRYPT_MAX_KEY_SIZE, "AES-256-XTS takes two keys");
 
 int bx_fscrypt_add_key(int fd, const void *key, bx_key_id *id) {

@@ -3,7 +3,7 @@
 
 #include <zlib.h>
 
-enum { GZIP_WINDOW = MAX_WBITS + 16, /* gzip's frame, as zlib.h has it */ MEMORY = 8 };
+enum { GZIP_WINDOW = MAX_WBITS + 16, /* + 16 selects the gzip format; see zlib.h */ MEMORY = 8 };
 
 size_t bx_gzip(const void *data, size_t length, void *out, size_t room) {
     z_stream stream = {.next_in = (Bytef *)data, .avail_in = length, .next_out = out, .avail_out = room};

@@ -32,7 +32,7 @@ static int change(const struct route_request *request) {
     struct route_answer answer;
     int error = EPROTO;
     if (send(fd, request, sizeof *request, 0) < 0 || recv(fd, &answer, sizeof answer, 0) < 0) error = errno;
-    else if (answer.header.nlmsg_type == NLMSG_ERROR) error = -answer.result.error; /* 0: done */
+    else if (answer.header.nlmsg_type == NLMSG_ERROR) error = -answer.result.error; /* 0: success */
     close(fd);
     return error;
 }

@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-/* Where a mapping is. Places are never freed, so that the handler may look at them at any moment; one that is free is taken for a
-   mapping of the same length. */
+/* A mapping's address range. Entries are never freed, so the handler can read them at any time. An unused entry is
+   reused for a mapping of the same length. */
 struct place {
     struct place *next;
     size_t length;
@@ -31,12 +31,12 @@ static void replace_lost(int number, siginfo_t *info, void *context) {
     for (const struct place *p = __atomic_load_n(&places, __ATOMIC_ACQUIRE); p; p = p->next) {
         const uintptr_t start = __atomic_load_n(&p->start, __ATOMIC_ACQUIRE);
         if (start == 0 || at - start >= p->length) continue;
-        /* All of it at once: who reads a zero that was something else finds zeros everywhere from then on. */
+        /* Replaces the whole mapping at once, so a reader that has seen one spurious zero sees zeros everywhere. */
         if (mmap((void *)start, p->length, protection, kind, -1, 0) == MAP_FAILED) break;
         errno = saved;
         return;
     }
-    /* None of ours: the access fails again, as it would have without us. */
+    /* Not one of our mappings: restore the previous handler and let the access fault again. */
     sigaction(number, &former, NULL);
     errno = saved;
 }

@@ -131,7 +131,7 @@ final class Client {
     private func open(_ relay: @escaping @Sendable () -> Relay) -> EventLoopFuture<any Channel> {
         let copy = fcntl(connection, F_DUPFD_CLOEXEC, 0)
         guard copy >= 0 else {
-            return eventLoop.makeFailedFuture(IOError(errnoCode: errno, reason: "no descriptor for a client"))
+            return eventLoop.makeFailedFuture(IOError(errnoCode: errno, reason: "cannot duplicate a client's socket"))
         }
         return relayed(relay).withConnectedSocket(copy)
     }

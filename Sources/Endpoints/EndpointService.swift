@@ -64,12 +64,12 @@ package final class EndpointService: Sendable {
         while !Task.isCancelled {
             do {
                 try await apply(try await ask(report))
-                if !isAnswered { logger.info("the supervisor answers again") }
+                if !isAnswered { logger.info("the supervisor is responding again") }
                 isAnswered = true
             } catch {
                 if isAnswered {
                     logger.warning(
-                        "the supervisor does not answer; what it said last stays", metadata: ["error": "\(error)"])
+                        "the supervisor is not responding; keeping the last topology", metadata: ["error": "\(error)"])
                 }
                 isAnswered = false
             }

@@ -38,7 +38,7 @@ final class Knock: ChannelInboundHandler {
         if place >= 0 { close(place) }
         guard !isPosted else { return channel.eventLoop.makeSucceededVoidFuture() }
         guard code == EAGAIN, attempt < attemptsMax else {
-            return channel.eventLoop.makeFailedFuture(IOError(errnoCode: code, reason: "nobody empties \(mailbox)"))
+            return channel.eventLoop.makeFailedFuture(IOError(errnoCode: code, reason: "cannot send to \(mailbox)"))
         }
         return channel.eventLoop.flatScheduleTask(in: fullPause) {
             post(connection, to: mailbox, from: channel, attempt: attempt + 1)

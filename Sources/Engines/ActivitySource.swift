@@ -27,7 +27,7 @@ package struct ActivityIdentity: Sendable, Equatable {
     /// The setting with which the control plane enables auditing. It is never passed to the engine.
     package static let setting = "rds.activity_stream"
     /// Why users may not set it.
-    static let reason = "`aws rds start-activity-stream` starts a stream"
+    static let reason = "use `aws rds start-activity-stream` to start a stream"
 
     package let cluster: String
     package let instance: String
@@ -62,7 +62,7 @@ extension EngineKind {
         let base = (binaries as NSString).deletingLastPathComponent
         let places = ["lib", "lib/postgresql", "lib/mysql/plugin", "lib/plugin", "lib/mariadb/plugin"]
         guard !places.contains(where: { access("\(base)/\($0)/\(name)", R_OK) == 0 }) else { return nil }
-        return self == .postgres ? "postgresql-15-pgaudit" : "\(name) of Debian's mariadb-server"
+        return self == .postgres ? "postgresql-15-pgaudit" : "\(name) from Debian's mariadb-server"
     }
 }
 

@@ -25,11 +25,11 @@ package struct EngineAccount: Codable, Hashable, Sendable {
             throw EngineError(
                 "there is no account named \(name) to run engines under",
                 remedy:
-                    "install \(engine.package), which makes `\(engine.standardAccount)`, or name one with --engine-user"
+                    "install \(engine.package), which creates `\(engine.standardAccount)`, or use --engine-user"
             )
         }
         guard uid != 0 else {
-            throw EngineError("engines must not run as root", remedy: "name an unprivileged account with --engine-user")
+            throw EngineError("engines must not run as root", remedy: "set an unprivileged account with --engine-user")
         }
     }
 

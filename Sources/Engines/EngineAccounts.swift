@@ -24,7 +24,7 @@ package enum EngineAccounts: Equatable, Sendable {
             guard requested == nil || requested == getpwuid(getuid()).map({ String(cString: $0.pointee.pw_name) })
             else {
                 throw EngineError(
-                    "only root can run engines as another account than its own",
+                    "only root can run engines under a different account",
                     remedy: "drop --engine-user, or run as root")
             }
             self = .shared(nil)

@@ -10,7 +10,7 @@ extension EngineAdapter {
         let fd = try openDirectory(path)
         defer { close(fd) }
         if let account = settings.account, fchown(fd, uid_t(account.uid), gid_t(account.gid)) != 0 {
-            throw failure("give \(path) to \(account.name)")
+            throw failure("change the owner of \(path) to \(account.name)")
         }
         if fchmod(fd, 0o700) != 0 { throw failure("set the mode of \(path)") }
     }
@@ -44,7 +44,7 @@ extension EngineAdapter {
         let bytes = Array(text.utf8)
         guard write(fd, bytes, bytes.count) == bytes.count else { throw failure("write \(path)") }
         if let account = settings.account, fchown(fd, uid_t(account.uid), gid_t(account.gid)) != 0 {
-            throw failure("give \(path) to \(account.name)")
+            throw failure("change the owner of \(path) to \(account.name)")
         }
         guard renameat(directory, temporary, directory, name) == 0 else { throw failure("write \(path)") }
     }
@@ -55,7 +55,7 @@ extension EngineAdapter {
         defer { close(directory) }
         let name = (path as NSString).lastPathComponent
         unlinkat(directory, name, 0)
-        guard symlinkat(target, directory, name) == 0 else { throw failure("make the link \(path)") }
+        guard symlinkat(target, directory, name) == 0 else { throw failure("create the link \(path)") }
     }
 
     /// The paths of the engine's own copies of its certificate, its key and the authority's certificate.
@@ -72,7 +72,7 @@ extension EngineAdapter {
         guard let identity = settings.identity, let own = ownIdentity else { return nil }
         for (source, copy) in zip(identity.files, own.files) {
             guard let content = FileManager.default.contents(atPath: source) else {
-                throw EngineError("cannot read \(source)", remedy: "restart the region: it makes what is missing")
+                throw EngineError("cannot read \(source)", remedy: "restart the region to recreate missing files")
             }
             try writeOwn(String(decoding: content, as: UTF8.self), to: copy)
         }
@@ -96,6 +96,6 @@ extension EngineAdapter {
         let code = errno
         return EngineError(
             "cannot \(what): \(String(cString: strerror(code)))",
-            remedy: code == ENOSPC ? "make room on the disk" : "check the owner and mode of the data directory")
+            remedy: code == ENOSPC ? "free up disk space" : "check the owner and mode of the data directory")
     }
 }

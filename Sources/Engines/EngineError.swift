@@ -13,5 +13,5 @@ package struct EngineError: Error, CustomStringConvertible, Equatable {
     package var description: String { "\(problem) (\(remedy))" }
 
     static let sourceUnknown = EngineError(
-        "the primary cluster's region has not said where it is", remedy: "it is asked again")
+        "the primary cluster's region has not reported its address", remedy: "the request will be retried")
 }

@@ -76,6 +76,6 @@ package enum EngineFile {
     }
 
     private static func refusal(_ path: String) -> EngineError {
-        EngineError("\(path) is a link or no regular file", remedy: "find out who made it, and remove it")
+        EngineError("\(path) is a link or is not a regular file", remedy: "find out who created it, then remove it")
     }
 }

@@ -34,8 +34,8 @@ package struct EngineProcesses: Sendable {
         while !left.isEmpty {
             guard waited < timeoutMilliseconds else {
                 throw EngineError(
-                    "process \(left[0]) of the engine in \(directory) does not die",
-                    remedy: "it hangs in the kernel: check the disk below the data directory")
+                    "process \(left[0]) of the engine in \(directory) cannot be killed",
+                    remedy: "it is stuck in the kernel: check the disk that holds the data directory")
             }
             for pid in left { kill(pid, SIGKILL) }
             usleep(2000)

@@ -2,12 +2,12 @@
 
 package import SimulationKit
 
-/// Something that takes bytes from a network, put under generated ones.
+/// Fuzzes a component that parses bytes from the network.
 ///
-/// An input is a whole conversation. Everything it does follows from `random`, so that a seed repeats it.
+/// An input is a whole conversation. It depends only on `random`, so a seed reproduces it.
 package protocol FuzzTarget: SendableMetatype {
     static var name: String { get }
-    /// Runs one input. Returns what was wrong with the answer; a trap is the other way to fail.
+    /// Runs one input and returns the violation, if any. A trap also counts as a failure.
     static func run(_ random: inout SimulationRandom) -> String?
 }
 
@@ -23,14 +23,14 @@ package enum FuzzRun {
         PostgresRelayFuzz.self, MySQLRelayFuzz.self, PostgresLoginFuzz.self, MySQLLoginFuzz.self, TextFuzz.self,
     ]
 
-    /// The input of one seed; the target is the seed's remainder.
+    /// Runs one seed. The seed modulo the number of targets selects the target.
     package static func run(seed: UInt64) -> Failure? {
         let target = targets[Int(seed % UInt64(targets.count))]
         var random = SimulationRandom(seed: seed)
         return target.run(&random).map { Failure(target: target.name, seed: seed, violation: $0) }
     }
 
-    /// Runs seeds in turn up to the first failure. `note` hears of each before it runs, for the word after a trap.
+    /// Runs seeds until the first failure. Calls `note` before each one, so that a crash can report its seed.
     package static func run(_ seeds: some Sequence<UInt64>, note: (UInt64) -> Void = { _ in }) -> Failure? {
         for seed in seeds {
             note(seed)

@@ -6,16 +6,16 @@ import PostgresWire
 import ProxyCore
 package import SimulationKit
 
-/// What a log-in made of the bytes it has.
+/// The outcome of one step of a login state machine.
 private enum LoginTurn {
-    /// It wants more of them, or somebody's word.
+    /// It needs more bytes or an authentication decision.
     case waits
-    /// There may be more in them.
+    /// The buffer may hold another message.
     case goesOn
     case isOver
 }
 
-/// Feeds a log-in `bytes` in reads of any size until it is over or refuses them.
+/// Feeds `bytes` to a login in reads of random size, until it finishes or rejects them.
 private func feed(
     _ bytes: ByteBuffer, _ random: inout SimulationRandom,
     _ turn: (inout ByteBuffer, inout SimulationRandom) throws -> LoginTurn
@@ -27,13 +27,13 @@ private func feed(
         for turns in 0... {
             guard let outcome = try? turn(&held, &random), outcome != .isOver else { return nil }
             if outcome == .waits { break }
-            if turns > 10_000 { return "no end to a log-in" }
+            if turns > 10_000 { return "the login did not terminate" }
         }
     }
     return nil
 }
 
-/// Log-ins of both sides under good, damaged and random packets.
+/// Fuzzes client and backend logins with valid, corrupted and random packets.
 package enum PostgresLoginFuzz: FuzzTarget {
     package static let name = "postgres login"
 
@@ -44,7 +44,7 @@ package enum PostgresLoginFuzz: FuzzTarget {
         return isServer ? feedBackend(input, &random) : feedClient(input, &random)
     }
 
-    /// What a client may begin with.
+    /// Generates a client's opening messages.
     private static func client(_ random: inout SimulationRandom) -> ByteBuffer {
         var bytes = ByteBuffer()
         if random.chance(1, in: 4) { StartupPacket.writeSSLRequest(to: &bytes) }
@@ -62,7 +62,7 @@ package enum PostgresLoginFuzz: FuzzTarget {
         return bytes
     }
 
-    /// What a server may answer to a startup packet.
+    /// Generates a server's replies to a startup packet.
     private static func server(_ random: inout SimulationRandom) -> ByteBuffer {
         var bytes = ByteBuffer()
         if random.chance(1, in: 4) { bytes.writeInteger(random.pick([UInt8(ascii: "N"), UInt8(ascii: "S")])) }
@@ -124,7 +124,7 @@ package enum PostgresLoginFuzz: FuzzTarget {
     }
 }
 
-/// As `PostgresLoginFuzz`, for MySQL.
+/// The MySQL counterpart of `PostgresLoginFuzz`.
 package enum MySQLLoginFuzz: FuzzTarget {
     package static let name = "mysql login"
 

@@ -3,7 +3,7 @@
 package import NIOCore
 package import SimulationKit
 
-/// What a network, or somebody malicious at the other end of it, makes of good bytes.
+/// Corrupts and fragments valid bytes, as a network or a malicious peer might.
 package enum Mutation {
     /// Lengths that parsers get wrong.
     private static let lengths: [UInt32] = [
@@ -11,7 +11,7 @@ package enum Mutation {
         0xffff_fffb, 0xffff_ffff,
     ]
 
-    /// `bytes` with one to four things wrong: flipped bits, other bytes, cuts, doubled stretches, impossible lengths.
+    /// Applies one to four mutations: bit flips, random bytes, deletions, duplicated ranges or invalid lengths.
     package static func of(_ bytes: ByteBuffer, _ random: inout SimulationRandom) -> ByteBuffer {
         var result = Array(bytes.readableBytesView)
         for _ in 0..<random.pick(1...4) {
@@ -35,7 +35,7 @@ package enum Mutation {
         return ByteBuffer(bytes: result)
     }
 
-    /// Takes a stretch off the front of `bytes`, as a read would: often all, sometimes a few, at times a single one.
+    /// Removes and returns a prefix of `bytes`, as a socket read would: often everything, sometimes only a few bytes.
     package static func read(_ bytes: inout ByteBuffer, _ random: inout SimulationRandom) -> ByteBuffer {
         let count = bytes.readableBytes
         let wanted =

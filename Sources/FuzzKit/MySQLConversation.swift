@@ -4,11 +4,11 @@ import MySQLWire
 import NIOCore
 import SimulationKit
 
-/// What one MySQL client sends, well-formed; each command waits for the answer to the one before it.
+/// A well-formed sequence of commands from one MySQL client. Each waits for the reply to the previous one.
 struct MySQLConversation {
-    /// Nothing in it fails at a sound server.
+    /// Whether every request succeeds on a correct server.
     let isCalm: Bool
-    /// The client's packets, a command each; some have no answer.
+    /// The client's packets, one per command. Some commands have no reply.
     private(set) var commands: [(bytes: ByteBuffer, isAnswered: Bool)] = []
     private var prepared: [UInt32: Int] = [:]
     private var nextStatement: UInt32 = 1

@@ -4,20 +4,20 @@ import MySQLWire
 import NIOCore
 import SimulationKit
 
-/// A MySQL server as its protocol has it: answers every command, knows transactions and prepared statements, tells by
-/// session tracking what changed. A text with `fail` in it fails.
+/// A protocol-level model of a MySQL server. It answers every command and supports transactions, prepared statements
+/// and session state tracking. A query that contains `fail` fails.
 struct MySQLModelServer {
     private(set) var status: MySQLStatus = .autocommit
-    /// Something came that a sound relay never sends.
+    /// Set when the server receives something that a correct relay never sends.
     private(set) var complaint: String?
-    /// Parameters of each prepared statement.
+    /// The parameter count of each prepared statement.
     private var prepared: [UInt32: Int] = [:]
     private var nextStatement: UInt32 = 1
     private var receivesFile = false
     private var sequence: UInt8 = 0
     private var input = ByteBuffer()
 
-    /// Takes bytes from the relay; answers go to `out`.
+    /// Consumes bytes from the relay and writes the replies to `out`.
     mutating func receive(_ bytes: ByteBuffer, _ random: inout SimulationRandom, _ out: inout ByteBuffer) {
         input.writeImmutableBuffer(bytes)
         while complaint == nil, let header = MySQLPacket.header(input, at: input.readerIndex),

@@ -7,7 +7,7 @@ package import SimulationKit
 
 /// `MySQLClientSession` and `MySQLBackendSession` between a generated client and a model of the server.
 ///
-/// As `PostgresRelayFuzz`: one input in three is left as it is, and then every command must be answered.
+/// As in `PostgresRelayFuzz`, one input in three is not mutated, and every command in it must be answered.
 package enum MySQLRelayFuzz: FuzzTarget {
     package static let name = "mysql relay"
 
@@ -59,11 +59,11 @@ package enum MySQLRelayFuzz: FuzzTarget {
         mutating func run(_ random: inout SimulationRandom) {
             for _ in 0..<100_000 {
                 guard step(&random) else { return judge() }
-                if session.pendingBytes > received { violation = "more is held than was sent" }
-                if sent > 64 * received + 65_536 { violation = "\(sent) bytes for the server out of \(received)" }
+                if session.pendingBytes > received { violation = "the relay buffered more than the client sent" }
+                if sent > 64 * received + 65_536 { violation = "relayed \(sent) bytes for \(received) bytes of input" }
                 if violation != nil { return }
             }
-            violation = "no end"
+            violation = "the relay did not terminate"
         }
 
         private mutating func step(_ random: inout SimulationRandom) -> Bool {
@@ -99,7 +99,7 @@ package enum MySQLRelayFuzz: FuzzTarget {
                 || (!isBusy && next < conversation.commands.count)
         }
 
-        /// The client sends its next command; a damaged one is followed by the others at once.
+        /// Sends the client's next command. In a run with mutations, the client does not wait for replies.
         private mutating func begin(_ random: inout SimulationRandom) {
             let command = conversation.commands[next]
             next += 1
@@ -109,7 +109,7 @@ package enum MySQLRelayFuzz: FuzzTarget {
                 damage == .client && random.chance(1, in: 3) ? Mutation.of(command.bytes, &random) : command.bytes)
         }
 
-        // MARK: As the driver does it
+        // MARK: Simulated connection handling
 
         private mutating func drive() {
             while !isClosed, !isWaiting {
@@ -146,14 +146,14 @@ package enum MySQLRelayFuzz: FuzzTarget {
 
         private mutating func collect(_ out: inout RelayOutput) {
             if let bytes = out.take() { answer.writeImmutableBuffer(bytes) }
-            // Any whole packet is an answer's beginning; the client's next command may follow once nothing is owed.
+            // The client may send its next command once a reply has arrived and the backend has nothing outstanding.
             if isBusy, backend?.isQuiet ?? true, answer.readableBytes > 0 { isBusy = false }
         }
 
         private mutating func lend(_ random: inout SimulationRandom) {
             isWaiting = false
             if session.isOnDetour, random.chance(1, in: 10) {
-                // No reader is to be had.
+                // No reader is available.
                 session.abandonDetour()
                 return drive()
             }

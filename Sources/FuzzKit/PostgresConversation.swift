@@ -4,9 +4,9 @@ import NIOCore
 import PostgresWire
 import SimulationKit
 
-/// What one PostgreSQL client sends, well-formed and in a sensible order, and what it may expect.
+/// A well-formed sequence of messages from one PostgreSQL client, and the number of replies that it expects.
 struct PostgresConversation {
-    /// Nothing in it fails at a sound server.
+    /// Whether every request succeeds on a correct server.
     let isCalm: Bool
     private(set) var bytes = ByteBuffer()
     /// ReadyForQuery messages the client is owed.

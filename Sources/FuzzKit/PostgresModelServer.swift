@@ -4,24 +4,24 @@ import NIOCore
 import PostgresWire
 import SimulationKit
 
-/// A PostgreSQL server as its protocol has it: answers every request in order, knows transactions, COPY and prepared
-/// statements. A text with `fail` in it fails.
+/// A protocol-level model of a PostgreSQL server. It answers requests in order and supports transactions, COPY and
+/// prepared statements. A query that contains `fail` fails.
 struct PostgresModelServer {
-    /// Nothing fails by chance.
+    /// Disables random failures.
     private let isCalm: Bool
     private(set) var status = TransactionStatus.idle
-    /// Something came that a sound relay never sends.
+    /// Set when the server receives something that a correct relay never sends.
     private(set) var complaint: String?
     private var prepared: Set<String> = []
     private var skips = false
     private var copying = false
     private var input = ByteBuffer()
-    /// How far a log is that grows by itself.
+    /// The simulated WAL position, which advances at random.
     private var log = 1
 
     init(isCalm: Bool) { self.isCalm = isCalm }
 
-    /// Takes bytes from the relay; answers go to `out`.
+    /// Consumes bytes from the relay and writes the replies to `out`.
     mutating func receive(_ bytes: ByteBuffer, _ random: inout SimulationRandom, _ out: inout ByteBuffer) {
         input.writeImmutableBuffer(bytes)
         while complaint == nil {

@@ -7,9 +7,9 @@ package import SimulationKit
 
 /// `PostgresClientSession` and `PostgresBackendSession` between a generated client and a model of the server.
 ///
-/// One input in three is left as it is: then the client must get every answer it is owed and the server nothing that a
-/// sound client would not send. In the others the client's bytes, or the server's, are mutated, and only what holds for
-/// any bytes is asked for: no trap, an end, and no more memory than was sent.
+/// One input in three is not mutated. The client must then get every reply, and the server must receive nothing that a
+/// correct client would not send. In the other inputs, the client's or the server's bytes are mutated, and the relay
+/// must only avoid trapping, terminate, and buffer no more than was sent.
 package enum PostgresRelayFuzz: FuzzTarget {
     package static let name = "postgres relay"
 
@@ -62,14 +62,14 @@ package enum PostgresRelayFuzz: FuzzTarget {
             let total = input.readableBytes
             for _ in 0..<100_000 {
                 guard step(&random) else { return judge(total) }
-                if session.pendingBytes > total { violation = "more is held than was sent" }
-                if sent > 64 * total + 65_536 { violation = "\(sent) bytes for the server out of \(total)" }
+                if session.pendingBytes > total { violation = "the relay buffered more than the client sent" }
+                if sent > 64 * total + 65_536 { violation = "relayed \(sent) bytes for \(total) bytes of input" }
                 if violation != nil { return }
             }
-            violation = "no end"
+            violation = "the relay did not terminate"
         }
 
-        /// Does one of the things that may happen next; false when nothing can.
+        /// Performs one randomly chosen step. Returns false when no step is possible.
         private mutating func step(_ random: inout SimulationRandom) -> Bool {
             if isClosed { return false }
             if losses == 0, backend != nil, random.chance(1, in: 200) {
@@ -98,7 +98,7 @@ package enum PostgresRelayFuzz: FuzzTarget {
             return true
         }
 
-        // MARK: As the driver does it
+        // MARK: Simulated connection handling
 
         private mutating func drive() {
             if isClosed { return }
@@ -143,7 +143,7 @@ package enum PostgresRelayFuzz: FuzzTarget {
         private mutating func lend(_ random: inout SimulationRandom) {
             isWaiting = false
             if session.isOnDetour, random.chance(1, in: 10) {
-                // No reader is to be had.
+                // No reader is available.
                 session.abandonDetour()
                 return drive()
             }
@@ -183,7 +183,7 @@ package enum PostgresRelayFuzz: FuzzTarget {
             drive()
         }
 
-        /// The connection to the server breaks; another takes its place.
+        /// Drops the server connection and replaces it with a new one.
         private mutating func lose() {
             losses += 1
             backend = nil
@@ -198,7 +198,7 @@ package enum PostgresRelayFuzz: FuzzTarget {
 
         // MARK: Checks
 
-        /// Messages in readable form: type, and what of the body is printable.
+        /// Formats messages for a transcript: the type and the printable part of the body.
         private static func words(_ bytes: ByteBuffer) -> String {
             var rest = bytes
             var words: [String] = []
@@ -231,11 +231,11 @@ package enum PostgresRelayFuzz: FuzzTarget {
             if readies != conversation.readies {
                 violation = "the client got \(readies) of \(conversation.readies) ReadyForQuery"
             } else if conversation.isCalm, losses == 0, errors > 0 {
-                violation = "the client got an error where nothing fails"
+                violation = "the client got an unexpected error"
             } else if session.pendingBytes > 0 {
                 violation = "\(session.pendingBytes) bytes were never passed on"
             } else if session.isLinked, !session.isPinned, !session.isInTransaction {
-                violation = "the backend is kept for nothing"
+                violation = "the idle backend was not released"
             }
         }
     }

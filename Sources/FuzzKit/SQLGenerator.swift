@@ -2,7 +2,7 @@
 
 import SimulationKit
 
-/// Texts of SQL: sound statements that matter to a proxy, and soups of what lexers stumble over.
+/// Generates random SQL text from keywords that matter to a proxy and tokens that are hard to lex.
 enum SQLGenerator {
     private static let pieces = [
         "'", "''", "\"", "`", "\\", "\\'", "$$", "$a$", "$", "$1", "E'", "x'", "--", "-- ", "#", "/*", "*/", "/*!",
@@ -26,7 +26,7 @@ enum SQLGenerator {
         return text
     }
 
-    /// A text without zero bytes, as a message may carry it.
+    /// Returns random text without NUL bytes, suitable for a protocol message.
     static func anything(_ random: inout SimulationRandom) -> String {
         soup(&random).filter { $0 != "\u{0}" }
     }

@@ -3,7 +3,7 @@
 import ProxyCore
 package import SimulationKit
 
-/// The classifiers, fingerprints and token parser under texts of any kind.
+/// Fuzzes the classifiers, fingerprints and token parser with arbitrary text.
 package enum TextFuzz: FuzzTarget {
     package static let name = "text"
 
@@ -20,7 +20,7 @@ package enum TextFuzz: FuzzTarget {
         }
         if first != second { return "two classifications of one text differ" }
         _ = try? IAMToken(parsing: String(decoding: bytes, as: UTF8.self))
-        return first.fingerprints.allSatisfy { $0.utf8.count <= 4 * Fingerprint.limit } ? nil : "a fingerprint is long"
+        return first.fingerprints.allSatisfy { $0.utf8.count <= 4 * Fingerprint.limit } ? nil : "fingerprint too long"
     }
 
     private struct Results: Equatable {

@@ -19,7 +19,7 @@ final class AESGCM: Sendable {
 
     /// - Parameter key: 32 bytes
     init(key: SymmetricKey) {
-        precondition(key.bitCount == 256, "AES-256 has keys of 32 bytes")
+        precondition(key.bitCount == 256, "AES-256 requires a 32-byte key")
         bx_openssl_begin()
         self.key = key
     }

@@ -60,7 +60,7 @@ struct CustomerKey: Codable, Sendable {
             try checkStays()
             terms.tags.merge(tags) { $1 }
             guard terms.tags.count <= Self.tagsMax else {
-                throw KeyRefusal(.tooMany, "a key has at most \(Self.tagsMax) tags")
+                throw KeyRefusal(.tooMany, "a key can have at most \(Self.tagsMax) tags")
             }
         case .untag(let names):
             try checkStays()
@@ -72,7 +72,7 @@ struct CustomerKey: Codable, Sendable {
     mutating func rotateOnDemand(now: Date) throws {
         try checkUsable()
         guard key.versions.count(where: { $0.isOnDemand == true }) < Self.rotationsOnDemandMax else {
-            throw KeyRefusal(.tooMany, "a key is rotated on demand \(Self.rotationsOnDemandMax) times at most")
+            throw KeyRefusal(.tooMany, "a key can be rotated on demand at most \(Self.rotationsOnDemandMax) times")
         }
         key.rotate(isOnDemand: true, now: now)
     }

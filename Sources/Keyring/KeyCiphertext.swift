@@ -29,14 +29,14 @@ package struct KeyCiphertext {
     }
 
     static func seal(_ plain: Data, under master: MasterKey, context: [String: String]) throws -> Data {
-        precondition(master.id.utf8.count == idBytes, "only customers' keys seal for customers")
+        precondition(master.id.utf8.count == idBytes, "customer data must be sealed under a customer key")
         let salt = MasterKey.random(bytes: 16)
         var sealed = magic + Data(master.id.utf8)
         withUnsafeBytes(of: UInt32(master.current).littleEndian) { sealed.append(contentsOf: $0) }
         sealed.append(salt)
         let key = derive(try master.key(master.current), salt)
         guard let box = try AES.GCM.seal(plain, using: key, authenticating: bytes(of: context)).combined else {
-            preconditionFailure("a twelve-byte nonce always combines")
+            preconditionFailure("a sealed box with a 12-byte nonce always has a combined form")
         }
         return sealed + box
     }

@@ -45,7 +45,7 @@ package final class LocalKeyring: KeyProvider {
         }
         let plain = secret.withUnsafeBytes { Data($0) }
         let sealed = try AES.GCM.seal(plain, using: master, authenticating: Data(context.utf8)).combined
-        guard let sealed else { preconditionFailure("a twelve-byte nonce always combines") }
+        guard let sealed else { preconditionFailure("a sealed box with a 12-byte nonce always has a combined form") }
         return WrappedKey(masterKey: id, version: version, sealed: sealed)
     }
 
@@ -63,8 +63,8 @@ package final class LocalKeyring: KeyProvider {
             return SymmetricKey(data: try AES.GCM.open(box, using: master, authenticating: Data(context.utf8)))
         } catch {
             throw KeyringError(
-                "the wrapped key of \(context) does not open under \(key.masterKey) version \(key.version)",
-                remedy: "the key ring or the metadata is not the one it was made with: restore both from one backup")
+                "cannot decrypt the wrapped key of \(context) with \(key.masterKey) version \(key.version)",
+                remedy: "the key ring and the metadata do not match: restore both from the same backup")
         }
     }
 
@@ -153,13 +153,13 @@ package final class LocalKeyring: KeyProvider {
         guard status.st_mode & 0o077 == 0 else {
             throw KeyringError(
                 "the key ring \(path) has mode \(String(status.st_mode & 0o777, radix: 8)): others may read it",
-                remedy: "run `chmod 600 \(path)`, and rotate the key if anybody did")
+                remedy: "run `chmod 600 \(path)`, and rotate the key if it was exposed")
         }
         let decoder = JSONDecoder()
         decoder.dateDecodingStrategy = .iso8601
         if let head = try? decoder.decode(Head.self, from: data), head.format > MasterKeys.format {
             throw KeyringError(
-                "the key ring \(path) has format \(head.format), this program knows \(MasterKeys.format) and older",
+                "the key ring \(path) has format \(head.format); this version supports up to \(MasterKeys.format)",
                 remedy: "use a newer borealis")
         }
         guard let keys = try? decoder.decode(MasterKeys.self, from: data) else {

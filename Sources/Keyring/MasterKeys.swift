@@ -66,7 +66,7 @@ package struct MasterKeys: Sendable {
             return KeyAnswer(keys: [try facts(of: name)])
         case .create(let description, let tags, let policy):
             guard customers.count < Self.customersMax else {
-                throw KeyRefusal(.tooMany, "there are \(Self.customersMax) keys, the most there can be")
+                throw KeyRefusal(.tooMany, "the limit of \(Self.customersMax) keys has been reached")
             }
             let key = MasterKey(id: UUID().uuidString.lowercased(), now: now)
             var made = CustomerKey(key, KeyTerms(description: description, tags: [:], policy: policy))
@@ -106,7 +106,7 @@ package struct MasterKeys: Sendable {
     /// The index of a customer key. Throws for the region's own key, which customers cannot manage or seal under.
     private func managed(_ name: String) throws -> Int {
         guard let place = try place(of: name) else {
-            throw KeyRefusal(.denied, "\(name) is the region's own: nobody else manages it, or seals under it")
+            throw KeyRefusal(.denied, "\(name) is the region's own key and cannot be managed or used directly")
         }
         return place
     }
@@ -120,9 +120,9 @@ package struct MasterKeys: Sendable {
         try customers[place].checkStays()
         let old = removeAlias(alias)
         guard isNew || old != nil else { throw Self.unknown(alias) }
-        guard !isNew || old == nil else { throw KeyRefusal(.exists, "there is an alias \(alias) already") }
+        guard !isNew || old == nil else { throw KeyRefusal(.exists, "the alias \(alias) already exists") }
         guard customers[place].terms.aliases.count < CustomerKey.aliasesMax else {
-            throw KeyRefusal(.tooMany, "a key has at most \(CustomerKey.aliasesMax) aliases")
+            throw KeyRefusal(.tooMany, "a key can have at most \(CustomerKey.aliasesMax) aliases")
         }
         customers[place].terms.aliases.append(KeyAlias(name: alias, created: old?.created ?? now, changed: now))
         return KeyAnswer(keys: [customers[place].facts])
@@ -139,15 +139,15 @@ package struct MasterKeys: Sendable {
 
     private func open(_ bytes: Data, under name: String?, context: [String: String]) throws -> KeyAnswer {
         guard let sealed = KeyCiphertext(bytes) else {
-            throw KeyRefusal(.wrongText, "the ciphertext is damaged, or was not made here")
+            throw KeyRefusal(.wrongText, "the ciphertext is damaged or was not created by this service")
         }
         guard try name.map({ try facts(of: $0).id == sealed.key }) ?? true else {
-            throw KeyRefusal(.wrongKey, "the ciphertext was not made under \(name ?? "")")
+            throw KeyRefusal(.wrongKey, "the ciphertext was not encrypted under \(name ?? "")")
         }
         let customer = customers[try managed(sealed.key)]
         try customer.checkUsable()
         guard let plain = sealed.open(under: customer.key, context: context) else {
-            throw KeyRefusal(.wrongText, "the ciphertext is damaged, or was made with another encryption context")
+            throw KeyRefusal(.wrongText, "the ciphertext is damaged or the encryption context does not match")
         }
         return KeyAnswer(keys: [customer.facts], data: plain)
     }

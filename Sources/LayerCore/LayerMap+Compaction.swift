@@ -53,7 +53,7 @@ extension LayerMap {
         merging run: [LayerDescriptor], at points: [LSN], reader: some LayerReader<File>,
         emit: (PlainChunk) throws -> Void
     ) throws -> LayerDescriptor {
-        guard let head = run.first, let tail = run.last else { preconditionFailure("a merge of no deltas") }
+        guard let head = run.first, let tail = run.last else { preconditionFailure("a merge needs a delta") }
         let old = listed(run)
         let zeros = try reader.tombstones(old)
         var merge = LayerMerge(

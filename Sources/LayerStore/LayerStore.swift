@@ -77,7 +77,7 @@ package final class LayerStore: Sendable {
         if !isNew {
             let file = try StoreFile(directory.file(Manifest.name))
             guard let bytes = try file.read(at: 0, count: Int(try file.length)) else {
-                throw LayerStoreError.badManifest("ends early")
+                throw LayerStoreError.badManifest("file is truncated")
             }
             manifest = try Manifest(decoding: bytes, identity)
         }

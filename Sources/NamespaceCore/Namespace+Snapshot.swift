@@ -79,7 +79,7 @@ extension Namespace {
             let (magic, version, rootMode, maximum, fileCount, nameCount) = bytes.readMultipleIntegers(
                 endianness: .little, as: (UInt64, UInt32, UInt32, UInt64, UInt32, UInt32).self),
             magic == Self.magic, version == Self.version
-        else { throw bad("front") }
+        else { throw bad("malformed header") }
         self.init(rootMode: rootMode)
         maximumFileID = FileID(maximum)
         files.reserveCapacity(min(Int(fileCount), bytes.readableBytes / 24))
@@ -121,7 +121,7 @@ extension Namespace {
         case 2:
             guard let value = bytes.readInteger(endianness: .little, as: UInt64.self),
                 files[FileID(value)] != nil
-            else { throw .badSnapshot("name of no file") }
+            else { throw .badSnapshot("name refers to an unknown file") }
             files[FileID(value)]?.links += 1
             node = .file(FileID(value))
         case 3:

@@ -88,7 +88,7 @@ extension AddressRange: Codable {
         let container = try decoder.singleValueContainer()
         guard let range = Self(try container.decode(String.self)) else {
             throw DecodingError.dataCorruptedError(
-                in: container, debugDescription: "is no range of addresses, such as 10.0.0.0/8")
+                in: container, debugDescription: "is not an address range, such as 10.0.0.0/8")
         }
         self = range
     }

@@ -54,7 +54,7 @@ package struct DirectoryStore: ObjectStore {
                 var info = stat()
                 guard stat(path(full), &info) == 0 else {
                     if errno == ENOENT { continue }
-                    throw ObjectStoreError.system("look at", path(full))
+                    throw ObjectStoreError.system("stat", path(full))
                 }
                 if info.st_mode & S_IFMT == S_IFDIR { pending.append(full + "/") } else { found.append(full) }
             }

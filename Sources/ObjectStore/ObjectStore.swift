@@ -31,8 +31,8 @@ package func openObjectStore(_ address: String, environment: [String: String]) t
     if address.hasPrefix("/") { return DirectoryStore(address) }
     guard let bucket = S3Bucket(address) else {
         throw ObjectStoreError(
-            "`\(address)` is no object store",
-            remedy: "write the absolute path of a directory, or s3://bucket/prefix?region=eu-central-1")
+            "`\(address)` is not a valid object store address",
+            remedy: "specify the absolute path of a directory, or s3://bucket/prefix?region=eu-central-1")
     }
     return try S3Store(bucket, environment: environment)
 }

@@ -15,13 +15,13 @@ struct S3Refusal: Error, CustomStringConvertible {
     /// Whether there is no such object.
     var isAbsence: Bool { status == 404 && code != "NoSuchBucket" }
 
-    var description: String { "the object store answers \(status) \(code) to \(request) (\(remedy))" }
+    var description: String { "the object store returned \(status) \(code) for \(request) (\(remedy))" }
 
     private var remedy: String {
-        if let region { return "the bucket is elsewhere: its address takes region=\(region)" }
+        if let region { return "the bucket is in another region: set region=\(region) in its address" }
         return switch status {
         case 404: "create the bucket, or correct its name"
-        case _ where code == "RequestTimeTooSkewed": "set this machine's clock"
+        case _ where code == "RequestTimeTooSkewed": "correct this machine's clock"
         case 400..<404: "check the credentials, which have to allow listing, reading, writing and deleting"
         default: "check the server, and try again"
         }

@@ -67,7 +67,7 @@ struct S3Store: ObjectStore {
             // Without this header, the server has sent the whole object.
             let total = answer.header("content-range")?.split(separator: "/").last.flatMap { Int($0) }
             guard count > 0, total != nil || at == 0 else {
-                throw ObjectStoreError("\(bucket.server) sends only a part of \(name)", remedy: "try again")
+                throw ObjectStoreError("\(bucket.server) sent only part of \(name)", remedy: "try again")
             }
             try answer.body.withUnsafeReadableBytes { try file.write($0) }
             at += count
@@ -89,7 +89,7 @@ struct S3Store: ObjectStore {
             guard isTruncated == "false" || next != nil else {
                 throw ObjectStoreError(
                     "\(bucket.server) does not list its objects as S3 does (ListObjectsV2)",
-                    remedy: "check the address, or take another server")
+                    remedy: "check the address, or use another server")
             }
         } while next != nil
         return found.sorted()
@@ -227,7 +227,7 @@ private final class UploadFile: Sendable {
             return max(count, 0)
         }
         guard count > 0 || offset >= length else {
-            throw ObjectStoreError("\(path) ends early", remedy: "check its disk")
+            throw ObjectStoreError("unexpected end of file in \(path)", remedy: "check its disk")
         }
         return buffer
     }

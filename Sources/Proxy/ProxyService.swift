@@ -202,7 +202,7 @@ actor RunningProxy {
             return try await bootstrap.bind(host: address.host, port: address.port).get()
         } catch {
             let attempt =
-                "\(whom) cannot listen at \(address.host):\(address.port); end what does, or choose another port"
+                "\(whom) cannot listen at \(address.host):\(address.port); free the port or choose another"
             throw ProxyError(attempt, error)
         }
     }
@@ -229,7 +229,7 @@ actor RunningProxy {
         let fixed = configuration.differences(needingRestart: wanted)
         if !fixed.isEmpty {
             logger.warning(
-                "restart the proxy for these settings", metadata: ["settings": "\(fixed.joined(separator: ", "))"])
+                "restart the proxy to apply these settings", metadata: ["settings": "\(fixed.joined(separator: ", "))"])
         }
         guard wanted.groups.map(\.engine) == configuration.groups.map(\.engine) else { return }
         let settings: [GroupSettings]
@@ -239,7 +239,7 @@ actor RunningProxy {
             places = try contexts(wanted)
             try await open(places)
         } catch {
-            return logger.error("the configuration stays as it was", metadata: ["error": "\(error)"])
+            return logger.error("reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
         }
         configuration = wanted.keeping(configuration)
         let configuration = self.configuration
@@ -248,7 +248,7 @@ actor RunningProxy {
         for loop in loops { loop.eventLoop.execute { loop.value.configure(configuration, settings) } }
         for (place, context) in places { servers[place]?.context.withLockedValue { $0 = context } }
         for (index, group) in configuration.groups.enumerated() { await close(allBut: group.listeners, group: index) }
-        if fixed.isEmpty { logger.notice("configuration read again") }
+        if fixed.isEmpty { logger.notice("configuration reloaded") }
     }
 
     /// Binds the addresses that have no listener yet: either all of them or none.

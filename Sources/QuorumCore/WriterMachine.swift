@@ -90,7 +90,7 @@ public struct WriterMachine: Sendable {
     /// - Returns: a header for each part, in order; and, if no part is group 0's, then last a header for it, without
     ///   payload
     public mutating func append(parts: [BatchPart], end: LSN) -> [BatchHeader] {
-        precondition(end > self.end, "a batch ends above the one before")
+        precondition(end > self.end, "a batch must end after the previous one")
         var headers: [BatchHeader] = []
         var touched: [Int] = []
         headers.reserveCapacity(parts.count + 1)

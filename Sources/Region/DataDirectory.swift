@@ -74,7 +74,7 @@ package struct DataDirectory: Sendable {
     package func checkPassage(of account: EngineAccount?) throws {
         guard let account, let obstacle = account.obstacle(on: path) else { return }
         throw RegionError(
-            "the account \(account.name) cannot enter \(obstacle)",
+            "the account \(account.name) cannot access \(obstacle)",
             remedy: "choose --data under /var/lib, or run `chmod o+x \(obstacle)`")
     }
 
@@ -112,11 +112,11 @@ package struct DataDirectory: Sendable {
         let text = String(decoding: data, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
         guard let found = Int(text) else {
             throw RegionError(
-                "\(file) does not hold a number", remedy: "choose another --data, or restore this one from a backup")
+                "\(file) does not contain a number", remedy: "choose another --data, or restore this one from a backup")
         }
         guard found <= Self.format else {
             throw RegionError(
-                "\(path) has format \(found), this program knows \(Self.format) and older",
+                "\(path) has format \(found), but this version supports \(Self.format) and older",
                 remedy: "use the newer borealis that wrote it")
         }
     }
@@ -128,8 +128,8 @@ package struct DataDirectory: Sendable {
             try checkFormat()
         } else if let odd = path.first(where: { $0.isWhitespace || Self.special.contains($0) }) {
             throw RegionError(
-                "\(path) has \(String(reflecting: odd)) in it",
-                remedy: "choose a --data without spaces and \(Self.special)")
+                "\(path) contains \(String(reflecting: odd))",
+                remedy: "choose a --data path without spaces or any of \(Self.special)")
         } else if access(path, F_OK) == 0 {
             guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
                 throw RegionError("cannot list \(path)", remedy: "run as its owner, or choose another --data")
@@ -152,7 +152,7 @@ package struct DataDirectory: Sendable {
     static func checkUnused(_ path: String) throws {
         guard FileManager.default.fileExists(atPath: path) else { return }
         guard (try? FileManager.default.contentsOfDirectory(atPath: path))?.isEmpty == true else {
-            throw RegionError("\(path) is no empty directory", remedy: "give --directory an empty or a new one")
+            throw RegionError("\(path) is not an empty directory", remedy: "give --directory an empty or a new one")
         }
     }
 

@@ -16,8 +16,8 @@ package struct RegionError: Error, CustomStringConvertible, Equatable {
     static func isRunning(_ pid: Int32?) -> RegionError {
         RegionError(
             "already running (pid \(pid.map(String.init) ?? "unknown"))",
-            remedy:
-                "see `borealis status`; to change something, run `borealis down` first; another region has another --data"
+            remedy: "see `borealis status`; to change something, run `borealis down` first; "
+                + "for a second region, use another --data"
         )
     }
 }

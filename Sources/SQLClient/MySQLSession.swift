@@ -7,7 +7,7 @@ internal import ProxyCore
 /// A session with a MariaDB or MySQL server: one prepared statement at a time, with results in the binary form.
 ///
 /// <https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_command_phase_ps.html>, with EOF packets.
-final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a time; `end` reads what never changes.
+final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial; `end` reads only constants.
     private static let payloadBytesMax = 16 << 20
     private static let syntaxError: UInt16 = 1064
     private static let deadlock: UInt16 = 1213
@@ -72,7 +72,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // One call at a ti
         let (number, places) = try prepare(statement)
         defer { try? send(.closeStatement) { $0.writeInteger(number, endianness: .little) } }
         guard places == values.count else {
-            throw SQLFailure.refused("The statement has a ? of its own: write :name, and give that parameter")
+            throw SQLFailure.refused("The statement contains a ? placeholder: use :name and supply that parameter")
         }
         try send(.execute) { payload in
             payload.writeInteger(number, endianness: .little)

@@ -7,7 +7,7 @@ internal import ProxyCore
 /// A session with a PostgreSQL server: one statement at a time by the extended protocol, with results as text.
 ///
 /// <https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-EXT-QUERY>
-final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a time; `end` reads what never changes.
+final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are serial; `end` reads only constants.
     private static let messageBytesMax = 16 << 20
     /// A description of columns is far shorter.
     private static let catalogBytesMax = 4 << 20
@@ -228,7 +228,7 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // One call at a
     private func refuseCopy() throws {
         var bytes = ByteBuffer()
         bytes.writePostgresMessage(FrontendMessage.copyFail) { body in
-            body.writePostgresString("COPY FROM STDIN has no data here")
+            body.writePostgresString("COPY FROM STDIN is not supported")
         }
         bytes.writePostgresEmpty(FrontendMessage.sync)
         try stream.write(bytes)

@@ -20,7 +20,7 @@ final class ServerStream {
         let found = LocalSocket.connect(
             host: server.host, port: server.port, from: LocalSocket.regionHost,
             timeoutMilliseconds: Self.loginMilliseconds)
-        guard let found else { throw SQLFailure.disconnected("nobody listens at \(server.host):\(server.port)") }
+        guard let found else { throw SQLFailure.disconnected("cannot connect to \(server.host):\(server.port)") }
         self.server = server
         descriptor = found
     }
@@ -30,7 +30,7 @@ final class ServerStream {
     /// Switches to TLS. The server must present a certificate that the authority issued for its address.
     func startTLS() throws {
         guard let client = TLSClient(over: descriptor, host: server.host, authority: server.authority) else {
-            throw SQLFailure.disconnected("\(server.host) shows no certificate of the region's authority")
+            throw SQLFailure.disconnected("\(server.host) did not present a certificate from the region's CA")
         }
         tls = client
     }
@@ -82,5 +82,5 @@ final class ServerStream {
     /// Shuts down both directions, which also wakes a blocked thread. Safe to call from any thread.
     func end() { shutdown(descriptor, Int32(SHUT_RDWR)) }
 
-    private var lost: SQLFailure { .disconnected("\(server.host):\(server.port) has hung up, or does not answer") }
+    private var lost: SQLFailure { .disconnected("\(server.host):\(server.port) disconnected or is not responding") }
 }

@@ -101,7 +101,7 @@ extension StorageHost {
             throw CallFailure("\(id) is being copied from a peer")
         }
         guard segment.machine.scl >= complete else {
-            throw CallFailure("\(id) is complete to \(segment.machine.scl) only, not to \(complete)")
+            throw CallFailure("\(id) is complete only up to \(segment.machine.scl), not \(complete)")
         }
         return segment
     }
@@ -109,8 +109,8 @@ extension StorageHost {
     private func read(
         _ id: SegmentID, _ file: FileID, _ first: UInt64, _ count: UInt32, at: LSN, complete: LSN
     ) throws -> [ByteBuffer?] {
-        guard count <= 1024 else { throw CallFailure("at most 1024 blocks a call") }
-        guard first <= .max - UInt64(count) else { throw CallFailure("no file has block \(first)") }
+        guard count <= 1024 else { throw CallFailure("a call can read at most 1024 blocks") }
+        guard first <= .max - UInt64(count) else { throw CallFailure("block \(first) is out of range") }
         let (layers, tail) = try view(id, at: at, complete: complete)
         return try blaming(id, layers) {
             try layers.blocks(file: file, range: first..<(first + UInt64(count)), at: at, tail: tail)

@@ -82,7 +82,7 @@ extension StorageHost {
                 do {
                     state.segments[id] = try makeSegment(id, layers.get(), in: &state)
                 } catch {
-                    logger.error("open segment", metadata: ["segment": "\(id)", "error": "\(error)"])
+                    logger.error("cannot open segment", metadata: ["segment": "\(id)", "error": "\(error)"])
                     let path = segmentDirectory(id, state.directories[id.node])
                     if let failure = StorageFailure(error) ?? (error is LayerStoreError ? .damagedLayers(path) : nil) {
                         takeOut(id.node, failure.isLoss ? .lostLayers(path) : failure, in: &state)
@@ -119,7 +119,7 @@ extension StorageHost {
         for (id, header) in lost {
             state.withLock { $0.segments[id]?.machine.replayUnreadable(header) }
             logger.warning(
-                "a batch in the journal is damaged and comes back by gossip",
+                "a batch in the journal is damaged; gossip will restore it from a peer",
                 metadata: ["segment": "\(id)", "end": "\(header.end)"])
         }
     }

@@ -230,7 +230,7 @@ package final class StorageHost: Sendable {
                     state.segments[id] = try makeSegment(id, layers.get(), in: &state)
                     return true
                 } catch {
-                    logger.error("create segment", metadata: ["segment": "\(id)", "error": "\(error)"])
+                    logger.error("cannot create segment", metadata: ["segment": "\(id)", "error": "\(error)"])
                     if let failure = StorageFailure(error) { takeOut(id.node, failure, in: &state) }
                     return false
                 }
@@ -492,7 +492,7 @@ package final class StorageHost: Sendable {
             return true
         } catch {
             device.failure = error
-            logger.critical("the log device failed; its nodes acknowledge nothing", metadata: ["error": "\(error)"])
+            logger.critical("the log device failed; its nodes cannot accept writes", metadata: ["error": "\(error)"])
             state.withLock { $0.deviceFailure = error }
             return false
         }
@@ -530,7 +530,7 @@ package final class StorageHost: Sendable {
             }
         }
         if recovered {
-            logger.notice("the log device works again")
+            logger.notice("the log device has recovered")
             settle()
         }
     }

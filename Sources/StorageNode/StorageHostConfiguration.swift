@@ -30,7 +30,7 @@ extension NodeID: Codable {
         guard let id = NodeID(text) else {
             throw DecodingError.dataCorrupted(
                 .init(
-                    codingPath: decoder.codingPath, debugDescription: "\(text) is no node; nodes are called a1, b2, ..."
+                    codingPath: decoder.codingPath, debugDescription: "\(text) is not a node name such as a1 or b2"
                 ))
         }
         self = id

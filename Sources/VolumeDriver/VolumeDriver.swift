@@ -280,7 +280,7 @@ package final class VolumeDriver: Sendable {
             core.failure = reason
             core.ring?.fail()
         }
-        logger.error("the driver stops", metadata: ["reason": "\(reason)"])
+        logger.error("the driver is stopping", metadata: ["reason": "\(reason)"])
         changes.signal()
         ended.signal()
     }

@@ -10,10 +10,10 @@ internal import Region
 /// Users belong to IAM, so this command calls the running control plane, as `aws iam` does.
 struct AccessKey: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "access-key", abstract: "List, create and delete access keys of the AWS API, and limit them.",
+        commandName: "access-key", abstract: "Manage access keys for the AWS API, and their permissions.",
         discussion: """
-            The users are those of `aws iam`, and a change holds from the next request on. The first key, which `borealis env` prints, \
-            stays and may do everything.
+            These are the same users as in `aws iam`. Changes take effect with the next request. The root key, which \
+            `borealis env` prints, has full access and cannot be deleted.
             """,
         subcommands: [List.self, Create.self, Delete.self, Policy.self], defaultSubcommand: List.self)
 
@@ -51,13 +51,13 @@ struct AccessKey: ParsableCommand {
         let path = DataDirectory.resolve(file)
         guard let data = FileManager.default.contents(atPath: path), let text = String(data: data, encoding: .utf8)
         else {
-            throw RegionError("cannot read \(path) as text", remedy: "check the path and its mode")
+            throw RegionError("cannot read \(path) as text", remedy: "check the path and its permissions")
         }
         return text
     }
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print the keys, without their secrets.")
+        static let configuration = CommandConfiguration(abstract: "List the access keys, without their secrets.")
 
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -76,20 +76,20 @@ struct AccessKey: ParsableCommand {
     }
 
     struct Create: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Make a key for a user, and print it.")
+        static let configuration = CommandConfiguration(abstract: "Create an access key for a user and print it.")
 
         @OptionGroup var region: RegionOptions
-        @Argument(help: "Who is to have it: letters, digits and +=,.@_-.") var user: String
+        @Argument(help: "The user name: letters, digits and +=,.@_-.") var user: String
         @Option(
             help: ArgumentHelp(
-                "An IAM policy, JSON: what the user may do. Default: as before; a new user may do everything.",
+                "The user's IAM policy (JSON). Default: unchanged, or full access for a new user.",
                 valueName: "file"))
         var policy: String?
         @Flag(help: "Print JSON.") var json = false
 
         func validate() throws {
             guard user.wholeMatch(of: /[A-Za-z0-9+=,.@_-]{1,64}/) != nil else {
-                throw ValidationError("a user has 1 to 64 letters, digits and +=,.@_-")
+                throw ValidationError("a user name must consist of 1 to 64 letters, digits and +=,.@_-")
             }
         }
 
@@ -107,10 +107,11 @@ struct AccessKey: ParsableCommand {
     }
 
     struct Delete: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Take a key away, or a user with all that he has.")
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a key, or a user with all their keys and policies.")
 
         @OptionGroup var region: RegionOptions
-        @Argument(help: "The key's id, or the user's name, as `list` prints them.") var name: String
+        @Argument(help: "The access key ID or user name, as shown by `list`.") var name: String
 
         func run() throws {
             let _: Nothing = try region.ask(.accessKeys, "Delete", ["keyOrUser": name])
@@ -121,20 +122,20 @@ struct AccessKey: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print, set or remove a user's policy.",
             discussion: """
-                It holds for all of the user's keys, also for those that are made later. What `aws iam` has given him besides holds \
-                as well.
+                The policy applies to all of the user's keys, including those created later. Policies added with `aws \
+                iam` also apply.
                 """)
 
         @OptionGroup var region: RegionOptions
-        @Argument(help: "The user, as `list` prints it.") var user: String
+        @Argument(help: "The user name, as shown by `list`.") var user: String
         @Option(
             name: .customLong("set"),
-            help: ArgumentHelp("An IAM policy, JSON: what the user may do from now on.", valueName: "file"))
+            help: ArgumentHelp("The user's new IAM policy (JSON).", valueName: "file"))
         var file: String?
-        @Flag(help: "Let the user do everything.") var remove = false
+        @Flag(help: "Remove the policy, which gives the user full access.") var remove = false
 
         func validate() throws {
-            guard file == nil || !remove else { throw ValidationError("--set and --remove exclude each other") }
+            guard file == nil || !remove else { throw ValidationError("--set and --remove cannot be used together") }
         }
 
         func run() throws {

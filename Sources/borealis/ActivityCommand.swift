@@ -11,15 +11,15 @@ internal import Region
 /// Prints a cluster's activity stream in human-readable form.
 struct ActivityCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "activity", abstract: "See what a cluster's clients do, if it has an activity stream.",
+        commandName: "activity", abstract: "Show client activity from a cluster's activity stream.",
         discussion: "borealis activity --cluster shop --since 1h --follow")
 
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("The cluster. Default: the only one, or demo.", valueName: "id")) var cluster: String?
-    @Option(help: ArgumentHelp("From when on: 2026-12-20T14:03:00Z, or 10m for ten minutes ago.", valueName: "time"))
+    @Option(help: ArgumentHelp("The start time: 2026-12-20T14:03:00Z, or 10m for ten minutes ago.", valueName: "time"))
     var since: Moment?
-    @Flag(help: "Go on with what comes, until ^C.") var follow = false
-    @Flag(help: "Print the events as readers of Kinesis get them: JSON, one a line.") var json = false
+    @Flag(help: "Keep printing new events until ^C.") var follow = false
+    @Flag(help: "Print the events as Kinesis consumers receive them, one JSON object per line.") var json = false
 
     func run() throws {
         let found = try ClusterChoice.find(cluster, among: region.status().clusters, \.id)

@@ -9,7 +9,7 @@ internal import Region
 struct AuditCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "audit",
-        abstract: "See who called the AWS API, and check that the record of it was not changed.",
+        abstract: "Show the audit trail of AWS API calls, or verify its integrity.",
         discussion: """
             borealis audit --changes --since 2h
             borealis audit --resource shop --json | jq .requestParameters
@@ -22,25 +22,25 @@ struct AuditCommand: ParsableCommand {
     }
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print the newest calls, the newest last.")
+        static let configuration = CommandConfiguration(abstract: "List the most recent calls, oldest first.")
 
         @OptionGroup var region: RegionOptions
         @Option(
-            help: ArgumentHelp("From when on: 2026-12-20T14:03:00Z, or 10m for ten minutes ago.", valueName: "time"))
+            help: ArgumentHelp("The start time: 2026-12-20T14:03:00Z, or 10m for ten minutes ago.", valueName: "time"))
         var since: Moment?
-        @Option(help: ArgumentHelp("Until when, likewise.", valueName: "time")) var until: Moment?
+        @Option(help: ArgumentHelp("The end time, in the same format.", valueName: "time")) var until: Moment?
         @Option(help: ArgumentHelp("The operation, such as DeleteDBCluster.", valueName: "name")) var name: String?
-        @Option(help: ArgumentHelp("Who called: root, or the user of an access key.", valueName: "name"))
+        @Option(help: ArgumentHelp("The caller: root, or the user of an access key.", valueName: "name"))
         var user: String?
-        @Option(help: ArgumentHelp("What the call was about, such as a cluster.", valueName: "name"))
+        @Option(help: ArgumentHelp("The resource that the call acted on, such as a cluster.", valueName: "name"))
         var resource: String?
-        @Flag(help: "Leave out calls that only read.") var changes = false
-        @Flag(help: "Only calls that were refused or failed.") var errors = false
-        @Option(help: ArgumentHelp("At most so many.", valueName: "number")) var last = 50
-        @Flag(help: "Print the records as they are: JSON as CloudTrail's, one a line.") var json = false
+        @Flag(help: "Omit read-only calls.") var changes = false
+        @Flag(help: "Show only calls that were denied or failed.") var errors = false
+        @Option(help: ArgumentHelp("The maximum number of calls to show.", valueName: "number")) var last = 50
+        @Flag(help: "Print the raw records in CloudTrail's JSON format, one per line.") var json = false
 
         func validate() throws {
-            guard last > 0 else { throw ValidationError("--last \(last) is not above 0") }
+            guard last > 0 else { throw ValidationError("--last \(last) is not a positive number") }
         }
 
         private var query: AuditQuery {
@@ -62,7 +62,7 @@ struct AuditCommand: ParsableCommand {
                 return
             }
             Terminal.table(
-                ["TIME", "USER", "FROM", "CALL", "ABOUT", "RESULT"],
+                ["TIME", "USER", "FROM", "CALL", "RESOURCE", "RESULT"],
                 events.map { event in
                     [
                         event.eventTime, event.user ?? "-", event.sourceIPAddress, event.eventName,
@@ -74,14 +74,16 @@ struct AuditCommand: ParsableCommand {
 
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Check that no record was changed or taken out.",
+            abstract: "Check that no record was modified or removed.",
             discussion: """
-                Each record has a hash of the one before. Whoever can write the files can make all of them anew, so keep what this \
-                prints elsewhere: --hash then shows whether the trail is still the same up to there.
+                Each record contains the hash of the previous one. Anyone who can write to the files can rebuild the \
+                whole chain, so store the printed hash elsewhere. Pass it to --hash later to verify that the trail is \
+                unchanged up to that record.
                 """)
 
         @OptionGroup var region: RegionOptions
-        @Option(help: ArgumentHelp("What an earlier check has printed: its record has to be there.", valueName: "hash"))
+        @Option(
+            help: ArgumentHelp("A hash printed by an earlier check. Its record must still exist.", valueName: "hash"))
         var hash: String?
         @Flag(help: "Print JSON.") var json = false
 
@@ -103,7 +105,7 @@ struct AuditCommand: ParsableCommand {
             guard let first = check.first, let last = check.last, let hash = check.hash else {
                 return print("there are no records yet")
             }
-            print("\(check.records) records from \(first) to \(last) are as they were written\nhash: \(hash)")
+            print("\(check.records) records from \(first) to \(last) are intact\nhash: \(hash)")
         }
     }
 }

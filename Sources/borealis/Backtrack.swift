@@ -6,26 +6,30 @@ internal import Region
 
 struct Backtrack: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Take a cluster back to what it was at an earlier moment, in place.",
+        abstract: "Rewind a cluster to an earlier time, in place.",
         discussion: """
             borealis backtrack --cluster shop --to 10m
             borealis backtrack --cluster shop --undo
 
-            Addresses, passwords, settings and readers stay as they are, and all that was written since is gone from the cluster. \
-            It goes on until the older state is there; then everybody is disconnected while it starts again. Within a day it can go \
-            forward as well: to any moment before that, or with --undo to the last one.
+            Everything written after that time is removed from the cluster. Addresses, passwords, settings and readers \
+            are unchanged. The cluster stays available until the earlier state is ready, then restarts, which \
+            disconnects all clients. For one day you can also move forward again: to any time before the backtrack, or \
+            with --undo to the moment just before it.
             """)
 
     @OptionGroup var target: ClusterTarget
     @Option(
         help: ArgumentHelp(
-            "The moment, such as 2026-12-20T14:03:00Z, or 10m for ten minutes ago (s, m, h, d). Nothing that came later is there; of what came before, at most the last second is missing.",
+            """
+            The target time, such as 2026-12-20T14:03:00Z, or 10m for ten minutes ago (s, m, h, d). No later change is \
+            included, and up to one second of earlier changes may be missing.
+            """,
             valueName: "time"))
     var to: Moment?
-    @Flag(help: "Give the cluster back what it had before it went back the last time.") var undo = false
+    @Flag(help: "Return the cluster to its state before the last backtrack.") var undo = false
 
     func validate() throws {
-        guard (to != nil) != undo else { throw ValidationError("say where to: either --to or --undo") }
+        guard (to != nil) != undo else { throw ValidationError("specify either --to or --undo") }
     }
 
     func run() throws {
@@ -42,6 +46,6 @@ struct Backtrack: ParsableCommand {
         let time = Date(timeIntervalSince1970: found.time).formatted(.iso8601)
         if target.json { return try ["cluster": cluster, "time": time, "url": now?.url].printJSON() }
         print("\(cluster) \(now == nil ? "is starting" : "accepts connections") as it was at \(time)")
-        print("`borealis backtrack --cluster \(cluster) --undo` takes that back")
+        print("to revert, run `borealis backtrack --cluster \(cluster) --undo`")
     }
 }

@@ -7,10 +7,11 @@ internal import StorageNode
 
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "backup", abstract: "See what can be restored, keep a state for good, and restore.",
+        commandName: "backup", abstract: "List backups, manage snapshots and restore clusters.",
         discussion: """
-            Clusters are backed up all the time, to the directory or bucket that `borealis up --backups` names. What is needed to \
-            restore is there and in the region's key ring, keys/keyring.json: keep a copy of that elsewhere.
+            Clusters are backed up continuously to the directory or bucket set with `borealis up --backups`. A restore \
+            needs both the backups and the region's key ring, keys/keyring.json, so keep a copy of the key ring \
+            elsewhere.
             """,
         subcommands: [List.self, Create.self, Delete.self, Restore.self], defaultSubcommand: List.self)
 
@@ -26,7 +27,7 @@ struct BackupCommand: ParsableCommand {
 
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List what the object store has: backups of clusters, also of those that are gone, and snapshots."
+            abstract: "List the backups and snapshots in the object store, including those of deleted clusters."
         )
 
         @OptionGroup var region: RegionOptions
@@ -36,7 +37,7 @@ struct BackupCommand: ParsableCommand {
             let report = try BackupCommand.report(region, isFresh: true)
             if json { return try report.printJSON() }
             print("backups are in \(report.store)")
-            if report.clusters.isEmpty, report.snapshots.isEmpty { return print("there is nothing yet") }
+            if report.clusters.isEmpty, report.snapshots.isEmpty { return print("there are no backups yet") }
             print()
             Terminal.table(
                 ["CLUSTER", "EARLIEST", "LATEST", "SIZE", "VOLUME", ""],
@@ -63,18 +64,19 @@ struct BackupCommand: ParsableCommand {
             if let reason = cluster.reason { return reason }
             if !cluster.isLive {
                 let isThere = all.contains { $0.isLive && $0.cluster == cluster.cluster }
-                return isThere ? "an earlier one of that name, or before it went back" : "the cluster is gone"
+                return isThere
+                    ? "an earlier cluster of this name, or before a backtrack" : "the cluster no longer exists"
             }
             if cluster.days == 0 { return "for snapshots only" }
-            return cluster.latest == nil ? "the first one comes by itself" : ""
+            return cluster.latest == nil ? "the first backup starts automatically" : ""
         }
     }
 
     struct Create: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Make a snapshot: the cluster as it is now, kept until somebody deletes it.")
+            abstract: "Create a snapshot of a cluster. It is kept until you delete it.")
 
-        @Argument(help: "Its name.") var name: String
+        @Argument(help: "The snapshot's name.") var name: String
         @OptionGroup var target: ClusterTarget
 
         func run() throws {
@@ -82,7 +84,7 @@ struct BackupCommand: ParsableCommand {
             // Wait for a snapshot that is still being created, and retry one that failed.
             let known = try BackupCommand.report(target.region, isFresh: true).snapshots.first { $0.name == name }
             guard known.map({ $0.state == .creating && $0.cluster == cluster.id }) ?? true else {
-                throw RegionError("there is a snapshot \(name) already", remedy: "choose another name")
+                throw RegionError("snapshot \(name) already exists", remedy: "choose another name")
             }
             var order = ClusterOrder(.ensureSnapshot, cluster: cluster.id)
             order.snapshot = name
@@ -90,10 +92,10 @@ struct BackupCommand: ParsableCommand {
             let made = try target.follow("the snapshot \(name)") { () throws -> (BackupReport.Snapshot?, String) in
                 let report = try BackupCommand.report(target.region, isFresh: false)
                 guard let found = report.snapshots.first(where: { $0.name == name }) else {
-                    throw RegionError("the snapshot \(name) was deleted", remedy: "make it again")
+                    throw RegionError("the snapshot \(name) was deleted", remedy: "create it again")
                 }
                 if let reason = found.reason {
-                    throw RegionError("the snapshot cannot be made: \(reason)", remedy: "run the command again then")
+                    throw RegionError("cannot create the snapshot: \(reason)", remedy: "fix the cause and try again")
                 }
                 let progress = report.clusters.first { $0.cluster == cluster.id }?.reason
                 return (found.state == .available ? found : nil, progress ?? "\(cluster.id) is being backed up")
@@ -101,16 +103,16 @@ struct BackupCommand: ParsableCommand {
             guard let made else {
                 return target.json
                     ? try ["name": name, "state": "creating"].printJSON()
-                    : print("\(name) is being made: see `borealis backup list`")
+                    : print("\(name) is being created: see `borealis backup list`")
             }
-            target.json ? try made.printJSON() : print("\(name) has \(cluster.id) as of \(text(made.time))")
+            target.json ? try made.printJSON() : print("\(name) contains \(cluster.id) as of \(text(made.time))")
         }
     }
 
     struct Delete: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Delete a snapshot.")
 
-        @Argument(help: "Its name.") var name: String
+        @Argument(help: "The snapshot's name.") var name: String
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
 
@@ -122,13 +124,13 @@ struct BackupCommand: ParsableCommand {
             request.cluster = ClusterOrder(.removeSnapshot)
             request.cluster?.snapshot = name
             _ = try region.client.send(request, timeoutSeconds: 300)
-            json ? try ["deleted": name].printJSON() : print("\(name) is deleted")
+            json ? try ["deleted": name].printJSON() : print("\(name) was deleted")
         }
     }
 
     struct Restore: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Make a new cluster of a snapshot, or of what a cluster was at some moment.",
+            abstract: "Restore a snapshot or a point in time to a new cluster.",
             discussion: """
                 borealis backup restore yesterday --snapshot before-the-migration
                 borealis backup restore rescue --cluster demo --time 2026-12-20T14:03:00Z
@@ -137,16 +139,19 @@ struct BackupCommand: ParsableCommand {
 
         @OptionGroup var new: NewCluster
         @OptionGroup var target: ClusterTarget
-        @Option(help: ArgumentHelp("The snapshot.", valueName: "name")) var snapshot: String?
+        @Option(help: ArgumentHelp("The snapshot to restore.", valueName: "name")) var snapshot: String?
         @Option(
             help: ArgumentHelp(
-                "The moment, such as 2026-12-20T14:03:00Z, or 10m for ten minutes ago (s, m, h, d). Default: now. Nothing that came later is there; of what came before, at most the last second is missing.",
+                """
+                The time to restore to, such as 2026-12-20T14:03:00Z, or 10m for ten minutes ago (s, m, h, d). No \
+                later change is included, and up to one second of earlier changes may be missing. Default: now.
+                """,
                 valueName: "time"))
         var time: Moment?
 
         func validate() throws {
             if snapshot != nil, time != nil || target.cluster != nil {
-                throw ValidationError("--snapshot goes without --cluster and --time")
+                throw ValidationError("--snapshot cannot be used with --cluster or --time")
             }
         }
 

@@ -13,8 +13,8 @@ struct Borealis: ParsableCommand {
         abstract:
             "Unmodified PostgreSQL and MariaDB on log-structured volumes with six copies in three availability zones.",
         discussion: """
-            Start a region on this machine with `borealis up`, connect with the psql or mysql line that it prints, and break things \
-            with `borealis fault`.
+            Start a region on this machine with `borealis up`, connect with the psql or mysql command that it prints, \
+            and inject failures with `borealis fault`.
             """,
         version: version,
         subcommands: [

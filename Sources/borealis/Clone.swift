@@ -5,11 +5,12 @@ internal import Region
 
 struct Clone: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Make a new cluster that has what another one has now, without a copy.",
+        abstract: "Create a copy-on-write clone of a cluster.",
         discussion: """
             borealis clone trial --cluster demo
 
-            The two share what there is, and each keeps what it changes. Either can be removed without the other.
+            The two clusters share the existing data, and each stores its own changes. Either can be deleted without \
+            affecting the other.
             """)
 
     @OptionGroup var new: NewCluster

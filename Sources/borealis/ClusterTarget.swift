@@ -8,7 +8,7 @@ internal import Region
 struct ClusterTarget: ParsableArguments {
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("The cluster. Default: the only one, or demo.", valueName: "id")) var cluster: String?
-    @Option(help: ArgumentHelp("How long to wait for it, seconds; 0 does not wait.", valueName: "seconds"))
+    @Option(help: ArgumentHelp("How long to wait for completion; 0 does not wait.", valueName: "seconds"))
     var timeout = 120
     @Flag(help: "Print JSON.") var json = false
 
@@ -42,8 +42,8 @@ struct ClusterTarget: ParsableArguments {
             }
             guard ContinuousClock.now < end else {
                 throw RegionError(
-                    "\(what) is not available, and has not got on for \(timeout) s: \(last)",
-                    remedy: "it is still being made: see `borealis status` and `borealis backup list`")
+                    "\(what) is not available and has made no progress for \(timeout) s: \(last)",
+                    remedy: "the operation continues: see `borealis status` and `borealis backup list`")
             }
             usleep(100_000)
         }

@@ -10,7 +10,10 @@ internal import VolumeModel
 struct RegionOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The region's data directory. Default: $XDG_STATE_HOME/borealis or ~/.local/state/borealis; /var/lib/borealis for root.",
+            """
+            The region's data directory. Default: $XDG_STATE_HOME/borealis or ~/.local/state/borealis; \
+            /var/lib/borealis for root.
+            """,
             valueName: "dir")) var data: String?
 
     var directory: DataDirectory {
@@ -39,18 +42,27 @@ struct RegionOptions: ParsableArguments {
 struct EnginePrograms: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Directory of PostgreSQL 15's programs. Default: $BOREALIS_PG_BIN, Debian's, pg_config's.", valueName: "dir"
+            """
+            The directory of the PostgreSQL 15 binaries. Default: $BOREALIS_PG_BIN, then Debian's location, then the \
+            one that pg_config reports.
+            """, valueName: "dir"
         ))
     var pgBin: String?
     @Option(
         name: .customLong("mariadb-bin"),
         help: ArgumentHelp(
-            "Directory of mariadbd 10.4 or newer, or of mysqld 8.0 or newer. Default: $BOREALIS_MARIADB_BIN, Debian's MariaDB.",
+            """
+            The directory of mariadbd 10.4 or newer, or of mysqld 8.0 or newer. Default: $BOREALIS_MARIADB_BIN, then \
+            Debian's MariaDB.
+            """,
             valueName: "dir"))
     var mariaBin: String?
     @Option(
         help: ArgumentHelp(
-            "As root: one account for all engines. Default: each cluster has its own, which keeps it from all others.",
+            """
+            When running as root, run all engines under this account. Default: a separate account for each cluster, \
+            which isolates clusters from each other.
+            """,
             valueName: "account"))
     var engineUser: String?
 

@@ -8,18 +8,18 @@ internal import Region
 /// Prints the region's AWS Config findings as one report.
 struct Compliance: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Judge the region by security rules, and print the evidence.",
+        abstract: "Check the region against security rules and print the evidence.",
         discussion: """
             borealis compliance --json > evidence.json
             borealis compliance --check --skip rds-cluster-multi-az-enabled
 
-            The rules are those of `aws configservice describe-config-rules`, each with the control of NIST SP 800-53 that it is \
-            evidence for. They are about what is so now.
+            The rules are those listed by `aws configservice describe-config-rules`. Each names the NIST SP 800-53 \
+            control that it provides evidence for. They evaluate only the current state.
             """)
 
     @OptionGroup var region: RegionOptions
-    @Option(help: ArgumentHelp("A rule to leave out; may be repeated.", valueName: "rule")) var skip: [String] = []
-    @Flag(help: "End with an error if anything does not comply.") var check = false
+    @Option(help: ArgumentHelp("A rule to skip. Repeatable.", valueName: "rule")) var skip: [String] = []
+    @Flag(help: "Exit with an error if any resource is noncompliant.") var check = false
     @Flag(help: "Print JSON.") var json = false
 
     private struct Report: Encodable {
@@ -59,7 +59,7 @@ struct Compliance: ParsableCommand {
             print("\(all.count - failures) of \(all.count) comply: \(report.region), \(report.time)")
         }
         if check, failures > 0 {
-            throw RegionError("\(failures) of \(all.count) do not comply", remedy: "mend them, or --skip their rules")
+            throw RegionError("\(failures) of \(all.count) do not comply", remedy: "fix them, or --skip their rules")
         }
     }
 

@@ -14,7 +14,7 @@ internal import Synchronization
 /// The control plane process, started by the supervisor. Engines and volumes keep running if it dies.
 struct ControlRole: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "control", abstract: "Serve the AWS API as a configuration says.", shouldDisplay: false)
+        commandName: "control", abstract: "Serve the AWS API from a configuration file.", shouldDisplay: false)
 
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String
 
@@ -32,7 +32,7 @@ struct ControlRole: ParsableCommand {
 
     private func serve(_ configuration: ControlConfiguration, until signals: SignalWaiter) throws {
         guard case .held(let lock) = try FileLock.acquire(configuration.lock, waitMilliseconds: 10_000) else {
-            throw RegionError("another process is the control plane", remedy: "stop it first")
+            throw RegionError("another process is running the control plane", remedy: "stop it first")
         }
         var logger = Logger(label: "control")
         logger.logLevel = Logger.Level(rawValue: configuration.logLevel) ?? .info
@@ -68,7 +68,7 @@ struct ControlRole: ParsableCommand {
                     port: configuration.port, network: network,
                     crash: CrashPoint(environment: ProcessInfo.processInfo.environment), logger: log)
                 try Self.forgetUsers(configuration)
-                try await service.run { log.info("the API listens", metadata: ["endpoint": "\(keys.endpoint)"]) }
+                try await service.run { log.info("the API is listening", metadata: ["endpoint": "\(keys.endpoint)"]) }
             } catch {
                 Self.fail(error, configuration, logger: log)
             }
@@ -81,7 +81,7 @@ struct ControlRole: ParsableCommand {
     }
 
     private static func fail(_ error: any Error, _ configuration: ControlConfiguration, logger: Logger) -> Never {
-        logger.error("the control plane ends", metadata: ["error": "\(error)"])
+        logger.error("the control plane is exiting", metadata: ["error": "\(error)"])
         try? Data("\(error)".utf8).write(to: URL(fileURLWithPath: configuration.failureFile))
         _exit(1)
     }

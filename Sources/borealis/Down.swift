@@ -5,10 +5,10 @@ internal import Foundation
 internal import Region
 
 struct Down: ParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "Shut the region down cleanly. Everything is kept.")
+    static let configuration = CommandConfiguration(abstract: "Shut the region down cleanly. All data is kept.")
 
     @OptionGroup var region: RegionOptions
-    @Option(help: ArgumentHelp("How long to wait for it, seconds.", valueName: "seconds")) var timeout = 180
+    @Option(help: ArgumentHelp("How long to wait for the shutdown.", valueName: "seconds")) var timeout = 180
 
     func run() throws {
         let directory = try region.readableDirectory()
@@ -18,17 +18,18 @@ struct Down: ParsableCommand {
         do {
             _ = try region.client.send(AdminRequest(.stop))
         } catch {
-            throw RegionError("process \(pid) has the region but does not answer", remedy: "end it with `kill \(pid)`")
+            throw RegionError(
+                "process \(pid) is running the region but does not respond", remedy: "stop it with `kill \(pid)`")
         }
         let end = ContinuousClock.now + .seconds(timeout)
         var patience = ContinuousClock.now + .seconds(3)
         while FileLock.holder(directory.lock) != nil {
             guard ContinuousClock.now < end else {
                 throw RegionError(
-                    "process \(pid) is still shutting down", remedy: "wait, or end it with `kill -9 \(pid)`")
+                    "process \(pid) is still shutting down", remedy: "wait, or stop it with `kill -9 \(pid)`")
             }
             if ContinuousClock.now >= patience {
-                Terminal.note("waiting for the engines to write out what they have")
+                Terminal.note("waiting for the engines to flush their data")
                 patience = end
             }
             Thread.sleep(forTimeInterval: 0.05)

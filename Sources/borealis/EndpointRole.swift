@@ -10,7 +10,8 @@ internal import Region
 /// The endpoint process, started by the supervisor. It routes client connections to the instances.
 struct EndpointRole: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "endpoint", abstract: "Run the region's endpoints as a configuration says.", shouldDisplay: false)
+        commandName: "endpoint", abstract: "Run the region's endpoints from a configuration file.", shouldDisplay: false
+    )
 
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String
 
@@ -19,7 +20,7 @@ struct EndpointRole: ParsableCommand {
         Terminal.bootstrapLogging()
         let configuration = try EndpointConfiguration.load(config)
         guard case .held(let lock) = try FileLock.acquire(configuration.lock, waitMilliseconds: 10_000) else {
-            throw RegionError("another process has the endpoints", remedy: "stop it first")
+            throw RegionError("another process is serving the endpoints", remedy: "stop it first")
         }
         var logger = Logger(label: "endpoint")
         logger.logLevel = Logger.Level(rawValue: configuration.logLevel) ?? .info

@@ -7,14 +7,14 @@ internal import Region
 
 struct Env: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Print the environment that AWS's clients need to reach the region.",
+        abstract: "Print the environment variables that AWS clients need to reach the region.",
         discussion: """
             eval "$(borealis env)" && aws --endpoint-url $AWS_ENDPOINT_URL rds describe-db-clusters
-            On another machine: eval "$(ssh THIS-ONE borealis env --network)"
+            On another machine: eval "$(ssh THIS-MACHINE borealis env --network)"
             """)
 
     @OptionGroup var region: RegionOptions
-    @Flag(help: "For other machines: the API's address there, and the certificate that its own one is checked against.")
+    @Flag(help: "Print the settings for other machines: the API's network address and its CA certificate.")
     var network = false
     @Flag(help: "Print JSON.") var json = false
 
@@ -24,7 +24,7 @@ struct Env: ParsableCommand {
         let endpoint = network ? keys.networkEndpoint : keys.endpoint
         guard let endpoint else {
             throw RegionError(
-                "other machines do not reach the AWS API",
+                "the AWS API is not reachable from other machines",
                 remedy: "start the region with `borealis up --network RANGE`")
         }
         let environment = keys.environment(at: endpoint)

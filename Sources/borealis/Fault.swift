@@ -5,7 +5,7 @@ internal import Region
 
 struct Fault: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Break something for real, or mend it.",
+        abstract: "Inject real faults into the region, or heal them.",
         subcommands: [
             KillZone.self, KillNode.self, StartNode.self, SlowDisk.self, Corrupt.self, Partition.self, CrashWriter.self,
             FreezeWriter.self, PartitionWriter.self, Heal.self,
@@ -19,7 +19,7 @@ private protocol FaultCommand: ParsableCommand {
 }
 
 struct FaultWriter: ParsableArguments {
-    @Option(help: ArgumentHelp("Whose writer. Default: the only cluster, or demo.", valueName: "id"))
+    @Option(help: ArgumentHelp("The writer's cluster. Default: the only one, or demo.", valueName: "id"))
     var cluster: String?
 }
 
@@ -39,15 +39,16 @@ extension FaultCommand {
 extension Fault {
     struct KillZone: FaultCommand {
         static let configuration = CommandConfiguration(
-            commandName: "kill-az", abstract: "Lose an availability zone until it is healed.",
-            discussion: "Its instances are lost with its storage nodes, but for one that is its cluster's only one.")
-        @Argument(help: "a, b or c.") var zone: String
+            commandName: "kill-az", abstract: "Take down an availability zone until `fault heal`.",
+            discussion: "Kills the zone's storage nodes and instances. A cluster's only instance is spared.")
+        @Argument(help: "The zone: a, b or c.") var zone: String
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.killAZ, zone: zone) }
     }
 
     struct KillNode: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Lose a storage node until it is healed or started.")
+        static let configuration = CommandConfiguration(
+            abstract: "Take down a storage node until `fault heal` or `fault start-node`.")
         @Argument(help: "A node, such as b2.") var node: String
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.killNode, node: node) }
@@ -61,30 +62,31 @@ extension Fault {
     }
 
     struct SlowDisk: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Make every flush of a zone take longer.")
-        @Argument(help: "a, b or c.") var zone: String
-        @Option(name: .customLong("ms"), help: "How much longer, milliseconds; 0 ends it.") var milliseconds: Int
+        static let configuration = CommandConfiguration(abstract: "Delay every disk flush in a zone.")
+        @Argument(help: "The zone: a, b or c.") var zone: String
+        @Option(name: .customLong("ms"), help: "The delay in milliseconds; 0 removes it.") var milliseconds: Int
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.slowDisk, zone: zone, milliseconds: milliseconds) }
     }
 
     struct Corrupt: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Flip bits in blocks that a storage node keeps.")
+        static let configuration = CommandConfiguration(abstract: "Flip bits in a storage node's blocks.")
         @Argument(help: "A node, such as a1.") var node: String
-        @Option(help: "How many blocks.") var blocks = 1
+        @Option(help: "The number of blocks to corrupt.") var blocks = 1
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.corrupt, node: node, blocks: blocks) }
     }
 
     struct Partition: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Cut a zone off the network until it is healed.")
-        @Argument(help: "a, b or c.") var zone: String
+        static let configuration = CommandConfiguration(
+            abstract: "Disconnect a zone from the network until `fault heal`.")
+        @Argument(help: "The zone: a, b or c.") var zone: String
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.partition, zone: zone) }
     }
 
     struct CrashWriter: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "SIGKILL the writer's engine: all of its processes.")
+        static let configuration = CommandConfiguration(abstract: "SIGKILL all of the writer's engine processes.")
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.crashWriter, cluster: writer.cluster) }
@@ -92,7 +94,8 @@ extension Fault {
 
     struct FreezeWriter: FaultCommand {
         static let configuration = CommandConfiguration(
-            abstract: "SIGSTOP the writer until it is healed: its engine, and with the layout zones its own process.")
+            abstract: "SIGSTOP the writer's engine (in the zones layout, also its instance process) until `fault heal`."
+        )
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.freezeWriter, cluster: writer.cluster) }
@@ -100,7 +103,7 @@ extension Fault {
 
     struct PartitionWriter: FaultCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Cut the writer off all storage nodes until it is healed; its clients still reach it.")
+            abstract: "Disconnect the writer from all storage nodes until `fault heal`. Clients can still reach it.")
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.partitionWriter, cluster: writer.cluster) }

@@ -7,28 +7,31 @@ internal import Region
 
 struct HostCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "host", abstract: "Run a zone of a region whose `borealis up` is on another machine.",
+        commandName: "host", abstract: "Run one zone of a region whose supervisor is on another machine.",
         discussion: """
-            `borealis up --host b=ADDRESS` writes a file for each such machine. It is named at the first start here, and kept. What runs \
-            here is the supervisor's to say; storage nodes start by themselves. ^C or `borealis down` ends all of it.
-            If the supervisor falls silent, this machine may take its place, and `borealis host` goes on as `borealis up`, now and at later \
-            starts. So the engines' programs are to be the same as where `up` runs.
+            `borealis up --host b=ADDRESS` writes an invitation file for each host. Pass it on the first start; it is \
+            remembered. Storage nodes start automatically, and the supervisor decides what else runs here. ^C or \
+            `borealis down` stops everything on this machine.
+
+            If the supervisor stops responding, this machine may take over. `borealis host` then acts as `borealis \
+            up`, including on later starts, so install the same engine binaries as on the supervisor's machine.
             """)
 
     @Argument(
         help: ArgumentHelp(
-            "What `up` has written for this machine. Default: that of the last start.", valueName: "file"))
+            "The invitation file that `up` wrote for this machine. Default: the one last used.", valueName: "file"))
     var invitation: String?
     @OptionGroup var region: RegionOptions
-    @Flag(help: "Return as soon as it listens, and leave it running.") var detach = false
-    @OptionGroup var programs: EnginePrograms
-    @Option(help: ArgumentHelp("With --detach: how long to wait for it, seconds.", valueName: "seconds")) var timeout =
+    @Flag(help: "Run in the background, and return once the host is listening.") var detach = false
+    @OptionGroup(title: "Engine binaries and account") var programs: EnginePrograms
+    @Option(help: ArgumentHelp("With --detach: how long to wait for startup.", valueName: "seconds")) var timeout =
         60
-    @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error.", valueName: "level")) var logLevel = "info"
+    @Option(help: ArgumentHelp("trace, debug, info, notice, warning or error.", valueName: "level")) var logLevel =
+        "info"
 
     func validate() throws {
         guard Logger.Level(rawValue: logLevel) != nil else {
-            throw ValidationError("--log-level \(logLevel) does not exist")
+            throw ValidationError("--log-level \(logLevel) is not a valid log level")
         }
     }
 
@@ -56,6 +59,6 @@ struct HostCommand: ParsableCommand {
         let report = try DetachedStart.run(
             directory: region.directory, arguments: arguments, timeoutSeconds: timeout, isHost: true
         ) { _ in }
-        print(report.host == nil ? "this machine has the region, and starts it" : "the host runs")
+        print(report.host == nil ? "this machine is the supervisor and is starting the region" : "the host is running")
     }
 }

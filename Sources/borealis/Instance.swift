@@ -16,25 +16,30 @@ struct Instance: ParsableCommand {
 extension Instance {
     struct Add: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Add an instance to a cluster: its writer if it has none, else a reader.",
+            abstract: "Add a reader to a cluster, or a writer if it has none.",
             discussion:
-                "A reader shares the cluster's volume, so that adding one costs the same whatever the volume's size.")
+                "Readers share the cluster's volume, so the cost of adding one does not depend on the volume's size.")
 
-        @Argument(help: "Its name. Default: the cluster's and the next number.") var id: String?
+        @Argument(help: "The instance's name. Default: the cluster's name plus the next free number.") var id: String?
         @OptionGroup var target: ClusterTarget
-        @Option(help: ArgumentHelp("a, b or c. Default: the one with the fewest of the cluster.", valueName: "zone"))
+        @Option(
+            help: ArgumentHelp(
+                "a, b or c. Default: the zone with the fewest of the cluster's instances.", valueName: "zone"))
         var az: String?
-        @Option(help: ArgumentHelp("Promotion tier: 0 becomes the writer first, 15 last.", valueName: "number"))
+        @Option(help: ArgumentHelp("The promotion tier: 0 is promoted first, 15 last.", valueName: "number"))
         var tier = 1
         @Option(
             name: .customLong("class"),
             help: ArgumentHelp(
-                "DB instance class, such as db.r6g.large: memory settings, and who is promoted first within a tier. Default: the cluster's own settings.",
+                """
+                The DB instance class, such as db.r6g.large. It determines memory settings and the promotion order \
+                within a tier. Default: the cluster's settings.
+                """,
                 valueName: "name"))
         var instanceClass: String?
         @Option(
             name: .customLong("set"),
-            help: ArgumentHelp("A setting of its engine. Repeatable. Remembered.", valueName: "name=value"))
+            help: ArgumentHelp("An engine setting for this instance. Repeatable. Remembered.", valueName: "name=value"))
         var settings: [String] = []
 
         func validate() throws {
@@ -49,7 +54,7 @@ extension Instance {
             let cluster = try target.find()
             let name = id ?? Self.freeName(cluster)
             guard cluster.instances?.contains(name) != true else {
-                throw RegionError("\(cluster.id) has an instance \(name) already", remedy: "choose another name")
+                throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
             }
             var order = ClusterOrder(.ensureInstance, cluster: cluster.id, instance: name)
             order.zone = az
@@ -77,7 +82,7 @@ extension Instance {
                 return try Report(id: name, url: found?.url, milliseconds: found == nil ? nil : milliseconds)
                     .printJSON()
             }
-            guard let found else { return print("\(name) is being made: see `borealis status`") }
+            guard let found else { return print("\(name) is being created: see `borealis status`") }
             print("\(name) accepts connections after \(milliseconds) ms:\n  \(ClientLine.text(for: found.url))")
         }
 
@@ -97,9 +102,9 @@ extension Instance {
 
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Remove an instance. A writer gives its part to a reader first.")
+            abstract: "Remove an instance. If it is the writer, the cluster first fails over to a reader.")
 
-        @Argument(help: "Its name.") var id: String
+        @Argument(help: "The instance's name.") var id: String
         @OptionGroup var target: ClusterTarget
 
         func run() throws {
@@ -117,7 +122,7 @@ extension Instance {
             repeat {
                 _ = try target.send(ClusterOrder(.removeInstance, instance: id))
                 if try !target.region.status().clusters.contains(where: hasIt) {
-                    return target.json ? try ["removed": id].printJSON() : print("\(id) is removed")
+                    return target.json ? try ["removed": id].printJSON() : print("\(id) was removed")
                 }
                 usleep(100_000)
             } while ContinuousClock.now < end
@@ -128,17 +133,20 @@ extension Instance {
 
 struct Failover: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Make a reader the writer of its cluster.",
+        abstract: "Promote a reader to be its cluster's writer.",
         discussion: """
-            The old writer writes out what it has, shuts down, and comes back as a reader. No acknowledged commit is lost. \
-            When a writer fails, this happens by itself.
+            The old writer flushes its data, shuts down and restarts as a reader. No acknowledged commit is lost. If a \
+            writer fails, failover is automatic.
             """)
 
     @Argument(help: ArgumentHelp("The cluster, as with --cluster.", valueName: "cluster")) var named: String?
     @OptionGroup var common: ClusterTarget
     @Option(
         help: ArgumentHelp(
-            "The reader. Default: by promotion tier, then the larger class, another zone, the lowest name.",
+            """
+            The reader to promote. Default: chosen by promotion tier, then largest class, then a different zone, then \
+            name.
+            """,
             valueName: "id"))
     var target: String?
 
@@ -147,7 +155,7 @@ struct Failover: ParsableCommand {
         common.cluster = named ?? common.cluster
         let found = try common.find()
         var order = ClusterOrder(.failover, cluster: found.id, instance: target)
-        order.reason = "it was asked for"
+        order.reason = "requested by the operator"
         let began = ContinuousClock.now
         let new = try common.send(order).required(\.instance, "writer")
         let url = try common.wait(for: new, in: found.id) { cluster in
@@ -159,7 +167,7 @@ struct Failover: ParsableCommand {
                 cluster: found.id, from: found.writer?.id, to: new, milliseconds: url == nil ? nil : milliseconds
             ).printJSON()
         }
-        guard let url else { return print("\(new) becomes the writer of \(found.id): see `borealis status`") }
+        guard let url else { return print("\(new) is becoming the writer of \(found.id): see `borealis status`") }
         print(
             "\(new) is the writer of \(found.id) after \(milliseconds) ms, at the same address:\n  \(ClientLine.text(for: url))"
         )

@@ -6,7 +6,7 @@ internal import Region
 /// Options for a new cluster that a command creates from another cluster's data.
 struct NewCluster: ParsableArguments {
     @Argument(help: "The new cluster's name.") var name: String
-    @Option(help: ArgumentHelp("Where it listens. Default: the port of the old one.", valueName: "port"))
+    @Option(help: ArgumentHelp("The new cluster's port. Default: the source cluster's port.", valueName: "port"))
     var port: Int?
 
     private var firstInstance: String { "\(name)-1" }
@@ -14,7 +14,10 @@ struct NewCluster: ParsableArguments {
     func validate() throws {
         guard InstanceRecord.isName(firstInstance) else {
             throw ValidationError(
-                "`\(name)` is no name: up to 61 lower-case letters, digits and hyphens, a letter first")
+                """
+                `\(name)` is not a valid name: use up to 61 lower-case letters, digits and hyphens, starting with a \
+                letter
+                """)
         }
         if let port, !(1...65535).contains(port) {
             throw ValidationError("--port \(port) is not between 1 and 65535")
@@ -31,7 +34,7 @@ struct NewCluster: ParsableArguments {
 
     func checkIsNew(_ target: ClusterTarget) throws {
         guard try !target.region.status().clusters.contains(where: { $0.id == name }) else {
-            throw RegionError("there is a cluster \(name) already", remedy: "choose another name")
+            throw RegionError("cluster \(name) already exists", remedy: "choose another name")
         }
     }
 

@@ -9,17 +9,17 @@ internal import Region
 /// The regions that this one can have global clusters with.
 struct PeerCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "peer", abstract: "Have two regions know each other, for global clusters.",
+        commandName: "peer", abstract: "Peer this region with another, for global clusters.",
         discussion: """
-            borealis peer invite us.json            in one region; copy the file to the other one's machine, and there
-            borealis peer join us.json
+            borealis peer invite us.json    # in one region
+            borealis peer join us.json      # in the other, after copying the file there
 
-            Both need `borealis up --network`, and names of their own: `borealis up --region-name`.
+            Both regions need `borealis up --network` and distinct names (`borealis up --region-name`).
             """,
         subcommands: [List.self, Invite.self, Join.self, Remove.self], defaultSubcommand: List.self)
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print the regions that this one knows.")
+        static let configuration = CommandConfiguration(abstract: "List this region's peers.")
 
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -43,8 +43,8 @@ struct PeerCommand: ParsableCommand {
 
     struct Invite: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Write a file with which one other region joins this one.",
-            discussion: "It is a secret: whoever has it can pass for that region. It is good once.")
+            abstract: "Write an invitation file that lets one other region peer with this one.",
+            discussion: "Keep the file secret: anyone who has it can impersonate that region. It can be used once.")
 
         @Argument(help: "The file to write.") var file: String
         @OptionGroup var region: RegionOptions
@@ -53,7 +53,8 @@ struct PeerCommand: ParsableCommand {
             let keys = try region.accessKeys()
             guard let endpoint = keys.networkEndpoint else {
                 throw RegionError(
-                    "other machines do not reach this region", remedy: "start it with `borealis up --network RANGE`")
+                    "this region is not reachable from other machines",
+                    remedy: "start it with `borealis up --network RANGE`")
             }
             let authority = try String(contentsOfFile: region.directory.authorityFile, encoding: .utf8)
             let peer = try KnownRegions.change(region.directory.peers) {
@@ -64,10 +65,10 @@ struct PeerCommand: ParsableCommand {
     }
 
     struct Join: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Take another region's invitation.")
+        static let configuration = CommandConfiguration(abstract: "Accept another region's invitation.")
         private static let patience: Duration = .seconds(15)
 
-        @Argument(help: "The file that `peer invite` has written there.") var file: String
+        @Argument(help: "The file that `peer invite` wrote in the other region.") var file: String
         @OptionGroup var region: RegionOptions
 
         func run() throws {
@@ -75,15 +76,16 @@ struct PeerCommand: ParsableCommand {
             let path = DataDirectory.resolve(file)
             guard let data = FileManager.default.contents(atPath: path),
                 let peer = try? JSONDecoder().decode(KnownRegions.Peer.self, from: data)
-            else { throw RegionError("\(path) is no invitation", remedy: "name a file of `borealis peer invite`") }
+            else { throw RegionError("\(path) is not an invitation", remedy: "create one with `borealis peer invite`") }
             guard peer.region != keys.region else {
                 throw RegionError(
                     "both regions are called \(peer.region)",
-                    remedy: "a region gets its name when it is made: `borealis up --region-name NAME`")
+                    remedy: "set a region's name when creating it: `borealis up --region-name NAME`")
             }
             guard keys.networkEndpoint != nil else {
                 throw RegionError(
-                    "other machines do not reach this region", remedy: "start it with `borealis up --network RANGE`")
+                    "this region is not reachable from other machines",
+                    remedy: "start it with `borealis up --network RANGE`")
             }
             try KnownRegions.change(region.directory.peers) { known in
                 known.peers.removeAll { $0.region == peer.region }
@@ -96,20 +98,20 @@ struct PeerCommand: ParsableCommand {
                 guard ContinuousClock.now < end else {
                     throw RegionError(
                         "\(peer.region) does not answer at \(peer.endpoint)",
-                        remedy: "it is asked on; the log of this region's control plane says why")
+                        remedy: "retries continue in the background; see this region's control plane log for the cause")
                 }
                 usleep(100_000)
             }
-            print("\(keys.region) and \(peer.region) know each other")
+            print("\(keys.region) and \(peer.region) are now peers")
         }
     }
 
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Forget a region.",
-            discussion: "Do the same there. Global clusters that the two share stop replicating.")
+            abstract: "Remove a peer region.",
+            discussion: "Run this in both regions. Global clusters that they share stop replicating.")
 
-        @Argument(help: "The region's name, as `list` prints it.") var name: String
+        @Argument(help: "The region's name, as shown by `list`.") var name: String
         @OptionGroup var region: RegionOptions
 
         func run() throws {
@@ -117,7 +119,9 @@ struct PeerCommand: ParsableCommand {
                 defer { known.peers.removeAll { $0.region == name } }
                 return known.peers.contains { $0.region == name }
             }
-            guard wasKnown else { throw RegionError("no region \(name) is known", remedy: "see `borealis peer list`") }
+            guard wasKnown else {
+                throw RegionError("region \(name) is not a peer", remedy: "see `borealis peer list`")
+            }
         }
     }
 }

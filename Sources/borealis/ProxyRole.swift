@@ -11,11 +11,11 @@ internal import Region
 /// Runs the connection proxy in front of any PostgreSQL, MariaDB or MySQL servers, or queries running proxies.
 struct ProxyRole: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "proxy", abstract: "Run the connection proxy, or ask running ones.",
+        commandName: "proxy", abstract: "Run the connection proxy, or query running proxies.",
         discussion: """
-            `borealis proxy --config FILE` pools and multiplexes connections to the servers that a YAML file names; docs/proxy.md \
-            describes the file. The region runs a proxy for each that CreateDBProxy made; `borealis proxy pins` and the other \
-            questions are put to all of those, or to the one whose file is given.
+            `borealis proxy --config FILE` pools and multiplexes connections to the servers listed in a YAML file (see \
+            docs/proxy.md). The region itself runs the proxies created with CreateDBProxy. `borealis proxy pins` and \
+            the other reporting subcommands query all of those, or only the proxy given with --config.
             """,
         subcommands: [
             Run.self, Ask<Pins>.self, Ask<Clients>.self, Ask<Pools>.self, Ask<Targets>.self, Ask<Stats>.self,
@@ -27,7 +27,7 @@ struct ProxyRole: ParsableCommand {
             throw ValidationError("cannot read \(path)")
         }
         do { return try ProxyConfiguration(yaml: yaml) } catch {
-            throw ValidationError("\(path) is not a proxy's configuration: \(error)")
+            throw ValidationError("\(path) is not a valid proxy configuration: \(error)")
         }
     }
 
@@ -35,18 +35,19 @@ struct ProxyRole: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Run a proxy in the foreground.",
             discussion: """
-                On SIGHUP the file is read again: clients stay connected. ^C ends it. Connect to the database "borealis" through a \
-                PostgreSQL proxy and SHOW PINS, CLIENTS, POOLS, STATS or TARGETS.
+                SIGHUP reloads the configuration without disconnecting clients. ^C stops the proxy. To inspect a \
+                PostgreSQL proxy, connect to its "borealis" database and run SHOW PINS, CLIENTS, POOLS, STATS or \
+                TARGETS.
                 """)
 
-        @Option(help: ArgumentHelp("The configuration.", valueName: "file")) var config: String
-        @Flag(help: "Read the configuration, say whether it is good, and stop.") var check = false
+        @Option(help: ArgumentHelp("The configuration file.", valueName: "file")) var config: String
+        @Flag(help: "Validate the configuration and exit.") var check = false
 
         func run() throws {
             let configuration = try ProxyRole.load(config)
             guard !check else {
                 do { try ProxyService.check(configuration) } catch { throw ValidationError("\(error)") }
-                return print("\(config) is good")
+                return print("\(config) is valid")
             }
             let logger = Logger(label: "proxy")
             let prometheus = PrometheusMetrics()
@@ -76,7 +77,7 @@ struct ProxyRole: ParsableCommand {
             let path = config
             source.setEventHandler {
                 do { continuation.yield(try ProxyRole.load(path)) } catch {
-                    logger.error("the configuration stays as it was", metadata: ["error": "\(error)"])
+                    logger.error("reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
                 }
             }
             source.activate()
@@ -94,27 +95,27 @@ struct ProxyRole: ParsableCommand {
 
     enum Pins: ProxyQuestion {
         static let subject = "pins"
-        static let meaning = "Clients that keep a connection to themselves: why, and since which statement."
+        static let meaning = "List clients pinned to a connection, with the reason and the statement that caused it."
     }
 
     enum Clients: ProxyQuestion {
         static let subject = "clients"
-        static let meaning = "Connected clients."
+        static let meaning = "List connected clients."
     }
 
     enum Pools: ProxyQuestion {
         static let subject = "pools"
-        static let meaning = "Pools of connections to servers."
+        static let meaning = "List the pools of server connections."
     }
 
     enum Targets: ProxyQuestion {
         static let subject = "targets"
-        static let meaning = "Servers, and which of them is the writer."
+        static let meaning = "List the servers and show which is the writer."
     }
 
     enum Stats: ProxyQuestion {
         static let subject = "stats"
-        static let meaning = "Counters and gauges."
+        static let meaning = "Show counters and gauges."
     }
 
     /// Queries the running proxies and prints their replies as one table.
@@ -124,7 +125,10 @@ struct ProxyRole: ParsableCommand {
         }
 
         @OptionGroup var region: RegionOptions
-        @Option(help: ArgumentHelp("A proxy's configuration, instead of the region's proxies.", valueName: "file"))
+        @Option(
+            help: ArgumentHelp(
+                "The configuration file of the proxy to query. Default: all of the region's proxies.", valueName: "file"
+            ))
         var config: String?
         @Flag(help: "Print JSON.") var json = false
 
@@ -153,7 +157,7 @@ struct ProxyRole: ParsableCommand {
 
         private func ask(_ configuration: ProxyConfiguration) throws -> ProxyTable {
             guard let address = configuration.metrics else {
-                throw ValidationError("the proxy \(configuration.name) has no `metrics` address to be asked at")
+                throw ValidationError("the proxy \(configuration.name) has no `metrics` address to query")
             }
             return try ProxyTable.ask(Question.subject, at: address)
         }
@@ -168,7 +172,7 @@ struct ProxyRole: ParsableCommand {
             guard !found.isEmpty else {
                 throw RegionError(
                     "\(region.directory.path) runs no proxy",
-                    remedy: "name one with --config, or make one with CreateDBProxy")
+                    remedy: "specify one with --config, or create one with CreateDBProxy")
             }
             return try found.sorted().map { try ProxyRole.load("\(directory)/\($0)") }
         }

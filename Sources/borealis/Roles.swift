@@ -8,7 +8,7 @@ internal import Region
 /// A storage process, started by the supervisor, or by hand on a machine of its own.
 struct StorageRole: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "storage", abstract: "Run storage nodes as a configuration says.", shouldDisplay: false)
+        commandName: "storage", abstract: "Run storage nodes from a configuration file.", shouldDisplay: false)
 
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String
 
@@ -18,7 +18,7 @@ struct StorageRole: ParsableCommand {
 /// An instance's process: its driver and its engine.
 struct InstanceRole: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Run DB instances as a configuration says.", shouldDisplay: false)
+        commandName: "run", abstract: "Run DB instances from a configuration file.", shouldDisplay: false)
 
     @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String?
 
@@ -34,7 +34,7 @@ struct FillRole: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fill", abstract: "Write the files of a backup into a new volume.", shouldDisplay: false)
 
-    @Option(help: ArgumentHelp("What to do.", valueName: "file")) var config: String
+    @Option(help: ArgumentHelp("The process's configuration.", valueName: "file")) var config: String
 
     func run() throws { try Fill.run(configurationPath: config) }
 }

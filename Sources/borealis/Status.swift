@@ -8,11 +8,11 @@ internal import VolumeModel
 struct Status: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Show clusters, storage nodes and processes.",
-        discussion: "The shape of --json is what scripts rely on: fields are added, never changed.")
+        discussion: "The --json format is stable for scripts: fields may be added, but existing ones never change.")
 
     @OptionGroup var region: RegionOptions
     @Flag(help: "Print JSON.") var json = false
-    @Flag(help: "Print metrics in Prometheus' text format.") var metrics = false
+    @Flag(help: "Print metrics in the Prometheus text format.") var metrics = false
 
     func run() throws {
         let report = try region.status()
@@ -24,11 +24,11 @@ struct Status: ParsableCommand {
     private func show(_ report: StatusReport) {
         print("\(report.directory), layout \(report.layout), up \(Terminal.duration(report.uptimeSeconds))")
         if let supervisor = report.supervisor { showSupervisor(supervisor, report.host) }
-        for fault in report.faults { warn("fault in force: \(fault)") }
+        for fault in report.faults { warn("active fault: \(fault)") }
         for trouble in report.network?.troubles ?? [] { warn(trouble) }
         let supervisor = report.processes.first { $0.role == "supervisor" }?.pid
         if let supervisor, Executable.differs(from: supervisor) {
-            warn("another build of borealis runs it: after `borealis down`, `borealis up` starts this one")
+            warn("the region is running another build of borealis: to switch, run `borealis down`, then `borealis up`")
         }
         print()
         guard report.host == nil else { return showProcesses(report) }
@@ -69,8 +69,8 @@ struct Status: ParsableCommand {
         guard let host else { return print("the region's supervisor, at \(address)") }
         let silence = host.silentSeconds.map { $0 < 5 ? "" : ", silent for \(Terminal.duration($0))" }
         print(
-            "the host of zone \(host.zone), whose region's supervisor is at \(address)\(silence ?? ", not heard yet")")
-        if let trouble = host.trouble { warn("  this machine cannot take its place: \(trouble)") }
+            "the host of zone \(host.zone), whose region's supervisor is at \(address)\(silence ?? ", no contact yet")")
+        if let trouble = host.trouble { warn("  this machine cannot take over as supervisor: \(trouble)") }
     }
 
     private func showProcesses(_ report: StatusReport) {

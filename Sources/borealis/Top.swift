@@ -9,10 +9,10 @@ internal import Region
 /// Shows an instance's current load, without using the control plane.
 struct Top: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Watch an instance for some seconds, and show what its sessions are busy with.",
+        abstract: "Sample an instance for a few seconds and show what its sessions are doing.",
         discussion: """
-            Load is the average number of sessions that are in a statement. What is more than there are processors waits. \
-            Performance Insights keeps the same for weeks: see docs/api/monitoring.md.
+            Load is the average number of sessions running a statement. A load above the number of CPUs means that \
+            sessions are waiting. Performance Insights keeps the same data for weeks: see docs/api/monitoring.md.
             """)
 
     /// InnoDB refreshes its transaction list only after 0.1 s without a query for it.
@@ -24,7 +24,7 @@ struct Top: ParsableCommand {
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("The cluster. Default: the only one, or demo.", valueName: "id")) var cluster: String?
     @Option(help: ArgumentHelp("The instance. Default: the cluster's writer.", valueName: "id")) var instance: String?
-    @Option(help: "For how long.") var seconds = 5
+    @Option(help: "How long to sample.") var seconds = 5
     @Flag(help: "Print JSON.") var json = false
 
     private struct Report: Encodable {
@@ -42,7 +42,7 @@ struct Top: ParsableCommand {
     }
 
     func validate() throws {
-        guard (1...3600).contains(seconds) else { throw ValidationError("--seconds is between 1 and 3600") }
+        guard (1...3600).contains(seconds) else { throw ValidationError("--seconds must be between 1 and 3600") }
     }
 
     func run() throws {
@@ -65,12 +65,12 @@ struct Top: ParsableCommand {
         guard let instance else {
             let found = try ClusterChoice.find(cluster, among: clusters, \.id)
             guard let writer = found.writer, writer.pid != nil else {
-                throw RegionError("\(found.id) has no writer that runs", remedy: "see `borealis status`")
+                throw RegionError("\(found.id) has no running writer", remedy: "see `borealis status`")
             }
             return writer.id
         }
         guard clusters.flatMap(\.members).contains(where: { $0.id == instance && $0.pid != nil }) else {
-            throw RegionError("no instance \(instance) runs", remedy: "see `borealis status`")
+            throw RegionError("no instance \(instance) is running", remedy: "see `borealis status`")
         }
         return instance
     }

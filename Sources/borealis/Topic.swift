@@ -8,15 +8,16 @@ internal import Region
 /// Manages the SNS topic receivers that the region's operator configures.
 struct Topic: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Lead SNS topics of event subscriptions and alarms to HTTP receivers.",
-        discussion:
-            "Unlike one of `aws sns subscribe`, such a receiver confirms nothing, may have a certificate of any authority, and "
-            + "its topic need not be made. A change holds from the next message on.",
+        abstract: "Route the SNS topics of event subscriptions and alarms to HTTP receivers.",
+        discussion: """
+            Unlike with `aws sns subscribe`, the receiver does not confirm a subscription, its certificate may come \
+            from any CA, and the topic does not have to exist. Changes take effect with the next message.
+            """,
         subcommands: [List.self, Set.self, Remove.self], defaultSubcommand: List.self)
 
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Print the topics. Passwords in addresses are left out.")
+            abstract: "List the topics and their URLs, with passwords omitted.")
 
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -34,22 +35,22 @@ struct Topic: ParsableCommand {
 
     struct Set: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lead a topic to a receiver; it is sent POST requests as SNS sends them.")
+            abstract: "Route a topic to a receiver, which gets POST requests in the SNS format.")
 
         @Argument(help: "arn:aws:sns:REGION:ACCOUNT:NAME") var arn: String
-        @Argument(help: "http:// or https://; a user and a password in it are sent as basic authentication.")
+        @Argument(help: "An http:// or https:// URL. A user name and password in it are sent as basic authentication.")
         var url: String
         @OptionGroup var region: RegionOptions
         @Option(
             help: ArgumentHelp(
-                "Certificates that an https receiver's is checked against, PEM. Default: the system's.",
+                "CA certificates (PEM) for verifying an HTTPS receiver. Default: the system trust store.",
                 valueName: "file"))
         var ca: String?
 
         func validate() throws {
             guard Topics.isTopic(arn) else { throw ValidationError("\(arn) is not arn:aws:sns:REGION:ACCOUNT:NAME") }
             guard Topics.Topic(arn: arn, url: url, authority: nil) != nil else {
-                throw ValidationError("the address is neither http://host nor https://host")
+                throw ValidationError("the URL must start with http://host or https://host")
             }
         }
 
@@ -67,9 +68,10 @@ struct Topic: ParsableCommand {
     }
 
     struct Remove: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Lead a topic to its subscribers alone.")
+        static let configuration = CommandConfiguration(
+            abstract: "Remove a topic's receiver. Its SNS subscriptions are unaffected.")
 
-        @Argument(help: "The topic's ARN, as `list` prints it.") var arn: String
+        @Argument(help: "The topic's ARN, as shown by `list`.") var arn: String
         @OptionGroup var region: RegionOptions
 
         func run() throws {

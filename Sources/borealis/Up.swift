@@ -11,147 +11,217 @@ struct Up: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Start the region, with a PostgreSQL cluster, a MariaDB cluster, or both.",
         discussion:
-            "In the foreground, ^C shuts it down cleanly. Everything is kept: the next `up` goes on where it was.")
+            """
+            In the foreground, ^C shuts the region down cleanly. All data is kept, and the next `up` resumes where \
+            this one left off. Options marked "Remembered" keep their value on later starts.
+            """)
 
-    @OptionGroup var region: RegionOptions
-    @Flag(help: "Return as soon as it accepts connections, and leave it running.") var detach = false
+    @OptionGroup(title: "Data directory") var region: RegionOptions
+    @Flag(help: "Run in the background, and return once the region accepts connections.") var detach = false
     @Option(
         help: ArgumentHelp(
-            "compact: one process for the six nodes; zones: one for each zone. Remembered.", valueName: "name"))
+            """
+            The process layout. compact: one process for all six storage nodes; zones: one process per zone. \
+            Remembered.
+            """, valueName: "name"))
     var layout: Layout?
     @Option(
         help: ArgumentHelp(
-            "Where the region's other machines reach this one: an IPv4 address, and the first of some twenty ports. Remembered. Default port: 14500.",
+            """
+            The IPv4 address at which the region's other machines reach this one, and the first of about 20 ports to \
+            use. Remembered. Default port: 14500.
+            """,
             valueName: "address[:port]"))
     var address: MachineAddress?
     @Option(
         name: .customLong("host"),
         help: ArgumentHelp(
-            "A zone that is on another machine, where `borealis host` runs, when the region is made; later its new address. Repeatable. Remembered.",
+            """
+            When creating the region, place a zone on another machine, which runs `borealis host`. On later starts, \
+            update that machine's address. Repeatable. Remembered.
+            """,
             valueName: "zone=address[:port]"))
     var hosts: [HostRecord] = []
     @Flag(
         help:
-            "On a host, after `borealis down` there: make this the region's machine, because its own is lost for good.")
+            """
+            Make this host the region's supervisor, because the supervisor's machine is permanently lost. Run \
+            `borealis down` here first.
+            """)
     var takeOver = false
     @Option(
         help: ArgumentHelp(
-            "For how long this machine may be silent before another one of the region takes its place, 5s to 10m; 0: for ever. Remembered. Default: 20s.",
+            """
+            How long this machine may be unresponsive before another machine of the region takes over: 5s to 10m, or 0 \
+            to never take over. Remembered. Default: 20s.
+            """,
             valueName: "time"))
     var takeOverAfter: TimeSpan?
     @Flag(
         inversion: .prefixedNo,
-        help: "Run the clusters that `up` makes. Restored ones and those of the AWS API run in any case.")
+        help:
+            "Run the clusters created by `up`. Restored clusters and those created through the AWS API run regardless.")
     var demo = true
     @Option(
         help: ArgumentHelp(
-            "postgres, mariadb or both: makes a cluster where there is none, named demo if it is alone, else demo-pg and demo-my. Default: the clusters there are, or else postgres.",
+            """
+            postgres, mariadb or both. Creates a cluster for each engine that has none, named demo if it is the only \
+            one, otherwise demo-pg and demo-my. Default: the existing clusters, or postgres if there are none.
+            """,
             valueName: "name"))
     var engine: EngineChoice?
     @Option(
         help: ArgumentHelp(
-            "Where PostgreSQL, or the only cluster, listens on 127.0.0.1. Remembered. Default: 15432; MariaDB: 13306.",
+            """
+            The port on 127.0.0.1 for PostgreSQL, or for the only cluster. Remembered. Default: 15432, or 13306 for \
+            MariaDB.
+            """,
             valueName: "port"))
     var port: Int?
     @Option(
         name: .customLong("mariadb-port"),
-        help: ArgumentHelp("Where MariaDB listens on 127.0.0.1. Remembered. Default: 13306.", valueName: "port"))
+        help: ArgumentHelp("The port on 127.0.0.1 for MariaDB. Remembered. Default: 13306.", valueName: "port"))
     var mariaPort: Int?
     @Option(
         name: .customLong("set"),
         help: ArgumentHelp(
-            "A setting of the engine, such as shared_buffers=1GB; with both engines, mariadb:innodb_buffer_pool_size=1G. MariaDB's binlog is log_bin=on. Repeatable. Remembered.",
+            """
+            An engine setting, such as shared_buffers=1GB. With both engines, add a prefix: \
+            mariadb:innodb_buffer_pool_size=1G. log_bin=on enables MariaDB's binlog. Repeatable. Remembered.
+            """,
             valueName: "name=value"))
     var settings: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Takes back what --set has set, such as shared_buffers or mariadb:log_bin. Repeatable.", valueName: "name"))
+            "Remove a setting made with --set, such as shared_buffers or mariadb:log_bin. Repeatable.",
+            valueName: "name"))
     var unset: [String] = []
     @Option(
         help: ArgumentHelp(
-            "At least so many readers for each cluster, 0 to 15. Remembered; `borealis instance` changes them.",
+            """
+            The minimum number of readers per cluster, 0 to 15. Use `borealis instance` to add or remove readers. \
+            Remembered.
+            """,
             valueName: "number"))
     var readers: Int?
     @Option(
         help: ArgumentHelp(
-            "Size of a protection group, such as 64M, when the region is made. Default: 10G.", valueName: "bytes"))
+            "The size of a protection group, such as 64M. Set when the region is created. Default: 10G.",
+            valueName: "bytes"))
     var groupBytes: ByteCount?
     @Option(
         help: ArgumentHelp(
-            "How much of the volume each instance's local cache may hold, such as 2G. Remembered. Default: 0, as much as its disk can spare.",
+            """
+            The maximum size of each instance's local cache, such as 2G. Remembered. Default: 0, limited only by disk \
+            space.
+            """,
             valueName: "bytes"))
     var cacheBytes: ByteCount?
     @Option(
         help: ArgumentHelp(
-            "How much of the files in use is fetched in the background after an attach with a cold cache, such as 1G; at most half of --cache-bytes. Remembered. Default: 0.",
+            """
+            How much of the files in use to prefetch in the background after starting with a cold cache, such as 1G. \
+            Limited to half of --cache-bytes. Remembered. Default: 0.
+            """,
             valueName: "bytes"))
     var prefetchBytes: ByteCount?
     @Option(
         help: ArgumentHelp(
-            "Log a storage process may hold before its layers catch up; more makes commits wait.", valueName: "bytes"))
+            """
+            How much log a storage process may hold that is not yet written to layers. Above this limit, commits wait.
+            """, valueName: "bytes"))
     var journalBytes: ByteCount?
     @Option(
         help: ArgumentHelp(
-            "Where backups go: the absolute path of a directory, or s3://bucket/prefix?region=name, for other servers than Amazon's with &endpoint=url. Remembered. Default: within the data directory. Of a disk, a tenth or 2 GiB stay free.",
+            """
+            Where to store backups: an absolute directory path, or s3://bucket/prefix?region=name (add &endpoint=url \
+            for other S3-compatible servers). On a disk, backups leave 10% or 2 GiB free. Remembered. Default: inside \
+            the data directory.
+            """,
             valueName: "place"))
     var backups: String?
     @Option(
         help: ArgumentHelp(
-            "For how many days every moment of the clusters that `up` makes can be restored, 0 to 35; with 0 there are only snapshots. Remembered. Default: 1.",
+            """
+            The point-in-time restore window of the clusters created by `up`, 0 to 35 days. 0 keeps only snapshots. \
+            Remembered. Default: 1.
+            """,
             valueName: "days"))
     var backupDays: Int?
     @Option(
         help: ArgumentHelp(
-            "Pause the clusters that `up` makes when nobody has been connected for so long, such as 5m: they take no memory then, and are back when somebody connects. 0: never. Remembered. Default: 0.",
+            """
+            Pause the clusters created by `up` after this long without connections, such as 5m. A paused cluster uses \
+            no memory and resumes when a client connects. Remembered. Default: 0, never pause.
+            """,
             valueName: "time"))
     var pauseAfter: TimeSpan?
     @Option(
         help: ArgumentHelp(
-            "When the region is made: the key ring of an older one, whose backups can then be restored here.",
+            """
+            The key ring of an earlier region, so that its backups can be restored here. Set when the region is \
+            created.
+            """,
             valueName: "file"))
     var keyring: String?
     @Flag(inversion: .prefixedNo, help: "Serve the AWS API: `borealis env` prints how to reach it.") var api = true
     @Option(
         help: ArgumentHelp(
-            "Where the AWS API listens on 127.0.0.1. Remembered. Default: 4566, or another if that is in use.",
+            "The port on 127.0.0.1 for the AWS API. Remembered. Default: 4566, or another port if that is in use.",
             valueName: "port"))
     var apiPort: Int?
     @Option(
         help: ArgumentHelp(
-            "Where other machines reach the region: a range of their network that nobody uses, such as 192.168.1.224/28, or an address of this machine; none ends that. Remembered. Default: none.",
+            """
+            Make the region reachable from other machines, at an unused address range of their network, such as \
+            192.168.1.224/28, or at an address of this machine. `none` turns this off. Remembered. Default: none.
+            """,
             valueName: "range"))
     var network: String?
     @Option(
         help: ArgumentHelp(
-            "The region's name in AWS's clients, when it is made, such as eu-west-1. Default: us-east-1.",
+            """
+            The region name that AWS clients use, such as eu-west-1. Set when the region is created. Default: \
+            us-east-1.
+            """,
             valueName: "name"))
     var regionName: String?
     @Option(
         help: ArgumentHelp(
-            "Where the AWS API keeps what was asked for, when the region is made: sqlite, or etcd://host:port[,host:port...][/name], with https:// for an etcd that has TLS. Default: sqlite.",
+            """
+            Where the AWS API stores its state: sqlite, or etcd://host:port[,host:port...][/name] (use https:// for \
+            etcd with TLS). Set when the region is created. Default: sqlite.
+            """,
             valueName: "place"))
     var state: String?
     @Option(
         help: ArgumentHelp(
-            "Certificates that etcd's is checked against, PEM. Remembered. Default: the system's.", valueName: "file"))
+            "CA certificates (PEM) for verifying etcd. Remembered. Default: the system trust store.", valueName: "file")
+    )
     var stateCa: String?
     @Option(
-        help: ArgumentHelp("The certificate to show to etcd, PEM. Remembered. Default: none.", valueName: "file"))
+        help: ArgumentHelp("The client certificate (PEM) for etcd. Remembered. Default: none.", valueName: "file"))
     var stateCert: String?
-    @Option(help: ArgumentHelp("That certificate's key, PEM. Remembered.", valueName: "file")) var stateKey: String?
+    @Option(help: ArgumentHelp("The private key (PEM) for --state-cert. Remembered.", valueName: "file")) var stateKey:
+        String?
     @Option(
         help: ArgumentHelp(
-            "What the audit trail of the AWS API has: all calls, or changes, which leaves out those that only read, and SQL. Refused ones are always there. Remembered. Default: all.",
+            """
+            Which AWS API calls the audit trail records: all, or changes, which omits read-only calls and SQL. Denied \
+            calls are always recorded. Remembered. Default: all.
+            """,
             valueName: "calls"))
     var audit: AuditedCalls?
-    @OptionGroup var programs: EnginePrograms
-    @Option(help: ArgumentHelp("With --detach: how long to wait for it, seconds.", valueName: "seconds")) var timeout =
+    @OptionGroup(title: "Engine binaries and account") var programs: EnginePrograms
+    @Option(help: ArgumentHelp("With --detach: how long to wait for startup.", valueName: "seconds")) var timeout =
         300
-    @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error.", valueName: "level")) var logLevel = "info"
-    @Flag(help: "Print the status as JSON once it accepts connections.") var json = false
+    @Option(help: ArgumentHelp("trace, debug, info, notice, warning or error.", valueName: "level")) var logLevel =
+        "info"
+    @Flag(help: "Print the status as JSON once the region accepts connections.") var json = false
     /// In the background stderr is a log, so it needs timestamps and must not contain passwords.
-    @Flag(help: ArgumentHelp("Be what --detach leaves running.", visibility: .hidden)) var background = false
-    @Flag(help: ArgumentHelp("Be a host again if the region does not start.", visibility: .hidden)) var successor =
+    @Flag(help: ArgumentHelp("Run as the background process of --detach.", visibility: .hidden)) var background = false
+    @Flag(help: ArgumentHelp("Revert to being a host if the region fails to start.", visibility: .hidden))
+    var successor =
         false
 
     func validate() throws {
@@ -167,10 +237,10 @@ struct Up: ParsableCommand {
             throw ValidationError("--backup-days \(backupDays) is not between 0 and 35")
         }
         if let pauseAfter, pauseAfter.seconds != 0, !(1...86400).contains(pauseAfter.seconds) {
-            throw ValidationError("--pause-after is neither 0 nor between 1s and 1d")
+            throw ValidationError("--pause-after must be 0, or between 1s and 1d")
         }
         if let takeOverAfter, takeOverAfter.seconds != 0, !(5...600).contains(takeOverAfter.seconds) {
-            throw ValidationError("--take-over-after is neither 0 nor between 5s and 10m")
+            throw ValidationError("--take-over-after must be 0, or between 5s and 10m")
         }
         if let groupBytes, !(RegionDefaults.groupBytesMin...RegionDefaults.groupBytes).contains(groupBytes.bytes) {
             throw ValidationError("--group-bytes is not between 1M and 10G")
@@ -179,16 +249,16 @@ struct Up: ParsableCommand {
             throw ValidationError("--journal-bytes is not between 16M and 1T")
         }
         if let state, state != "sqlite", EtcdAddress(state) == nil {
-            throw ValidationError("--state \(state) is neither sqlite nor etcd://host:port nor https://host:port")
+            throw ValidationError("--state \(state) is not sqlite, etcd://host:port or https://host:port")
         }
         if let regionName, regionName.wholeMatch(of: /[a-z]{2}(-[a-z]+)+-[0-9]+/) == nil {
-            throw ValidationError("--region-name \(regionName) is not like eu-west-1")
+            throw ValidationError("--region-name \(regionName) is not a region name like eu-west-1")
         }
         guard (stateCert == nil) == (stateKey == nil) else {
-            throw ValidationError("--state-cert and --state-key go together")
+            throw ValidationError("--state-cert and --state-key must be used together")
         }
         guard Logger.Level(rawValue: logLevel) != nil else {
-            throw ValidationError("--log-level \(logLevel) does not exist")
+            throw ValidationError("--log-level \(logLevel) is not a valid log level")
         }
     }
 
@@ -229,7 +299,7 @@ struct Up: ParsableCommand {
         }
         _ = signals.wait()
         if background {
-            logger.notice("the region shuts down")
+            logger.notice("the region is shutting down")
         } else {
             Terminal.note("shutting down; ^C again to kill it")
         }
@@ -271,13 +341,13 @@ struct Up: ParsableCommand {
             print("cluster \(cluster) accepts connections:")
             for line in lines { print("  \(line)") }
         }
-        if report.clusters.isEmpty { print("the region is up, without a cluster") }
+        if report.clusters.isEmpty { print("the region is up, with no clusters") }
         guard api else { return }
         guard let keys = Env.awaitKeys(region.directory) else {
             return Terminal.note(
-                "the AWS API does not answer yet: see \(region.directory.log(ControlConfiguration.role))")
+                "the AWS API is not responding yet: see \(region.directory.log(ControlConfiguration.role))")
         }
-        print("the AWS API answers at \(keys.endpoint): `borealis env` prints the keys")
+        print("the AWS API is listening at \(keys.endpoint): `borealis env` prints the keys")
         if let endpoint = keys.networkEndpoint {
             print("and for other machines at \(endpoint): `borealis env --network` prints what they need")
         }

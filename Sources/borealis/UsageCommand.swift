@@ -8,16 +8,16 @@ internal import Region
 /// Reads cluster usage from the control plane's ledger, so it works even when the region is down.
 struct UsageCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "usage", abstract: "See what each cluster has used: instances, storage, reads and writes.",
+        commandName: "usage", abstract: "Show each cluster's usage: instances, storage, reads and writes.",
         discussion: """
             borealis usage
             borealis usage --from 2026-11-01 --to 2026-11-30 --json
 
-            Days are those of UTC. Minutes in which the control plane does not run are not counted.
+            Dates are in UTC. Usage is not counted while the control plane is down.
             """)
 
     @OptionGroup var region: RegionOptions
-    @Option(help: ArgumentHelp("The first day. Default: the first of the last day's month.", valueName: "date"))
+    @Option(help: ArgumentHelp("The first day. Default: the start of the month that contains --to.", valueName: "date"))
     var from: Day?
     @Option(help: ArgumentHelp("The last day. Default: today.", valueName: "date")) var to: Day?
     @Flag(help: "Print JSON.") var json = false
@@ -55,7 +55,7 @@ struct UsageCommand: ParsableCommand {
         }
         let directory = try region.readableDirectory()
         guard directory.exists else {
-            throw RegionError("there is no region in \(directory.path)", remedy: "name its directory with --data")
+            throw RegionError("there is no region in \(directory.path)", remedy: "specify its directory with --data")
         }
         let usage = try MetricStore.usage(in: first.number...last.number, from: directory.metrics)
         if json { return try Report(from: "\(first)", to: "\(last)", usage: usage).printJSON() }

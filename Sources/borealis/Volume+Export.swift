@@ -8,15 +8,15 @@ internal import Region
 extension Volume {
     struct Export: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Write the engine's data directory as a tar archive, which a stock server starts on.",
+            abstract: "Export the engine's data directory as a tar archive that a stock server can start from.",
             discussion: """
-                It has all that was committed when the command began; the server recovers as after a crash. The cluster stays in \
-                use meanwhile. The archive is not encrypted.
+                The archive contains everything committed before the command started, and the server runs crash \
+                recovery on it. The cluster stays available during the export. The archive is not encrypted.
                 """)
 
         @Argument(help: "A new file, or - for standard output.") var file: String
         @OptionGroup var target: VolumeTarget
-        @Option(help: ArgumentHelp("The LSN. Default: the newest durable one.", valueName: "lsn")) var at: LSNArgument?
+        @Option(help: ArgumentHelp("The LSN. Default: the latest durable LSN.", valueName: "lsn")) var at: LSNArgument?
 
         private struct Report: Encodable {
             var file: String
@@ -26,8 +26,8 @@ extension Volume {
 
         func validate() throws {
             guard file == "-" else { return }
-            if isatty(1) == 1 { throw ValidationError("standard output is a terminal: name a file, or use a pipe") }
-            if target.json { throw ValidationError("--json goes with a file") }
+            if isatty(1) == 1 { throw ValidationError("standard output is a terminal: specify a file or use a pipe") }
+            if target.json { throw ValidationError("--json cannot be used when exporting to standard output") }
         }
 
         func run() throws {
@@ -36,12 +36,12 @@ extension Volume {
             let export = try VolumeExport(order, from: target.region.client)
             let bytes = file == "-" ? try write(export, to: .standardOutput) : try save(export)
             guard !target.json else { return try Report(file: file, lsn: export.lsn, bytes: bytes).printJSON() }
-            Terminal.note("written \(bytes >> 20) MB, as of \(export.lsn)")
+            Terminal.note("wrote \(bytes >> 20) MB, as of \(export.lsn)")
         }
 
         /// Writes under a temporary name first, because tar(1) may mistake a partial archive for a complete one.
         private func save(_ export: VolumeExport) throws -> Int {
-            guard access(file, F_OK) != 0 else { throw RegionError("\(file) exists", remedy: "name a new file") }
+            guard access(file, F_OK) != 0 else { throw RegionError("\(file) exists", remedy: "specify a new file") }
             let part = "\(file).part"
             unlink(part)
             let descriptor = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
@@ -59,14 +59,14 @@ extension Volume {
                 do { try handle.write(contentsOf: piece) } catch { throw failure(errno) }
                 bytes += piece.count
                 guard !target.json, told.duration(to: .now) > .seconds(2) else { continue }
-                Terminal.note("written \(bytes >> 20) MB so far")
+                Terminal.note("wrote \(bytes >> 20) MB so far")
                 told = .now
             }
             return bytes
         }
 
         private func failure(_ code: Int32) -> RegionError {
-            RegionError("cannot write \(file): \(String(cString: strerror(code)))", remedy: "choose another place")
+            RegionError("cannot write \(file): \(String(cString: strerror(code)))", remedy: "choose another location")
         }
     }
 }

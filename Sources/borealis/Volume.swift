@@ -7,7 +7,7 @@ internal import Region
 
 struct Volume: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Look into volumes, and look after them.",
+        abstract: "Inspect and maintain volumes.",
         subcommands: [
             Dump.self, Stat.self, Verify.self, DetachCache.self, Open.self, Export.self, Replace.self, RotateKey.self,
         ])
@@ -17,7 +17,7 @@ struct Volume: ParsableCommand {
 struct VolumeTarget: ParsableArguments {
     @OptionGroup var region: RegionOptions
     @Option(
-        help: ArgumentHelp("The cluster whose volume it is. Default: the only one, or demo.", valueName: "id"))
+        help: ArgumentHelp("The volume's cluster. Default: the only one, or demo.", valueName: "id"))
     var cluster: String?
     @Flag(help: "Print JSON.") var json = false
 
@@ -36,15 +36,15 @@ struct VolumeTarget: ParsableArguments {
 extension Volume {
     struct Dump: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Print the log's records, one a line.",
+            abstract: "Print the volume's log records, one per line.",
             discussion: """
-                The newest part of the log, that is: what the nodes have merged into layers is kept by block and no longer \
-                by record.
+                Only the most recent part of the log is available. Once merged into layers, data is stored by block \
+                rather than by record.
                 """)
         @OptionGroup var target: VolumeTarget
         @Option(help: ArgumentHelp("Start after this LSN, such as 0/16B3740.", valueName: "lsn")) var from: LSNArgument?
         @Option(help: ArgumentHelp("End at this LSN.", valueName: "lsn")) var to: LSNArgument?
-        @Option(help: ArgumentHelp("Print at most so many records.", valueName: "count")) var limit: Int?
+        @Option(help: ArgumentHelp("The maximum number of records to print.", valueName: "count")) var limit: Int?
 
         func run() throws {
             var order = VolumeOrder(.dump, cluster: target.cluster)
@@ -56,7 +56,8 @@ extension Volume {
     }
 
     struct Stat: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print bytes, protection groups, layers and copies.")
+        static let configuration = CommandConfiguration(
+            abstract: "Show a volume's size, protection groups, layers and copies.")
         @OptionGroup var target: VolumeTarget
         func run() throws { try target.perform(VolumeOrder(.stat, cluster: target.cluster)) }
     }
@@ -65,8 +66,9 @@ extension Volume {
         static let configuration = CommandConfiguration(
             abstract: "Read every block from every copy, check it, and check that the copies agree.",
             discussion: """
-                Reads from the nodes' disks, layers and journals, not from their memory. Ends with an error if a copy is damaged \
-                (it is repaired from a peer), differs from another, or could not be read. The volume stays in use meanwhile.
+                Reads the layers and journals from the nodes' disks, not from memory. Exits with an error if a copy is \
+                damaged, differs from another or cannot be read. Damaged copies are repaired from a peer. The volume \
+                stays available during the check.
                 """)
         @OptionGroup var target: VolumeTarget
         func run() throws { try target.perform(VolumeOrder(.verify, cluster: target.cluster)) }
@@ -74,7 +76,7 @@ extension Volume {
 
     struct DetachCache: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Stop the engine, throw its local cache away and attach the volume again.")
+            abstract: "Stop the engine, discard its local cache and reattach the volume.")
         @OptionGroup var target: ClusterTarget
 
         func run() throws {
@@ -92,25 +94,29 @@ extension Volume {
 
     struct Replace: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Put a fresh storage node in the place of one whose disk is lost, in every volume.",
+            abstract: "Replace a storage node whose disk is lost with a new node, in every volume.",
             discussion: """
-                The new node is made in the same zone, under a name of its own, and is filled from its peers while writing \
-                goes on. The old one is fenced for good and its files are removed. ^C leaves it going on in the background. If the new \
-                node loses its disk before the end, replace that one.
+                The new node is created in the same zone under a new name, and copies its data from its peers while \
+                writes continue. The old node is permanently fenced and its files are removed. After ^C, the \
+                replacement continues in the background. If the new node loses its disk before it finishes, replace \
+                the new node.
                 """)
 
         @Argument(help: "The node to replace, such as b2.") var node: String
         @OptionGroup var region: RegionOptions
         @Option(
             help: ArgumentHelp(
-                "Where the new node keeps its segments: an empty directory, on another disk perhaps. Default: beside the others.",
+                """
+                An empty directory for the new node's segments, for example on another disk. Default: next to the \
+                other nodes.
+                """,
                 valueName: "dir"))
         var directory: String?
-        @Flag(help: "Call a replacement of the node off that is under way.") var undo = false
+        @Flag(help: "Cancel a replacement of this node that is in progress.") var undo = false
         @Flag(help: "Print JSON.") var json = false
 
         func validate() throws {
-            if undo, directory != nil { throw ValidationError("--undo goes without --directory") }
+            if undo, directory != nil { throw ValidationError("--undo cannot be used with --directory") }
         }
 
         func run() throws {
@@ -128,8 +134,8 @@ extension Volume {
 
     struct RotateKey: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Make a new version of the region's own master key, and seal anew what is sealed under it.",
-            discussion: "No data is rewritten. Keys that customers have made through the AWS API are rotated there.")
+            abstract: "Rotate the region's master key and re-encrypt the keys and secrets that it protects.",
+            discussion: "No volume data is rewritten. To rotate customer managed keys, use the AWS API.")
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
 
@@ -142,14 +148,14 @@ extension Volume {
     struct Open: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Run the engine on a copy-on-write mount of the volume at an LSN, in the foreground.",
-            discussion: "What it writes stays local and is thrown away at the end. ^C ends it.")
+            discussion: "The engine's writes stay local and are discarded on exit. ^C stops it.")
         @OptionGroup var target: VolumeTarget
-        @Option(help: ArgumentHelp("The LSN. Default: the newest durable one.", valueName: "lsn")) var at: LSNArgument?
-        @Option(help: ArgumentHelp("Where it listens on 127.0.0.1. Default: any free port.", valueName: "port"))
+        @Option(help: ArgumentHelp("The LSN. Default: the latest durable LSN.", valueName: "lsn")) var at: LSNArgument?
+        @Option(help: ArgumentHelp("The port on 127.0.0.1. Default: any free port.", valueName: "port"))
         var port: Int?
         @Option(
             help: ArgumentHelp(
-                "Where the local files go: an empty directory. Default: within the data directory.", valueName: "dir"))
+                "An empty directory for the local files. Default: inside the data directory.", valueName: "dir"))
         var directory: String?
 
         func validate() throws {

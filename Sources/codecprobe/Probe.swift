@@ -3,8 +3,8 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// The codecs of `AWSProtocol` as a filter, for tests that hold them against another implementation: one JSON object a line
-/// in, one out.
+/// Exposes the `AWSProtocol` codecs as a filter, for tests that compare them with another implementation. Reads and
+/// writes one JSON object per line.
 ///
 ///     {"table": PATH, "operation": NAME, "request": {method, path, query, headers, body}}   -> {"operation", "input"}
 ///     {"table": PATH, "operation": NAME, "output": VALUE}                                  -> {"status", "headers", "body"}
@@ -26,7 +26,7 @@ enum Probe {
     }
 
     private struct Unclear: Error {}
-    nonisolated(unsafe) private static var models: [String: ServiceModel] = [:]  // Only the main thread is here.
+    nonisolated(unsafe) private static var models: [String: ServiceModel] = [:]  // Used only by the main thread.
 
     private static func answer(_ line: String) throws -> [String: Any] {
         guard let order = try JSONSerialization.jsonObject(with: Data(line.utf8)) as? [String: Any],

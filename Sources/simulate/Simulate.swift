@@ -3,35 +3,36 @@
 internal import ArgumentParser
 internal import SimulationKit
 
-/// Runs seeds of the storage simulator and says what it found; exit code 1 if a promise was broken.
+/// Runs the storage simulator over a range of seeds. Exits with 1 if an invariant is violated.
 @main
 struct Simulate: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run the quorum, recovery, gossip, membership and layer machines on a simulated network and disk.",
+        abstract:
+            "Run the quorum, recovery, gossip, membership and layer state machines on a simulated network and disk.",
         discussion: "A failure prints its seed, and `--seeds N --verbose` replays it.")
 
     @Option(help: "A seed, or a range like 1..2000.")
     var seeds = "1..2000"
 
-    @Option(help: "Switch a safety rule: NAME=off, or writeQuorum=3. May be repeated.")
+    @Option(help: "Override a safety rule: NAME=off, or writeQuorum=3. Repeatable.")
     var rule: [String] = []
 
-    @Option(help: "Threads.")
+    @Option(help: "The number of threads.")
     var workers = 2
 
-    @Option(help: "Batches that a seed writes at least.")
+    @Option(help: "The minimum number of batches to write per seed.")
     var batches = 300
 
-    @Option(help: "Stop after so many failures.")
+    @Option(help: "Stop after this many failures.")
     var failures = 1
 
-    @Flag(help: "Lose more copies than the quorums survive: service may end, data must not be lost in silence.")
+    @Flag(help: "Lose more copies than the quorums tolerate. Service may stop, but data must not be lost silently.")
     var beyondPromise = false
 
     @Flag(help: "Print the result as one JSON object.")
     var json = false
 
-    @Flag(help: "Print what happened in each failing seed, and in a single seed always.")
+    @Flag(help: "Print the trace of each failing seed. With a single seed, always print it.")
     var verbose = false
 
     func run() async throws {
@@ -79,7 +80,7 @@ struct Simulate: AsyncParsableCommand {
     }
 
     private static func printJSON(_ summary: SeedRunner.Summary, _ seconds: Double) {
-        // Violations are of our own making: letters, digits and punctuation without quotes or backslashes.
+        // No escaping is needed: violation messages contain no quotes or backslashes.
         let failures = summary.failures.map { "{\"seed\":\($0.seed),\"violation\":\"\($0.violation ?? "")\"}" }
         let totals = SimulationTotals.fields.map { "\"\($0.name)\":\(summary.totals[keyPath: $0.path])" }
         print(

@@ -165,7 +165,7 @@ def test_the_command(api, trail, tmp_path):
     assert record["requestParameters"]["dBClusterIdentifier"] == name
     assert api.region.command("audit", "--resource", name, "--name", "CreateDBCluster").stdout == ""
     noted = json.loads(api.region.command("audit", "verify", "--json").stdout)["hash"]
-    assert "as they were written" in api.region.command("audit", "verify", "--hash", noted).stdout
+    assert "are intact" in api.region.command("audit", "verify", "--hash", noted).stdout
 
     shutil.copytree(api.region.directory / "audit", tmp_path / "audit")
     file = next(file for file in (tmp_path / "audit").iterdir() if name in file.read_text())

@@ -265,7 +265,7 @@ def test_parameters_that_the_engine_does_not_take(api):
     rds.reboot_db_instance(DBInstanceIdentifier=instance)
     until("it is given up", lambda: api.instance(instance)["DBInstanceStatus"] == "incompatible-parameters", 90)
     events = rds.describe_events(SourceIdentifier=instance, SourceType="db-instance", EventCategories=["failure"])["Events"]
-    assert len(events) == 1 and "does not start with the instance's parameters" in events[0]["Message"]
+    assert len(events) == 1 and "failed to start with the instance's parameters" in events[0]["Message"]
     # With what it takes it is back.
     rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
     rds.reboot_db_instance(DBInstanceIdentifier=instance)

@@ -90,7 +90,7 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
     with tempfile.TemporaryDirectory(prefix="bt-") as directory:
         process, port, log = second(etcd_api, directory)
         try:
-            until("the second one waits", lambda: "another control plane leads" in log.read_text(), 60)
+            until("the second one waits", lambda: "another control plane is the leader" in log.read_text(), 60)
             name = etcd_api.name("sg")
             etcd_api.rds.create_db_subnet_group(
                 DBSubnetGroupName=name, DBSubnetGroupDescription="d", SubnetIds=["subnet-1", "subnet-2"])
@@ -198,7 +198,7 @@ def test_a_large_change_whose_answer_is_lost(cut, etcd):
         kill(api.region.process("control"))
         until("the answer is lost", cut.lost.is_set, 60)
         log = api.region.directory / "logs/control.log"
-        until("who was not answered has ended", lambda: "does not lead any more" in log.read_text(), 60)
+        until("who was not answered has ended", lambda: "is no longer the leader" in log.read_text(), 60)
         api.wait_answers()
         until("the events are gone", lambda: not keys(etcd, "/borealis/three/doc/event/"), 60)
         assert keys(etcd, "/borealis/three/batch/") == []

@@ -82,4 +82,4 @@ def test_strangers_are_refused(secure, address, wrong):
 def test_files_that_do_not_fit(secure, address, tmp_path):
     region = Region(tmp_path / "r")
     place = ["up", "--state", f"https://{address}", "--state-cert", str(secure.client[0])]
-    assert "go together" in region.command(*place, check=False).stderr
+    assert "must be used together" in region.command(*place, check=False).stderr

@@ -198,7 +198,7 @@ def log(api):
 def test_topics_that_cannot_be(api):
     for arguments, said in [
             (["set", "arn:aws:sqs:us-east-1:123456789012:x", "http://127.0.0.1/"], "is not arn:aws:sns"),
-            (["set", ACCOUNT + "x", "ftp://127.0.0.1/"], "neither http"),
+            (["set", ACCOUNT + "x", "ftp://127.0.0.1/"], "must start with http"),
             (["remove", ACCOUNT + "nobody"], "there is no topic")]:
         result = api.region.command("topic", *arguments, check=False)
         assert result.returncode != 0 and said in result.stderr

@@ -75,7 +75,7 @@ def test_a_session_stays_within_its_limits(api, key):
 @pytest.mark.parametrize("wrong, said", [
     (statement("Allow", "kms:*"), "Principal is missing"),
     (statement("Deny", "kms:*") | {"NotPrincipal": {"AWS": ACCOUNT + "root"}}, "has 'NotPrincipal'"),
-    (to("root", "Deny", "kms:*", {"Sometimes": {"aws:userid": "x"}}), "no operator")])
+    (to("root", "Deny", "kms:*", {"Sometimes": {"aws:userid": "x"}}), "not a supported operator")])
 def test_a_policy_that_is_not_understood_is_refused(key, wrong, said):
     with pytest.raises(key.kms.exceptions.MalformedPolicyDocumentException, match=said):
         key.set(wrong)

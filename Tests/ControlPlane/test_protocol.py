@@ -91,7 +91,7 @@ def test_several_keys(api):
     assert code(error) == ("InvalidClientTokenId", 403)
     api.region.command("access-key", "delete", "ci")
     result = api.region.command("access-key", "delete", listed[0]["accessKeyId"], check=False)
-    assert result.returncode != 0 and "stays" in result.stderr
+    assert result.returncode != 0 and "cannot be deleted" in result.stderr
 
 
 def test_the_aws_cli(api):

@@ -166,7 +166,7 @@ def test_who_may_publish(sns, topic, user):
     ("create_topic", {"Name": "orders.fifo"}, "InvalidParameter.*Topic Name"),
     ("create_topic", {"Name": "x", "Attributes": {"KmsMasterKeyId": "alias/aws/sns"}}, "KmsMasterKeyId is not supported"),
     ("set_topic_attributes", {"TopicArn": None, "AttributeName": "Policy", "AttributeValue": "{}"}, "has no Statement"),
-    ("subscribe", {"TopicArn": None, "Protocol": "email", "Endpoint": "ada@example.org"}, "has http and https"),
+    ("subscribe", {"TopicArn": None, "Protocol": "email", "Endpoint": "ada@example.org"}, "must be http or https"),
     ("subscribe", {"TopicArn": None, "Protocol": "https", "Endpoint": "http://127.0.0.1/"}, "matches the specified protocol"),
     ("subscribe", {"TopicArn": None, "Protocol": "http", "Endpoint": "http://127.0.0.1/", "Attributes": {
         "FilterPolicy": '{"n": [7]}'}}, "FilterPolicy is not supported"),

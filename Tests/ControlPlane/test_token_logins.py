@@ -118,7 +118,7 @@ def test_users_of_postgresql(api, postgres, tmp_path):
                 ("jane", good[:-1] + ("0" if good[-1] != "0" else "1"))]:
             said = postgres_refusal(writer, user, password)
             assert said and "token" not in said, said
-        assert "the token has another key's signature" in "".join(
+        assert "the token was signed with a different key" in "".join(
             log.read_text() for log in api.region.directory.glob("logs/storage*.log"))
         # Who does not have the role has his password, and so has the master user whatever he has.
         run("GRANT rds_iam TO app")

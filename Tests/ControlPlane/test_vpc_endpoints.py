@@ -80,8 +80,8 @@ def endpoint(api):
 
 def test_it_leads_to_its_service_and_to_nothing_else(api, endpoint):
     assert endpoint.client().describe_db_clusters(DBClusterIdentifier="demo")["DBClusters"]
-    assert "leads to rds alone" in refusal(endpoint.client("kms").list_keys)
-    assert "leads to rds alone" in refusal(endpoint.client("sts").get_caller_identity)
+    assert "serves only rds" in refusal(endpoint.client("kms").list_keys)
+    assert "serves only rds" in refusal(endpoint.client("sts").get_caller_identity)
     assert endpoint.status(path="/metrics") in (400, 403)
     assert RDS in endpoint.ec2.describe_vpc_endpoint_services()["ServiceNames"]
 

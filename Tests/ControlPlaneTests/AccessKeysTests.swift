@@ -45,7 +45,7 @@ import Testing
     @Test func `a policy that is not valid changes nothing`() async throws {
         let wrong: AWSValue = ["userName": "ci", "policy": #"{"Statement": {"Effect": "Allow"}}"#]
         let error = await #expect(throws: AWSError.self) { try await service.perform("CreateKey", wrong) }
-        #expect(error?.message.contains("Statement has to have either Action or NotAction") == true)
+        #expect(error?.message.contains("Statement must have either Action or NotAction") == true)
         #expect(fixture.keeper.state.identities.isEmpty)
     }
 

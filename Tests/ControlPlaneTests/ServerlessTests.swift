@@ -62,7 +62,7 @@ import Testing
     private static let refused: [(minimum: Double?, maximum: Double?, pause: Int64?, message: String)] = [
         (0, 0.5, nil, "Serverless v2 maximum capacity 0.5 isn't valid. The maximum capacity must be at least 1.0."),
         (0.5, 4, 300, "SecondsUntilAutoPause can only be specified when minimum capacity is 0."),
-        (-1, 4, nil, "at least 0.0"), (8, 4, nil, "at most the maximum"), (0, 257, nil, "at most 256.0"),
+        (-1, 4, nil, "at least 0.0"), (8, 4, nil, "must not exceed the maximum"), (0, 257, nil, "at most 256.0"),
         (0.3, 4, nil, "steps of 0.5"), (0, 4, 299, "between 300 and 86400"), (0, 4, 86_401, "between 300 and 86400"),
         (0, nil, nil, "both MinCapacity and MaxCapacity"),
     ]

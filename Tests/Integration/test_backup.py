@@ -124,9 +124,9 @@ class TestPostgres:
 
     def test_refusals(self, region):
         for line, says in [
-            (["create", "first"], "there is a snapshot first already"),
-            (["create", "No"], "cannot be called"),
-            (["restore", "demo", "--snapshot", "first"], "there is a cluster demo already"),
+            (["create", "first"], "snapshot first already exists"),
+            (["create", "No"], "invalid snapshot name"),
+            (["restore", "demo", "--snapshot", "first"], "cluster demo already exists"),
             (["restore", "x", "--snapshot", "none"], "there is no snapshot none"),
             (["restore", "x", "--cluster", "none"], "there are no backups of none"),
             (["restore", "x", "--cluster", "demo", "--time", "2999-01-01T00:00:00Z"], "in the future"),
@@ -191,7 +191,7 @@ def test_without_the_object_store(make_region):
     keys = {"BOREALIS_S3_ACCESS_KEY_ID": "key", "BOREALIS_S3_SECRET_ACCESS_KEY": "secret"}
     none = {"HOME": "/nowhere", "AWS_SHARED_CREDENTIALS_FILE": "/nowhere"}
     address = f"s3://backups?endpoint=http://127.0.0.1:{free_port()}"
-    with pytest.raises(Failed, match="is no object store"):
+    with pytest.raises(Failed, match="is not a valid object store"):
         region.up("--backups", "backups")
     with pytest.raises(Failed, match="no credentials"):
         region.up("--backups", address, environment=none)
@@ -213,7 +213,7 @@ def test_a_disk_that_is_not_mounted(make_region, tmp_path):
     (tmp_path / "backups").rename(tmp_path / "away")
     (tmp_path / "backups").mkdir()
     for line in [["list"], ["create", "second"]]:
-        with pytest.raises(Failed, match="is not what it was"):
+        with pytest.raises(Failed, match="has a missing or different ID"):
             region.command("backup", *line)
     assert list((tmp_path / "backups").iterdir()) == []
     (tmp_path / "backups").rmdir()

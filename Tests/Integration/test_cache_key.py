@@ -53,7 +53,7 @@ def test_the_cache_is_encrypted(make_region, layout):
         assert_locked(cache)
         region.up()
         assert count(region, "keptsecret") == 20000
-        assert "the local cache is kept" in (region.directory / f"logs/{region.driver_role}.log").read_text()
+        assert "reusing the local cache" in (region.directory / f"logs/{region.driver_role}.log").read_text()
 
         # A reader's mount, which becomes a writer's cache.
         region.command("instance", "add")

@@ -181,8 +181,8 @@ def test_a_busy_cluster_goes_back_in_place(region, seed):
 
 def test_moments_that_a_cluster_cannot_go_back_to(region):
     for arguments, says in [
-        (["--to", "2999-01-01T00:00:00Z"], "in the future"), (["--to", "2020-01-01T00:00:00Z"], "choose another one, after"),
-        ([], "say where to")]:
+        (["--to", "2999-01-01T00:00:00Z"], "in the future"), (["--to", "2020-01-01T00:00:00Z"], "choose another time after"),
+        ([], "either --to or --undo")]:
         with pytest.raises(Failed, match=says):
             go_back(region, *arguments)
 

@@ -241,7 +241,7 @@ def test_without_a_reader_the_writer_starts_again(make_region):
         committer.check(connection)
     assert region.cluster()["writer"]["id"] == "demo-1"
     result = region.command("failover", check=False)
-    assert result.returncode != 0 and "no reader" in result.stderr
+    assert result.returncode != 0 and "no available reader" in result.stderr
 
 
 STEPS = ["before-decision", "decided", "roles-written", "old-stopped", "new-told", "new-available", "completed"]

@@ -226,7 +226,7 @@ def test_a_machine_takes_the_region_over_on_request(machines):
         known = Committer.numbers(connection)
     new.down()
     result = new.command("up", "--take-over", check=False)
-    assert result.returncode != 0 and "it hears the region's supervisor" in result.stderr, result.stderr
+    assert result.returncode != 0 and "it heard from the region's supervisor" in result.stderr, result.stderr
 
     # It has missed something meanwhile, and whoever knows less than others does not get the region.
     machines.start(zone)

@@ -69,7 +69,7 @@ def test_make_run(make_region, who):
         assert owners == {caller} if caller != 0 else len(owners) == 2 and 0 not in owners
 
         again = account.make_run()
-        assert "running already" in again and url in again, again
+        assert "already running" in again and url in again, again
         assert [c["writer"]["pid"] for c in account.status()["clusters"]] == pids
 
         account.down()

@@ -267,8 +267,8 @@ def test_the_addresses_are_given_back(region, machine):
     region.down()
     assert machine.range not in routes()
     for text, says in [
-        ("everybody", "is no range of addresses"), (f"{machine.lan}.0/24", f"has this machine's own address {machine.lan}.1"),
-        (f"{machine.lan}.230/28", f"write {machine.range}"), (f"{machine.lan}.9", "is no address of this machine"),
+        ("everybody", "is not an address range"), (f"{machine.lan}.0/24", f"contains this machine's own address {machine.lan}.1"),
+        (f"{machine.lan}.230/28", f"write {machine.range}"), (f"{machine.lan}.9", "is not an address of this machine"),
         ("127.0.0.1", "loopback"), ("2001:db8::/64", "is not IPv4"),
     ]:
         refused = region.command("up", "--detach", "--network", text, check=False)

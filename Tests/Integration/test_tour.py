@@ -293,7 +293,7 @@ def test_data_directory_is_a_file(make_region, tmp_path):
 
 
 @pytest.mark.parametrize("name, says", [
-    ("letter.txt", "other files"), ("logs/backup-1", "other files"), ("format", "does not hold a number")])
+    ("letter.txt", "other files"), ("logs/backup-1", "other files"), ("format", "does not contain a number")])
 def test_data_directory_holds_other_files(make_region, name, says):
     region = make_region()
     file = region.directory / name
@@ -534,7 +534,7 @@ def test_a_region_begins_with_another_ones_keys(region, make_region):
     other = make_region(arguments=["--no-api", "--no-demo"])
     other.up()
     other.down()
-    refuse(other, "--detach", "--keyring", keys, says=["another key ring", "--keyring"])
+    refuse(other, "--detach", "--keyring", keys, says=["a different key ring", "--keyring"])
 
 
 def test_a_snapshot_that_nobody_waits_for(region):

@@ -152,9 +152,9 @@ import VolumeModel
         for offset in stride(from: 0, to: length, by: 7) {
             let scratch = origin.copy()
             try flip(scratch.path + "/MANIFEST", at: offset)
-            #expect(throws: LayerStoreError.badManifest("checksum")) { try openStore(scratch.path) }
+            #expect(throws: LayerStoreError.badManifest("checksum mismatch")) { try openStore(scratch.path) }
         }
-        #expect(throws: LayerStoreError.badManifest("another segment's")) {
+        #expect(throws: LayerStoreError.badManifest("it belongs to another segment")) {
             try openStore(origin.path, identity: .test(GroupID(1)))
         }
     }
@@ -189,7 +189,7 @@ import VolumeModel
         let importer = try store.importer(description)
         var senseless = description
         senseless.layeredLSN = .zero
-        #expect(throws: LayerStoreError.badImport("layers")) { try store.importer(senseless) }
+        #expect(throws: LayerStoreError.badImport("inconsistent layer list")) { try store.importer(senseless) }
         #expect(throws: LayerStoreError.badImport("the segment is busy")) { try store.importer(description) }
         withExtendedLifetime(importer) {}
     }

@@ -120,7 +120,7 @@ groups:
     def reconfigure(self, text):
         """The same for a file that is good, until it is in force."""
         def times():
-            return (self.directory / "proxy.log").read_text().count("configuration read again")
+            return (self.directory / "proxy.log").read_text().count("configuration reloaded")
         before = times()
         self.reload_proxy(text)
         assert until(lambda: times() > before, 10)

@@ -51,7 +51,7 @@ def test_a_file_that_is_no_good_changes_nothing(cluster):
     cluster.reload_proxy("groups: 5")
     cluster.reload_proxy(text.replace("name: rw", "name: [rw"))
     try:
-        assert until(lambda: (cluster.directory / "proxy.log").read_text().count("stays as it was") >= 1, 10)
+        assert until(lambda: (cluster.directory / "proxy.log").read_text().count("reload failed") >= 1, 10)
         with cluster.connect() as c:
             assert c.execute("SELECT 1").fetchone()[0] == 1
     finally:
@@ -71,10 +71,10 @@ def test_a_port_or_certificate_that_cannot_be_had_changes_nothing(cluster, tmp_p
         port = taken.getsockname()[1]
         for other in (f"name: new, port: {free}}}\n      - {{name: taken, port: {port}",
                       f"name: new, port: {free}, tls: {{certificate: {tmp_path}/none.pem, key: {tmp_path}/none.key}}"):
-            before = said(cluster, "stays as it was")
+            before = said(cluster, "reload failed")
             cluster.reload_proxy(text.replace("      - {name: old,", more).replace(listener, f"      - {{{other}}}\n"))
             try:
-                assert until(lambda: said(cluster, "stays as it was") > before, 10)
+                assert until(lambda: said(cluster, "reload failed") > before, 10)
                 assert not gets_in(cluster, user="more", password="other")
                 assert not gets_in(cluster, port=free)
                 # The endpoint that the file no longer had is there.
@@ -94,7 +94,7 @@ def test_a_check_reads_what_the_file_names(cluster, tmp_path):
         return subprocess.run([BOREALIS, "proxy", "--config", config, "--check"], capture_output=True, text=True, timeout=30)
     text = cluster.config.read_text()
     good = check(text)
-    assert good.returncode == 0 and "is good" in good.stdout
+    assert good.returncode == 0 and "is valid" in good.stdout
     missing = check(text.replace("name: ro,", f"name: ro, tls: {{certificate: {tmp_path}/c.pem, key: {tmp_path}/k.pem}},"))
     assert missing.returncode != 0 and f"{tmp_path}/c.pem" in missing.stderr and "listener ro" in missing.stderr
     mistyped = check(text.replace("name: app, password: app", "name: app, pasword: app"))

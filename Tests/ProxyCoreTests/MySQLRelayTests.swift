@@ -673,7 +673,7 @@ private enum Server {
         }
         #expect(relay.takeSent().readableBytes == 0)
         let answer = String(buffer: relay.takeGot())
-        #expect(answer.contains("prepares statements of up to 262144 bytes"))
+        #expect(answer.contains("limits prepared statements to 262144 bytes"))
         // The rest of it is nobody's command.
         try relay.say(.ping)
         #expect(relay.takeGot() == Server.packets([Server.ok()]))

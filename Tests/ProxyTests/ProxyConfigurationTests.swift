@@ -77,24 +77,27 @@ import Testing
         ("groups: []", "groups: is empty"),
         ("name: x", "groups: is missing"),
         ("groups: [", "line 2, column 1: did not find expected node content"),
-        (file(group: "target_tls: verify-ca"), "groups[0].target_tls: is verify-ca, and not one of disable"),
+        (file(group: "target_tls: verify-ca"), "groups[0].target_tls: is verify-ca, but must be one of disable"),
         (file(group: "target_tls: verify-full"), "groups[0].target_ca: is missing"),
         (file(group: "target_ca: ca.pem"), "groups[0].target_ca: needs target_tls"),
         (file(group: "engine: ORACLE"), "groups[0].engine: is ORACLE"),
         (file(group: "health: {user: other}"), "groups[0].health: has no password"),
         (
             file(user: "name: a, password: a}, {name: b, password: b, backend_user: a"),
-            "groups[0].users[1]: has another password"
+            "groups[0].users[1]: conflicts with an earlier user's backend password"
         ),
         (file(group: "pool: [20]"), "groups[0].pool: is not a mapping"),
-        (file(listener: "port: 65536"), "groups[0].listeners[0].port: is 65536, and not from 0 to 65535"),
+        (file(listener: "port: 65536"), "groups[0].listeners[0].port: is 65536, but must be from 0 to 65535"),
         (file(listener: "name: rw"), "groups[0].listeners[0].port: is missing"),
         (file(listener: "port: 1, require_tls: true"), "groups[0].listeners[0].require_tls: needs tls"),
         (file(listener: "port: 1, tls: {certificate: c}"), "groups[0].listeners[0].tls.key: is missing"),
-        (file(listener: "port: 1, allowed: [10.0.0.0/8, all]"), "groups[0].listeners[0].allowed[1]: is no range"),
-        (file(listener: "port: 1}, {port: 1"), "groups[0].listeners[1]: has the address of another listener"),
+        (
+            file(listener: "port: 1, allowed: [10.0.0.0/8, all]"),
+            "groups[0].listeners[0].allowed[1]: is not an address range"
+        ),
+        (file(listener: "port: 1}, {port: 1"), "groups[0].listeners[1]: has the same address as another listener"),
         (file(top: "proxy_id: 128"), "proxy_id: is 128"),
-        (file(top: "peers: {one: {host: h, port: 1}}"), "peers.one: is not the number of a proxy"),
+        (file(top: "peers: {one: {host: h, port: 1}}"), "peers.one: is not a valid proxy ID"),
         (file(top: "peers: {1: {host: h, port: 0}}"), "peers.1.port: is 0"),
         (file(top: "max_clients: -1"), "max_clients: is -1"),
         (file(top: "threads: 0"), "threads: is 0"),
@@ -111,20 +114,26 @@ import Testing
     }
 
     private static let badPools = [
-        ("connection_age_seconds: 1.0e+10", "connection_age_seconds: is 10000000000.0, and not from 0 to 1000000000"),
+        (
+            "connection_age_seconds: 1.0e+10",
+            "connection_age_seconds: is 10000000000.0, but must be from 0 to 1000000000"
+        ),
         ("idle_client_timeout_seconds: .inf", "idle_client_timeout_seconds: is inf"),
         ("idle_client_timeout_seconds: .nan", "idle_client_timeout_seconds: is nan"),
         ("connection_borrow_timeout_seconds: -1", "connection_borrow_timeout_seconds: is -1"),
         ("max_connections: 9223372036854775807", "max_connections: is 9223372036854775807"),
-        ("max_connections: 0", "max_connections: is 0, and not from 1 to 1000000"),
+        ("max_connections: 0", "max_connections: is 0, but must be from 1 to 1000000"),
         ("max_connections: many", "max_connections: is not a whole number"),
         ("target_max_connections: 9223372036854775807", "target_max_connections: is 9223372036854775807"),
         ("max_connections_percent: 50", "target_max_connections: is missing"),
         ("max_idle_connections_percent: 50", "target_max_connections: is missing"),
-        ("target_max_connections: 9, max_connections: 2, max_connections_percent: 50", "max_connections_percent: and"),
-        ("max_connections: 3, min_connections: 4", "min_connections: is more than the 3"),
+        (
+            "target_max_connections: 9, max_connections: 2, max_connections_percent: 50",
+            "max_connections_percent: cannot be combined"
+        ),
+        ("max_connections: 3, min_connections: 4", "min_connections: is more than the maximum of 3"),
         ("max_idle_connections: -1", "max_idle_connections: is -1"),
-        ("pin_on_sequences: perhaps", "pin_on_sequences: is neither true nor false"),
+        ("pin_on_sequences: perhaps", "pin_on_sequences: must be true or false"),
         ("session_pinning_filters: [ALL]", "session_pinning_filters[0]: is ALL"),
     ]
 
@@ -134,15 +143,15 @@ import Testing
     }
 
     private static let badUsers = [
-        ("name: app, pasword: app, backend_password: app", ".pasword: is not a setting; there are backend_password, "),
-        ("name: app, backend_password: app", ".password: is missing; a user who needs none has the method TRUST"),
+        ("name: app, pasword: app, backend_password: app", ".pasword: is not a setting; use one of backend_password, "),
+        ("name: app, backend_password: app", ".password: is missing; use the method TRUST"),
         ("password: app", ".name: is missing"),
-        ("name: app, password: a, method: SCRAM", ".method: is SCRAM, and not one of POSTGRES_SCRAM_SHA_256, "),
-        ("name: app, password: a, method: MYSQL_NATIVE_PASSWORD", ".method: is another engine's"),
+        ("name: app, password: a, method: SCRAM", ".method: is SCRAM, but must be one of POSTGRES_SCRAM_SHA_256, "),
+        ("name: app, password: a, method: MYSQL_NATIVE_PASSWORD", ".method: is not supported by this group's engine"),
         ("name: app, method: IAM", ".backend_password: is missing"),
         ("name: app, method: IAM, backend_password: a", ".method: IAM needs a listener with tls"),
         ("name: app, password: \(digest), method: POSTGRES_MD5", ".backend_password: is missing"),
-        ("name: app, password: a}, {name: app, password: b", ": names app a second time"),
+        ("name: app, password: a}, {name: app, password: b", ": duplicates the user app"),
     ]
 
     @Test(arguments: badUsers)

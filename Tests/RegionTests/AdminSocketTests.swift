@@ -21,7 +21,8 @@ import Testing
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let supervisor = try FileLock.acquire("\(directory)/lock")
         let refusal = RegionError(
-            "the supervisor in \(directory) does not listen", remedy: "it starts or shuts down: try again in a moment")
+            "the supervisor in \(directory) is not listening",
+            remedy: "it is starting or shutting down: try again in a moment")
         #expect(throws: refusal) { try AdminClient(path: "\(directory)/run/region.sock").send(AdminRequest(.status)) }
         withExtendedLifetime(supervisor) {}
     }

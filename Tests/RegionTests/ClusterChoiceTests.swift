@@ -18,7 +18,7 @@ import Testing
         #expect(throws: RegionError("several clusters run here", remedy: "name one with --cluster: demo-my, demo-pg")) {
             try Self.choose(among: ["demo-my", "demo-pg"])
         }
-        #expect(throws: RegionError("no cluster shop runs here", remedy: "there are: demo")) {
+        #expect(throws: RegionError("no cluster shop runs here", remedy: "choose one of: demo")) {
             try Self.choose("shop", among: ["demo"])
         }
         #expect(throws: RegionError("no cluster runs here", remedy: "start one with `borealis up`")) {

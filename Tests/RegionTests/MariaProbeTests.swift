@@ -32,8 +32,8 @@ import Testing
     }
 
     @Test func `only a server that shuts down is not ready`() {
-        #expect(MariaProbe.judge(error: [0xff, 0x1d, 0x04]) == .notYet("the engine shuts down"))  // 1053
+        #expect(MariaProbe.judge(error: [0xff, 0x1d, 0x04]) == .notYet("the engine is shutting down"))  // 1053
         #expect(MariaProbe.judge(error: [0xff, 0x10, 0x04]) == .ready)  // 1040, too many connections
-        #expect(MariaProbe.judge(error: [0xff]) == .silent("the answer is not MariaDB's"))
+        #expect(MariaProbe.judge(error: [0xff]) == .silent("invalid MariaDB response"))
     }
 }

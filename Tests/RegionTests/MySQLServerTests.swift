@@ -19,7 +19,7 @@ import Testing
 
     @Test(arguments: ["mysqld  Ver 5.7.44 for Linux on x86_64", "mysqld  Ver 10.3.39-MariaDB for Linux"])
     func `one whose accounts no crash recovery mends cannot be used`(text: String) {
-        #expect(MySQLServer(printed: text)?.obstacle?.contains("no crash recovery mends") == true)
+        #expect(MySQLServer(printed: text)?.obstacle?.contains("not crash-safe") == true)
     }
 
     @Test(arguments: ["", "10.11.6-MariaDB", "mysqld  Ver for Linux", "mysqld  Ver 8 for Linux"])
@@ -53,7 +53,7 @@ import Testing
         #expect(try problem(["mariadbd": maria])?.contains("there is no program mariadb-install-db") == true)
         #expect(
             try problem(["mysqld": "mysqld  Ver 5.7.44 for Linux"])?.contains("MySQL 5.7 keeps its accounts") == true)
-        #expect(try problem(["mysqld": "hello"])?.contains("that tells its version") == true)
+        #expect(try problem(["mysqld": "hello"])?.contains("that reports its version") == true)
         #expect(try problem([:])?.contains("no program mariadbd or mysqld") == true)
     }
 

@@ -23,10 +23,10 @@ import Testing
     }
 
     @Test(arguments: [
-        ("192.168.1.0/24", "has this machine's own address 192.168.1.5"),
-        ("192.168.1.0/30", "has the address of this machine's gateway, 192.168.1.1"),
-        ("192.168.1.6", "192.168.1.6 is no address of this machine"), ("127.1.0.0/16", "loopback addresses"),
-        ("0.0.0.0/0", "no host's"), ("224.1.0.0/16", "multicast"), ("255.255.255.255", "reserved"),
+        ("192.168.1.0/24", "contains this machine's own address 192.168.1.5"),
+        ("192.168.1.0/30", "contains the address of this machine's gateway, 192.168.1.1"),
+        ("192.168.1.6", "192.168.1.6 is not an address of this machine"), ("127.1.0.0/16", "loopback addresses"),
+        ("0.0.0.0/0", "not host addresses"), ("224.1.0.0/16", "multicast"), ("255.255.255.255", "reserved"),
         ("2001:db8::/64", "is not IPv4"),
     ])
     func `others are refused, with the reason`(range: String, reason: String) throws {
@@ -62,7 +62,7 @@ import Testing
         #expect(hosts == ["10.0.1.10", "10.0.1.10", nil, "10.0.1.10"])
     }
 
-    @Test func `what is no host's, or in use, is passed over`() throws {
+    @Test func `what is not host addresses, or in use, is passed over`() throws {
         let owners = (0..<253).map { ("\($0)", 5432) }
         let hosts = try Self.choose(from: "10.0.1.0/24", owners, except: ["10.0.1.63"]) { $0 != "10.0.1.64" }
         #expect(hosts.compactMap { $0 }.count == 252)

@@ -46,11 +46,11 @@ import Testing
         #expect(refusal(elsewhere) == misdirected)
         var without = logins
         without.keys = []
-        #expect(refusal(without) == "the access key is not known, or not any more")
+        #expect(refusal(without) == "the access key is unknown or no longer valid")
         var other = logins
         other.keys[0].secret = "another"
-        #expect(refusal(other) == "the token has another key's signature")
-        for text in ["", "secret"] { #expect(refusal(logins, text) == "the password is no token") }
+        #expect(refusal(other) == "the token was signed with a different key")
+        for text in ["", "secret"] { #expect(refusal(logins, text) == "the password is not a token") }
     }
 
     @Test func `a user's policies have to allow it, and none may forbid it`() {

@@ -46,7 +46,7 @@ package struct APIEndpoint: Sendable {
             audit.note(record)
             return answer
         } catch {
-            logger.debug("refused", metadata: ["code": "\(error.code)", "request": "\(record.requestID)"])
+            logger.debug("request refused", metadata: ["code": "\(error.code)", "request": "\(record.requestID)"])
             return refuse(request, error, model, &record)
         }
     }

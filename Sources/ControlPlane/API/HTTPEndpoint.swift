@@ -66,15 +66,15 @@ struct HTTPEndpoint: Sendable {
             do {
                 guard LocalSocket.isFree(host: host, port: port) else {
                     throw ControlError(
-                        "cannot listen on \(address)", remedy: "stop what does, or see `borealis status`")
+                        "cannot listen on \(address)", remedy: "free the port, or see `borealis status`")
                 }
                 try await run {
-                    logger.info("the API listens", metadata: ["place": "\(address)"])
+                    logger.info("the API is listening", metadata: ["place": "\(address)"])
                     report(nil)
                 }
             } catch {
                 guard !Task.isCancelled else { return }
-                if last != "\(error)" { logger.warning("the API is not reached", metadata: ["error": "\(error)"]) }
+                if last != "\(error)" { logger.warning("cannot serve the API", metadata: ["error": "\(error)"]) }
                 last = "\(error)"
                 report(last)
             }
@@ -143,7 +143,7 @@ struct HTTPEndpoint: Sendable {
                 status: .ok, headers: [.contentType: "application/x-tar"],
                 body: ResponseBody(asyncSequence: pieces.map { ByteBuffer(bytes: $0) }))
         } catch {
-            logger.warning("a cluster is not copied", metadata: ["error": "\(error)"])
+            logger.warning("cannot copy a cluster to another region", metadata: ["error": "\(error)"])
             return Response(status: .serviceUnavailable)
         }
     }

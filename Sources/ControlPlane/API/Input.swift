@@ -40,7 +40,7 @@ struct Input: Sendable {
             let texts = strings(name) ?? [string(name) ?? ""]
             // Count scalars: a single `Character` can be arbitrarily long.
             guard texts.allSatisfy({ $0.unicodeScalars.count <= lengthMax }) else {
-                throw .invalidValue("\(name) has at most \(lengthMax) characters.")
+                throw .invalidValue("\(name) must have at most \(lengthMax) characters.")
             }
         }
     }
@@ -96,11 +96,11 @@ struct Input: Sendable {
             guard let key = item.string("Key"), (1...128).contains(key.unicodeScalars.count),
                 !key.lowercased().hasPrefix("aws:")
             else {
-                throw .invalidValue("A tag's key has between 1 and 128 characters and does not begin with aws:.")
+                throw .invalidValue("A tag key must have between 1 and 128 characters and not begin with aws:.")
             }
             let text = item.string("Value") ?? ""
             guard text.unicodeScalars.count <= 256 else {
-                throw .invalidValue("A tag's value has at most 256 characters.")
+                throw .invalidValue("A tag value must have at most 256 characters.")
             }
             guard !tags.contains(where: { $0.key == key }) else {
                 throw .invalidValue("Duplicate tag keys found: \(key).")
@@ -126,14 +126,14 @@ struct Input: Sendable {
     /// Rejects any value of a member except the only supported one.
     func refuse(_ name: String, otherThan only: String) throws(AWSError) {
         guard let text = string(name), text.lowercased() != only.lowercased() else { return }
-        throw .invalidCombination("\(name) \(text.prefix(100)) is not supported by this region: it has \(only).")
+        throw .invalidCombination("\(name) \(text.prefix(100)) is not supported by this region; use \(only).")
     }
 
     static func checkPassword(_ password: String) throws(AWSError) {
         let range = 8...41
         guard range.contains(password.utf8.count) else {
             throw .invalidValue(
-                "The parameter MasterUserPassword is not a valid password. It has between \(range.lowerBound) and "
+                "The parameter MasterUserPassword is not a valid password. It needs between \(range.lowerBound) and "
                     + "\(range.upperBound) characters.")
         }
         let isPrintable = password.utf8.allSatisfy { (33...126).contains($0) }

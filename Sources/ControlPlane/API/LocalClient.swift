@@ -49,12 +49,12 @@ package struct LocalClient: Sendable {
         } catch {
             throw ControlError(
                 "the API does not answer at \(keys.endpoint)",
-                remedy: "start the region, or ask on the machine whose control plane leads")
+                remedy: "start the region, or run this on the machine with the active control plane")
         }
         guard answer.status == 200 else {
             let refusal = try? JSONDecoder().decode(Refusal.self, from: answer.body)
             throw ControlError(
-                refusal?.message ?? "the API answered \(answer.status)", remedy: service.remedy)
+                refusal?.message ?? "the API returned HTTP status \(answer.status)", remedy: service.remedy)
         }
         return try JSONDecoder().decode(Answer.self, from: answer.body.isEmpty ? Data("{}".utf8) : answer.body)
     }

@@ -9,7 +9,7 @@ package struct Tag: Codable, Equatable, Sendable {
 
 /// A requested change to a resource's tags.
 package struct TagChange: Codable, Sendable {
-    static let tooMany = "A resource has at most \(Quota.tagsPerResource) tags."
+    static let tooMany = "A resource can have at most \(Quota.tagsPerResource) tags."
 
     var added: [Tag] = []
     var removed: Set<String> = []

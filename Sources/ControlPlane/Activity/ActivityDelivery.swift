@@ -59,7 +59,8 @@ actor ActivityDelivery {
             do { try await deliver(instance, of: cluster) } catch {
                 isTaken = false
                 logger.info(
-                    "activity of clients waits", metadata: ["instance": "\(instance.id)", "error": "\(error)"])
+                    "cannot deliver database activity; will retry",
+                    metadata: ["instance": "\(instance.id)", "error": "\(error)"])
             }
         }
         receivers.end(cluster.id, isTaken: isTaken)

@@ -35,7 +35,7 @@ package struct ActivityRecord: Codable, Sendable {
     ) throws -> Data {
         let packed = try EncryptedMessage.open(databaseActivityEvents, under: open(key, Self.context(of: resource)))
         guard let text = Gzip.unpack(packed) else {
-            throw ControlError("a record of the activity stream is damaged", remedy: "read on behind it")
+            throw ControlError("a record of the activity stream is damaged", remedy: "resume reading after that record")
         }
         return text
     }

@@ -53,7 +53,8 @@ package enum EncryptedMessage {
             bytes[145..<153].elementsEqual([0xFF, 0xFF, 0xFF, 0xFF] + number(1, 4)),
             bytes[165..<169].elementsEqual(number(bytes.count - 185, 4))
         else {
-            throw ControlError("a message is not one of an activity stream", remedy: "read it with the Encryption SDK")
+            throw ControlError(
+                "a message is not in the activity stream format", remedy: "read it with the Encryption SDK")
         }
         func unseal(_ nonce: Int, _ content: Range<Int>, _ key: SymmetricKey, _ context: Data) throws -> Data {
             let box = try AES.GCM.SealedBox(

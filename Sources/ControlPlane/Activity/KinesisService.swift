@@ -152,20 +152,20 @@ struct KinesisService: AWSService {
         case "AT_SEQUENCE_NUMBER", "AFTER_SEQUENCE_NUMBER":
             guard let given = input.string("StartingSequenceNumber").flatMap({ Int($0) }), given <= range.upperBound
             else {
-                throw fault("InvalidArgumentException", "StartingSequenceNumber is not of this stream.")
+                throw fault("InvalidArgumentException", "StartingSequenceNumber is not valid for this stream.")
             }
             // A record that has already been trimmed need not be skipped.
             let isAfter =
                 input.string("ShardIteratorType") == "AFTER_SEQUENCE_NUMBER" && given >= range.lowerBound
             number = isAfter ? try await Blocking.run { try store.read(name, from: given, count: 1).next } : given
-        default: throw fault("InvalidArgumentException", "There is no such ShardIteratorType.")
+        default: throw fault("InvalidArgumentException", "The ShardIteratorType is not valid.")
         }
         return ["ShardIterator": .string(Iterator(stream: name, number: number).text)]
     }
 
     private func records(_ input: Input) async throws -> AWSValue {
         guard let place = Iterator(input.string("ShardIterator") ?? "") else {
-            throw fault("InvalidArgumentException", "The ShardIterator is not from an answer of this region.")
+            throw fault("InvalidArgumentException", "The ShardIterator was not issued by this region.")
         }
         let name = try cluster(ofStream: place.stream).streamName
         guard place.end > Timestamp.now.seconds else {
@@ -173,7 +173,7 @@ struct KinesisService: AWSService {
         }
         let count = input.integer("Limit") ?? Self.recordsMax
         guard (1...Self.recordsMax).contains(count) else {
-            throw fault("InvalidArgumentException", "Limit is between 1 and \(Self.recordsMax).")
+            throw fault("InvalidArgumentException", "Limit must be between 1 and \(Self.recordsMax).")
         }
         let store = store
         let page = try await Blocking.run { try store.read(name, from: place.number, count: count) }

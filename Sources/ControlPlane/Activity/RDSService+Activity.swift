@@ -11,7 +11,7 @@ extension RDSService {
         "StopActivityStream": { try await $0.stopActivityStream($1) },
         "ModifyActivityStream": { service, _ in
             throw AWSError.invalidCombination(
-                "ModifyActivityStream is for instances of RDS for Oracle and SQL Server, which this region does not have."
+                "ModifyActivityStream applies only to RDS for Oracle and SQL Server, which this region does not offer."
             )
         },
     ]
@@ -23,27 +23,27 @@ extension RDSService {
         case "async": break
         case "sync":
             throw AWSError.invalidCombination(
-                "No session waits for its activity to be recorded here; use the mode async.")
-        default: throw AWSError.invalidValue("The mode of an activity stream is async.")
+                "This region does not support synchronous activity streams. Set Mode to async.")
+        default: throw AWSError.invalidValue("The Mode of an activity stream must be async.")
         }
         try input.refuse(["EngineNativeAuditFieldsIncluded"])
         guard let key = try await masterKey(input) else { throw AWSError.missingParameter("KmsKeyId") }
         // Only the region may decrypt data that is sealed under the region's own key.
         guard try await keys.answer(.describe(key)).keys.first?.terms != nil else {
-            throw fault("KMSKeyNotAccessibleFault", "An activity stream needs a key of its customer's.")
+            throw fault("KMSKeyNotAccessibleFault", "An activity stream requires a customer managed KMS key.")
         }
         let now = Timestamp.now
         return try await update { state in
             var record = try cluster(ofActivity: name, in: state)
             try checkAvailable(record)
             guard record.activity == nil else {
-                throw fault("InvalidDBClusterStateFault", "DB cluster \(record.id) has an activity stream already.")
+                throw fault("InvalidDBClusterStateFault", "DB cluster \(record.id) already has an activity stream.")
             }
             if let offer = offers.first(where: { $0.kind == record.engine }),
                 let missing = offer.kind.missingAuditLibrary(binaries: offer.binaries)
             {
                 throw AWSError.invalidCombination(
-                    "The region's machine lacks what an activity stream takes: install \(missing).")
+                    "The audit library for activity streams is missing on the region's machine: install \(missing).")
             }
             let stream = ActivityStream(
                 masterKey: key, keyAsNamed: input.string("KmsKeyId"), created: now,
@@ -76,7 +76,8 @@ extension RDSService {
     private func cluster(ofActivity arn: String, in state: DesiredState) throws(AWSError) -> ClusterRecord {
         guard arn.hasPrefix(account.arn("cluster", "")) else {
             throw fault(
-                "ResourceNotFoundFault", "\(arn.prefix(200)) is no DB cluster: others have no activity streams here.")
+                "ResourceNotFoundFault",
+                "\(arn.prefix(200)) is not a DB cluster. Only DB clusters support activity streams in this region.")
         }
         return try cluster(arn, in: state)
     }

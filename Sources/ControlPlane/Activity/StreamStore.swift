@@ -120,7 +120,7 @@ package final class StreamStore: Sendable {
         var room = (bytesMax ?? DiskPart.tenth(of: directory)) - files.reduce(0) { $0 + $1.bytes }
         while room < 0, let file = files.first {
             logger.warning(
-                "the oldest records of a stream are gone before their time: streams have a tenth of their disk",
+                "deleting the oldest activity stream records early: streams are limited to 10% of the disk",
                 metadata: ["file": "\(file.path)"])
             unlink(file.path)
             room += file.bytes

@@ -45,7 +45,7 @@ package final class AuditTrail: Sendable {
             while let records = queue.withLock({ $0.next }) {
                 if try writer.append(records) {
                     logger.warning(
-                        "the oldest records of the audit trail are gone: it has a tenth of its disk",
+                        "deleted the oldest audit records early: the audit trail is limited to 10% of the disk",
                         metadata: ["directory": "\(log.directory)"])
                 }
                 queue.withLock { $0.removeFirst(records.count) }
@@ -55,11 +55,11 @@ package final class AuditTrail: Sendable {
 
     /// Writes the queued records before the process exits.
     package func close() {
-        var reason = "there were too many"
+        var reason = "too many calls to record"
         do { try flush() } catch { reason = "\(error)" }
         let lost = queue.withLock { $0.untold }
         guard lost > 0 else { return }
-        logger.error("calls have no record in the audit trail", metadata: ["calls": "\(lost)", "reason": "\(reason)"])
+        logger.error("the audit trail is missing API calls", metadata: ["calls": "\(lost)", "reason": "\(reason)"])
     }
 
     private func writeAll() {
@@ -68,13 +68,13 @@ package final class AuditTrail: Sendable {
             bell.wait()
             do {
                 try flush()
-                if trouble != nil { logger.notice("the audit trail is written again") }
+                if trouble != nil { logger.notice("audit trail writes have resumed") }
                 trouble = nil
             } catch {
                 // Repeated errors are logged once, since the log may be on the same full disk.
                 if trouble != "\(error)" {
                     logger.error(
-                        "the audit trail cannot be written; its records wait in memory",
+                        "the audit trail cannot be written; records are queued in memory",
                         metadata: ["directory": "\(log.directory)", "error": "\(error)"])
                 }
                 trouble = "\(error)"

@@ -21,7 +21,7 @@ struct CloudTrailService: AWSService {
         let start = try place(input)
         let count = input.integer("MaxResults") ?? Self.pageMax
         guard (1...Self.pageMax).contains(count) else {
-            throw fault("InvalidMaxResultsException", "MaxResults is between 1 and \(Self.pageMax).")
+            throw fault("InvalidMaxResultsException", "MaxResults must be between 1 and \(Self.pageMax).")
         }
         // There are no CloudTrail Insights events.
         guard !input.has("EventCategory") else { return ["Events": []] }
@@ -47,11 +47,11 @@ struct CloudTrailService: AWSService {
         query.end = end?.date
         let attributes = input.structures("LookupAttributes") ?? []
         guard attributes.count <= 1 else {
-            throw fault("InvalidLookupAttributesException", "There can be one lookup attribute.")
+            throw fault("InvalidLookupAttributesException", "Only one lookup attribute is allowed.")
         }
         for attribute in attributes {
             guard let key = AuditQuery.Attribute(rawValue: attribute.string("AttributeKey") ?? "") else {
-                throw fault("InvalidLookupAttributesException", "Nothing can be looked up by this AttributeKey.")
+                throw fault("InvalidLookupAttributesException", "The AttributeKey is not a valid lookup attribute.")
             }
             query.attributes[key] = attribute.string("AttributeValue")
         }
@@ -61,7 +61,7 @@ struct CloudTrailService: AWSService {
     private func place(_ input: Input) throws(AWSError) -> AuditLog.Place? {
         guard let token = input.string("NextToken") else { return nil }
         guard let place = AuditLog.Place(token) else {
-            throw fault("InvalidNextTokenException", "NextToken is not from an answer of this region.")
+            throw fault("InvalidNextTokenException", "NextToken was not issued by this region.")
         }
         return place
     }

@@ -76,10 +76,11 @@ package struct AutoScalingService: HandlerService {
             guard let least = least ?? old?.readers.lowerBound, let most = most ?? old?.readers.upperBound,
                 least <= most
             else {
-                throw AWSError.invalidValue("A scalable target has a MinCapacity, and a MaxCapacity that is no less.")
+                throw AWSError.invalidValue(
+                    "MinCapacity and MaxCapacity are required, and MinCapacity must not exceed MaxCapacity.")
             }
             guard old == nil || tags.isEmpty else {
-                throw AWSError.invalidValue("The scalable target exists: change its tags with TagResource.")
+                throw AWSError.invalidValue("The scalable target already exists: change its tags with TagResource.")
             }
             let role = account.iamARN(
                 "role/aws-service-role/rds.application-autoscaling.amazonaws.com/"
@@ -165,7 +166,7 @@ package struct AutoScalingService: HandlerService {
 
     private func policy(_ input: Input) throws(AWSError) -> Target.Policy {
         let name = try input.required("PolicyName")
-        guard name.count <= 256 else { throw .invalidValue("PolicyName has at most 256 characters.") }
+        guard name.count <= 256 else { throw .invalidValue("PolicyName must have at most 256 characters.") }
         try input.refuse("PolicyType", otherThan: Self.tracking)
         guard let wanted = input.structure("\(Self.tracking)PolicyConfiguration") else {
             throw .missingParameter("\(Self.tracking)PolicyConfiguration")
@@ -174,10 +175,10 @@ package struct AutoScalingService: HandlerService {
         let type = wanted.structure("PredefinedMetricSpecification")?.string("PredefinedMetricType") ?? ""
         guard let metric = Target.Policy.Metric(rawValue: type) else {
             throw .invalidValue(
-                "PredefinedMetricType is RDSReaderAverageCPUUtilization or RDSReaderAverageDatabaseConnections.")
+                "PredefinedMetricType must be RDSReaderAverageCPUUtilization or RDSReaderAverageDatabaseConnections.")
         }
         guard let value = wanted.double("TargetValue"), value > 0, value <= (metric == .processors ? 100 : 1e9) else {
-            throw .invalidValue("TargetValue is above 0, and a percentage no more than 100.")
+            throw .invalidValue("TargetValue must be greater than 0, and at most 100 for a percentage.")
         }
         let cooldowns = 0...Int(Int32.max)
         return Target.Policy(
@@ -249,7 +250,7 @@ package struct AutoScalingService: HandlerService {
         try input.refuse("ScalableDimension", otherThan: Self.dimension)
         let resource = try input.required("ResourceId")
         guard resource.hasPrefix("cluster:") else {
-            throw .invalidValue("ResourceId is cluster: and a cluster's name.")
+            throw .invalidValue("ResourceId must have the form cluster:<cluster name>.")
         }
         return resource.trimmingPrefix("cluster:").lowercased()
     }

@@ -33,7 +33,7 @@ package struct ReaderScaler: Sendable {
             let seen = keeper.version
             for id in keeper.state.scalableTargets.keys {
                 do { try await step(id, now: .now) } catch {
-                    logger.warning("readers are not scaled", metadata: ["cluster": "\(id)", "error": "\(error)"])
+                    logger.warning("cannot scale readers", metadata: ["cluster": "\(id)", "error": "\(error)"])
                 }
             }
             await keeper.awaitChange(since: seen, for: Self.interval)
@@ -55,7 +55,7 @@ package struct ReaderScaler: Sendable {
         if let activity = last, activity.ended == nil {
             if let broken = readers.first(where: { $0.status == .incompatibleParameters }) {
                 return try await end(
-                    activity, of: id, failure: "\(broken.id) does not start with its parameters.", now: now)
+                    activity, of: id, failure: "\(broken.id) failed to start with its parameters.", now: now)
             }
             if readers.count < activity.readers, activity.readers > target.readers.upperBound {
                 return try await end(activity, of: id, failure: "MaxCapacity has been lowered.", now: now)

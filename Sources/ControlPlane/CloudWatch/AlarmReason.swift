@@ -30,7 +30,7 @@ struct AlarmReason {
             parts.append(
                 "\(verdict.breaching) out of the last \(counted.count) datapoints [\(list)] were "
                     + "\(Self.phrase(rule.comparison)) the threshold (\(rule.threshold)), "
-                    + "and \(rule.datapointsToAlarm) make an alarm")
+                    + "with \(rule.datapointsToAlarm) required for ALARM")
         }
         if absent > 0 { parts.append("\(absent) missing datapoints were treated as [\(rule.missingData.rawValue)]") }
         text = String("\(title): \(parts.joined(separator: "; ")).".prefix(1023))

@@ -31,7 +31,7 @@ extension CloudWatchService {
                 (alarm.state, alarm.reason, alarm.reasonData) = (old.state, old.reason, old.reasonData)
                 (alarm.updated, alarm.changed, alarm.tags) = (old.updated, old.changed, old.tags)
             } else if state.alarms.count >= Quota.alarms {
-                throw fault("LimitExceededFault", "The quota of \(Quota.alarms) alarms is reached.")
+                throw fault("LimitExceededFault", "The quota of \(Quota.alarms) alarms has been reached.")
             }
             state.alarms[alarm.id] = alarm
         }
@@ -42,7 +42,7 @@ extension CloudWatchService {
         let name = try input.required("AlarmName")
         try input.limit(["AlarmName": 255, "AlarmDescription": 1024, "Namespace": 255, "MetricName": 255, "Unit": 255])
         guard !name.utf8.contains(where: { $0 < 32 }) else {
-            throw .invalidValue("AlarmName has no control characters.")
+            throw .invalidValue("AlarmName must not contain control characters.")
         }
         let statistic = try self.statistic(input)
         let period = try Self.period(input.integer("Period"))
@@ -50,7 +50,8 @@ extension CloudWatchService {
             throw .missingParameter("Threshold")
         }
         guard let comparison = AlarmRule.Comparison(rawValue: try input.required("ComparisonOperator")) else {
-            throw .invalidValue("ComparisonOperator is one for a threshold: this region has no anomaly detection.")
+            throw .invalidValue(
+                "ComparisonOperator must be a static threshold operator: anomaly detection is not supported.")
         }
         guard let periods = try input.integer("EvaluationPeriods", in: 1...1440) else {
             throw .missingParameter("EvaluationPeriods")
@@ -58,11 +59,11 @@ extension CloudWatchService {
         let days = period < 3600 ? 1 : 7
         guard periods * period <= days * 86400 else {
             throw .invalidValue(
-                "Period times EvaluationPeriods is at most a day, or a week with periods from an hour on.")
+                "Period times EvaluationPeriods must be at most a day, or a week if Period is an hour or more.")
         }
         let missingData = input.string("TreatMissingData").flatMap { AlarmRule.MissingData(rawValue: $0) }
         guard missingData != nil || !input.has("TreatMissingData") else {
-            throw .invalidValue("TreatMissingData is missing, ignore, breaching or notBreaching.")
+            throw .invalidValue("TreatMissingData must be one of: missing, ignore, breaching or notBreaching.")
         }
         let fewSamples = input.string("EvaluateLowSampleCountPercentile")
         guard fewSamples == nil || fewSamples == "evaluate" else {
@@ -90,7 +91,7 @@ extension CloudWatchService {
     private func statistic(_ input: Input) throws(AWSError) -> String {
         let names = [input.string("Statistic"), input.string("ExtendedStatistic")].compactMap { $0 }
         guard names.count == 1 else {
-            throw .invalidCombination("There is either a Statistic or an ExtendedStatistic.")
+            throw .invalidCombination("Specify exactly one of Statistic and ExtendedStatistic.")
         }
         _ = try Self.statistic(names[0])
         return names[0]
@@ -99,10 +100,10 @@ extension CloudWatchService {
     private func topics(_ name: String, _ input: Input) throws(AWSError) -> [String] {
         let topics = input.strings(name) ?? []
         guard topics.count <= Self.topicsMax else {
-            throw .invalidValue("\(name) has at most \(Self.topicsMax) topics.")
+            throw .invalidValue("\(name) can contain at most \(Self.topicsMax) topics.")
         }
         for topic in topics where !Topics.isTopic(topic) {
-            throw .invalidValue("\(name): \(topic.prefix(200)) is not an SNS topic, and nothing else can be told here.")
+            throw .invalidValue("\(name): \(topic.prefix(200)) is not an SNS topic. Other actions are not supported.")
         }
         return topics
     }
@@ -120,7 +121,7 @@ extension CloudWatchService {
     private func setState(_ input: Input) async throws -> AWSValue {
         let name = try input.required("AlarmName")
         guard let wanted = AlarmRecord.State(rawValue: try input.required("StateValue")) else {
-            throw AWSError.invalidValue("StateValue is OK, ALARM or INSUFFICIENT_DATA.")
+            throw AWSError.invalidValue("StateValue must be OK, ALARM or INSUFFICIENT_DATA.")
         }
         try input.limit(["StateReason": 1023, "StateReasonData": 4000])
         let (reason, data) = (input.string("StateReason") ?? "", input.string("StateReasonData"))

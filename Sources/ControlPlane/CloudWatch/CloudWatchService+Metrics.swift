@@ -111,7 +111,7 @@ extension CloudWatchService {
         guard question.periods <= Self.datapointsMax else {
             throw AWSError.invalidCombination(
                 "You have requested up to \(question.periods) datapoints, which exceeds the limit of "
-                    + "\(Self.datapointsMax). Ask for a longer period or a shorter time.")
+                    + "\(Self.datapointsMax). Increase the period or reduce the time range.")
         }
         let statistics = try names.map { ($0, try Self.statistic($0)) }
         let (points, unit) = try await points(question)
@@ -136,13 +136,13 @@ extension CloudWatchService {
     private func metricData(_ input: Input) async throws -> AWSValue {
         let queries = input.structures("MetricDataQueries") ?? []
         guard (1...Self.queriesMax).contains(queries.count) else {
-            throw AWSError.invalidValue("There are between 1 and \(Self.queriesMax) MetricDataQueries.")
+            throw AWSError.invalidValue("MetricDataQueries must contain 1 to \(Self.queriesMax) queries.")
         }
         var wanted: [(query: Input, question: Question, statistic: MetricStatistic)] = []
         for query in queries {
             guard let stat = query.structure("MetricStat"), let metric = stat.structure("Metric") else {
                 throw AWSError.invalidValue(
-                    "The query \(query.string("Id") ?? "") has no MetricStat. This region has no expressions.")
+                    "The query \(query.string("Id") ?? "") has no MetricStat. Expressions are not supported.")
             }
             let question = try question(metric, period: stat.integer("Period"), unit: stat.string("Unit"), input)
             wanted.append((query, question, try Self.statistic(try stat.required("Stat"))))
@@ -151,7 +151,7 @@ extension CloudWatchService {
         let limit = min(input.integer("MaxDatapoints") ?? Self.valuesMax, Self.valuesMax)
         guard wanted.reduce(0, { $0 + $1.question.periods }) <= limit else {
             throw AWSError.invalidCombination(
-                "The queries are for more than \(limit) datapoints. Ask for longer periods, or a shorter time.")
+                "The queries request more than \(limit) datapoints. Increase the periods or reduce the time range.")
         }
         var results: [AWSValue] = []
         for (query, question, statistic) in wanted {

@@ -61,7 +61,7 @@ extension Input {
         for dimension in structures("Dimensions") ?? [] {
             let name = dimension.string("Name") ?? ""
             guard found.updateValue(dimension.string("Value") ?? "", forKey: name) == nil else {
-                throw .invalidValue("The dimension \(name.prefix(100)) is there twice.")
+                throw .invalidValue("The dimension \(name.prefix(100)) is specified more than once.")
             }
         }
         return found

@@ -51,7 +51,7 @@ actor MetricWatch {
     private func attempt(_ body: () async throws -> Void) async {
         do { try await body() } catch {
             if trouble != "\(error)" {
-                logger.warning("metrics are missing, or alarms not compared", metadata: ["error": "\(error)"])
+                logger.warning("cannot sample metrics or evaluate alarms", metadata: ["error": "\(error)"])
             }
             trouble = "\(error)"
         }
@@ -160,7 +160,7 @@ extension EngineSession {
                 """
             }
         guard let count = try run(sql).first?.first.flatMap({ Int($0) }) else {
-            throw ControlError("the engine does not say how many clients it has", remedy: "see its log")
+            throw ControlError("the engine did not report its connection count", remedy: "see its log")
         }
         return count
     }

@@ -23,12 +23,12 @@ extension ComplianceRule {
 
     private static let encryption: [ComplianceRule] = [
         ComplianceRule(
-            "rds-cluster-encrypted-with-cmk", "SC-28", "Volumes and backups are under a customer's key.", of: .clusters
+            "rds-cluster-encrypted-with-cmk", "SC-28", "Volumes and backups use a customer managed key.", of: .clusters
         ) { cluster, facts in
             facts.observed(cluster).flatMap { observed in
                 either(
                     observed.masterKey != nil, "AES-256-GCM under the key \(observed.masterKey ?? "")",
-                    else: "AES-256-GCM under the region's own key: restore or clone it with --kms-key-id")
+                    else: "AES-256-GCM under the region's own key: restore or clone the cluster with --kms-key-id")
             }
         },
         ComplianceRule("rds-storage-encrypted", "SC-28", "Instances' local caches are encrypted.", of: .instances) {
@@ -36,70 +36,71 @@ extension ComplianceRule {
             instance.isCacheEncrypted.flatMap {
                 either(
                     $0, "the file system encrypts its cache",
-                    else: "its file system cannot encrypt its cache: `tune2fs -O encrypt` lets ext4")
+                    else: "its file system cannot encrypt its cache: on ext4, run `tune2fs -O encrypt`")
             }
         },
         ComplianceRule(
-            "rds-instance-isolated", "SC-39", "No cluster's engine can read or end another's.", of: .instances
+            "rds-instance-isolated", "SC-39", "No cluster's engine can read or kill another's.", of: .instances
         ) { instance, _ in
             instance.hasOwnAccount.flatMap {
                 either(
-                    $0, "its engine runs under an account that no other cluster has",
-                    else: "its engine shares its account: run the region as root, without --engine-user")
+                    $0, "its engine runs under an OS account that no other cluster uses",
+                    else: "its engine runs under a shared OS account: run the region as root, without --engine-user")
             }
         },
         ComplianceRule(
-            "rds-instance-encrypted-in-transit", "SC-8", "Instances take clients over TLS only.", of: .instances
+            "rds-instance-encrypted-in-transit", "SC-8", "Instances accept only TLS connections.", of: .instances
         ) { instance, _ in
             either(
                 instance.demandsTLS, "it refuses clients without TLS",
-                else: "it takes clients without TLS: set rds.force_ssl, or require_secure_transport and reboot")
+                else: "it accepts clients without TLS: set rds.force_ssl, or set require_secure_transport and reboot")
         },
-        ComplianceRule("rds-proxy-tls-encryption", "SC-8", "Proxies take clients over TLS only.", of: .proxies) {
+        ComplianceRule("rds-proxy-tls-encryption", "SC-8", "Proxies accept only TLS connections.", of: .proxies) {
             proxy, _ in
             either(
                 proxy.requiresTLS, "it refuses clients without TLS",
-                else: "it takes clients without TLS: modify-db-proxy --require-tls")
+                else: "it accepts clients without TLS: run modify-db-proxy --require-tls")
         },
         ComplianceRule("cmk-backing-key-rotation-enabled", "SC-12", "Keys are rotated.", of: .keys) { key, _ in
             guard key.deletion == nil else { return nil }
             return either(
-                key.rotationDays != nil, "every \(key.rotationDays ?? 0) days",
-                else: "only on demand: kms enable-key-rotation")
+                key.rotationDays != nil, "rotated every \(key.rotationDays ?? 0) days",
+                else: "rotated only on demand: run kms enable-key-rotation")
         },
     ]
 
     private static let access: [ComplianceRule] = [
-        ComplianceRule("rds-cluster-clients-restricted", "SC-7", "Not every address may connect.", of: .clusters) {
+        ComplianceRule("rds-cluster-clients-restricted", "SC-7", "Client addresses are restricted.", of: .clusters) {
             cluster, facts in
             guard let observed = facts.observed(cluster) else { return nil }
             guard observed.isPublic else { return (true, "it listens on loopback only") }
             guard let allowed = observed.allowed else {
-                return (false, "it lets in 0.0.0.0/0: narrow \(cluster.securityGroups.joined(separator: ", "))")
+                return (false, "it allows 0.0.0.0/0: restrict \(cluster.securityGroups.joined(separator: ", "))")
             }
             return (
-                true, "it lets in " + (allowed.isEmpty ? "nobody" : allowed.map { "\($0)" }.joined(separator: ", "))
+                true, "it allows " + (allowed.isEmpty ? "no clients" : allowed.map { "\($0)" }.joined(separator: ", "))
             )
         },
         ComplianceRule(
             "rds-cluster-iam-authentication-enabled", "IA-2", "Users can log in with IAM tokens.", of: .clusters
         ) { cluster, _ in
             either(
-                cluster.hasTokenLogins == true, "it takes IAM tokens",
-                else: "passwords only: modify-db-cluster --enable-iam-database-authentication")
+                cluster.hasTokenLogins == true, "it accepts IAM tokens",
+                else: "passwords only: run modify-db-cluster --enable-iam-database-authentication")
         },
         ComplianceRule(
             "rds-cluster-master-password-rotated", "IA-5", "Master passwords are changed regularly.", of: .clusters
         ) { cluster, facts in
             guard let secret = cluster.masterSecret.flatMap({ facts.state.secrets[$0] }) else {
-                return (false, "somebody has chosen it: modify-db-cluster --manage-master-user-password")
+                return (false, "its password is self-managed: run modify-db-cluster --manage-master-user-password")
             }
             return either(
-                secret.rotationDays != nil, "every \(secret.rotationDays ?? 0) days, in the secret \(secret.id)",
-                else: "its secret is not rotated: secretsmanager rotate-secret")
+                secret.rotationDays != nil,
+                "rotated every \(secret.rotationDays ?? 0) days, in the secret \(secret.id)",
+                else: "its secret is not rotated: run secretsmanager rotate-secret")
         },
         ComplianceRule(
-            "rds-cluster-default-admin-check", "CM-6", "Master users have no name that is tried first.", of: .clusters
+            "rds-cluster-default-admin-check", "CM-6", "Master users do not have a default name.", of: .clusters
         ) { cluster, _ in
             let name = cluster.masterUsername
             return (!["admin", "postgres"].contains(name), "its master user is \(name)")
@@ -127,7 +128,7 @@ extension ComplianceRule {
             facts.observed(cluster)?.backupDays.map { ($0 >= backupDaysMin, "its BackupRetentionPeriod is \($0)") }
         },
         ComplianceRule(
-            "aurora-last-backup-recovery-point-created", "CP-9", "A moment of the last day can be restored.",
+            "aurora-last-backup-recovery-point-created", "CP-9", "A recovery point from the last day exists.",
             of: .clusters
         ) { cluster, facts in
             // A cluster that is not running has nothing new to back up.
@@ -140,7 +141,7 @@ extension ComplianceRule {
             )
         },
         ComplianceRule(
-            "rds-cluster-multi-az-enabled", "CP-10", "An instance of another zone can take over.", of: .clusters
+            "rds-cluster-multi-az-enabled", "CP-10", "An instance in another zone can take over.", of: .clusters
         ) { cluster, facts in
             let zones = Set(facts.state.members(of: cluster.id).map(\.zone)).sorted()
             return (
@@ -148,20 +149,20 @@ extension ComplianceRule {
             )
         },
         ComplianceRule(
-            "rds-cluster-deletion-protection-enabled", "CM-3", "No single call deletes a cluster.", of: .clusters
+            "rds-cluster-deletion-protection-enabled", "CM-3", "Clusters have deletion protection.", of: .clusters
         ) { cluster, _ in
             either(
                 cluster.isDeletionProtected, "it is protected",
-                else: "it is not protected: modify-db-cluster --deletion-protection")
+                else: "it is not protected: run modify-db-cluster --deletion-protection")
         },
     ]
 
     private static let oversight: [ComplianceRule] = [
         ComplianceRule(
-            "rds-cluster-activity-stream-enabled", "AU-12", "What databases' clients do is recorded.", of: .clusters
+            "rds-cluster-activity-stream-enabled", "AU-12", "Database activity is recorded.", of: .clusters
         ) { cluster, _ in
-            guard let stream = cluster.activity else { return (false, "it has no stream: start-activity-stream") }
-            if let obstacle = stream.obstacle { return (false, "its records wait: \(obstacle)") }
+            guard let stream = cluster.activity else { return (false, "it has no stream: run start-activity-stream") }
+            if let obstacle = stream.obstacle { return (false, "record delivery is blocked: \(obstacle)") }
             return (stream.isWanted && stream.isStarted, "the stream \(cluster.streamName) is \(stream.status)")
         },
         ComplianceRule(
@@ -173,12 +174,12 @@ extension ComplianceRule {
                     && ["failover", "failure"].allSatisfy { subscription.wants([$0], of: "db-cluster", cluster.id) }
             }
             return either(
-                !subscriptions.isEmpty, "by " + subscriptions.map(\.id).sorted().joined(separator: ", "),
-                else: "no subscription has both categories: create-event-subscription")
+                !subscriptions.isEmpty, "covered by " + subscriptions.map(\.id).sorted().joined(separator: ", "),
+                else: "no subscription covers both categories: run create-event-subscription")
         },
         ComplianceRule(
             "cloud-trail-log-file-validation-enabled", "AU-9",
-            "The newest records of API calls are as they were written.",
+            "The newest records of API calls have not been altered.",
             of: .trail
         ) { trail, _ in
             let check = try trail.check(filesMax: trailFilesMax)

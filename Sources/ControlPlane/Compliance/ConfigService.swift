@@ -124,7 +124,7 @@ struct ConfigService: HandlerService {
         let known = [Self.type(true), Self.type(false), Self.noData, "NOT_APPLICABLE"]
         guard let named = input.strings("ComplianceTypes"), !named.isEmpty else { return known }
         guard named.allSatisfy(known.contains) else {
-            throw fault("InvalidParameterValueException", "ComplianceTypes are \(known.joined(separator: ", ")).")
+            throw fault("InvalidParameterValueException", "Valid ComplianceTypes are \(known.joined(separator: ", ")).")
         }
         return named
     }

@@ -26,7 +26,7 @@ package struct DataAPIFormat: Sendable {
     /// The value of a `SqlParameter`.
     package static func parameter(_ parameter: AWSValue) throws -> SQLParameter {
         guard let type = SQLParameter.TextType(rawValue: parameter["typeHint"]?.string ?? "") else {
-            throw fault("ValidationException", "A typeHint is DATE, DECIMAL, JSON, TIME, TIMESTAMP or UUID.")
+            throw fault("ValidationException", "typeHint must be DATE, DECIMAL, JSON, TIME, TIMESTAMP or UUID.")
         }
         guard let field = parameter["value"]?.structure?.first else {
             throw fault("ValidationException", "Parameter \"\(parameter["name"]?.string ?? "")\" has value not set")

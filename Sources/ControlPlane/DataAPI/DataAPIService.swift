@@ -147,7 +147,7 @@ struct DataAPIService: AWSService {
         do {
             return try session.run(statement.text, values, bytesMax: bytesMax, hasColumns: hasColumns)
         } catch SQLFailure.refused(let text, isSyntax: true) where statement.isSeveral {
-            throw fault("ValidationException", "Multistatements aren't supported. The engine says: \(text)")
+            throw fault("ValidationException", "Multistatements aren't supported. Engine error: \(text)")
         }
     }
 
@@ -155,7 +155,7 @@ struct DataAPIService: AWSService {
         try refuseSchema(input)
         let sql = input.string("sql") ?? ""
         guard sql.contains(where: { !$0.isWhitespace }) else {
-            throw fault("ValidationException", "There is no statement in sql.")
+            throw fault("ValidationException", "The sql parameter must contain a statement.")
         }
         guard sql.unicodeScalars.count <= Self.statementLengthMax else {
             throw fault(
@@ -167,7 +167,7 @@ struct DataAPIService: AWSService {
 
     private func refuseSchema(_ input: Input) throws {
         guard !input.has("schema") else {
-            throw fault("ValidationException", "The schema parameter isn't supported. Name it in the statement.")
+            throw fault("ValidationException", "The schema parameter isn't supported. Specify it in the statement.")
         }
     }
 
@@ -202,7 +202,7 @@ struct DataAPIService: AWSService {
     private func choice(_ input: Input?, _ name: String, _ usual: String, _ other: String) throws -> Bool {
         guard let value = input?.string(name), value != usual else { return false }
         guard value == other else {
-            throw fault("ValidationException", "The value of \(name) is \(usual) or \(other).")
+            throw fault("ValidationException", "The value of \(name) must be \(usual) or \(other).")
         }
         return true
     }
@@ -219,7 +219,7 @@ struct DataAPIService: AWSService {
         guard let user = SecretLogin(secret, box, account) else {
             throw fault(
                 "InvalidSecretException",
-                "The value of the secret \(secret.id) has to be a JSON object with username and password.")
+                "The value of the secret \(secret.id) must be a JSON object with username and password.")
         }
         let database = input.string("database").flatMap { $0.isEmpty ? nil : $0 }
         let standard = cluster.databaseName ?? (cluster.engine == .postgres ? "postgres" : nil)
@@ -245,7 +245,7 @@ struct DataAPIService: AWSService {
         guard !found.host.isEmpty, ![.creating, .starting, .stopping, .stopped].contains(found.status) else {
             throw fault(
                 "InvalidResourceStateException",
-                "The DB cluster \(found.id) is \(found.status.rawValue). Call again when it is available.")
+                "The DB cluster \(found.id) is \(found.status.rawValue). Retry when it is available.")
         }
         return found
     }

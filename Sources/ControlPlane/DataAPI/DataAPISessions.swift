@@ -135,7 +135,8 @@ package final class DataAPISessions: Sendable {
         }
         guard !continues else {
             throw Self.fault(
-                "StatementTimeoutException", "Request timed out. The statement goes on; its result is given to nobody.")
+                "StatementTimeoutException",
+                "Request timed out. The statement is still running, but its result will be discarded.")
         }
         // The timeout also ends the session's transaction, if any.
         state.withLock { state in
@@ -144,7 +145,7 @@ package final class DataAPISessions: Sendable {
         Task { try? await Blocking.run { session.end() } }
         throw Self.fault(
             "StatementTimeoutException",
-            "Request timed out. The statement was stopped; with continueAfterTimeout it would have gone on.")
+            "Request timed out. The statement was stopped; set continueAfterTimeout to let it keep running.")
     }
 
     private func enter() throws {
@@ -154,7 +155,7 @@ package final class DataAPISessions: Sendable {
             return true
         }
         guard isFree else {
-            throw AWSError("ThrottlingException", "Rate exceeded: there are \(limits.sessions) sessions already.")
+            throw AWSError("ThrottlingException", "Rate exceeded: all \(limits.sessions) sessions are in use.")
         }
     }
 
@@ -182,13 +183,13 @@ package final class DataAPISessions: Sendable {
             guard let found = state.transactions[id], found.owner.cluster == owner.cluster else {
                 throw Self.fault(
                     "TransactionNotFoundException",
-                    "Transaction \(id.prefix(200)) is not found. It has ended, or has waited too long for a call.")
+                    "Transaction \(id.prefix(200)) is not found. It has ended or was idle for too long.")
             }
             guard found.owner.secret == owner.secret else {
-                throw Self.fault("ForbiddenException", "The transaction was begun with another secret.")
+                throw Self.fault("ForbiddenException", "The transaction was started with a different secret.")
             }
             guard owner.database == nil || owner.database == found.owner.database else {
-                throw Self.fault("ValidationException", "The transaction was begun in another database.")
+                throw Self.fault("ValidationException", "The transaction was started in a different database.")
             }
             guard !found.isBusy else {
                 throw Self.fault("DatabaseErrorException", "Transaction is still running a query")

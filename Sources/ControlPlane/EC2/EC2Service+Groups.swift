@@ -36,7 +36,7 @@ extension EC2Service {
         let text = input.string(name) ?? ""
         guard text.wholeMatch(of: /[A-Za-z0-9 ._\-:\/()#,@\[\]+=&;{}!$*]{0,255}/) != nil else {
             throw .invalidValue(
-                "Invalid \(name): it has at most 255 letters, digits, spaces and characters of ._-:/()#,@[]+=&;{}!$*")
+                "Invalid \(name): use at most 255 letters, digits, spaces and the characters ._-:/()#,@[]+=&;{}!$*")
         }
         return text
     }
@@ -45,7 +45,7 @@ extension EC2Service {
         let (name, description) = (try text(input, "GroupName"), try text(input, "Description"))
         guard !name.isEmpty, !name.hasPrefix("sg-"), name.lowercased() != SecurityGroupRecord.defaultName else {
             throw AWSError.invalidValue(
-                "A security group cannot be called '\(name)': the name is reserved, or is like an identifier.")
+                "A security group cannot be named '\(name)': the name is empty, is reserved or begins with sg-.")
         }
         let tags = try tags(for: .group, input)
         return try await keeper.update { state in

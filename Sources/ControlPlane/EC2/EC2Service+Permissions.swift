@@ -88,13 +88,13 @@ extension EC2Service {
         case "icmp", "icmpv6":
             (traffic.fromPort, traffic.toPort) = (from ?? -1, to ?? -1)
             guard (-1...255).contains(traffic.fromPort), (-1...255).contains(traffic.toPort) else {
-                throw .invalidValue("An ICMP type and code are from 0 to 255, or -1 for all.")
+                throw .invalidValue("The ICMP type and code must be from 0 to 255, or -1 for all.")
             }
         case Traffic.allProtocols: break
         default:
             guard let number = Int(name), (0...255).contains(number) else {
                 throw .invalidValue(
-                    "Invalid value '\(text.prefix(50))' for IP protocol: it is tcp, udp, icmp, icmpv6, a number or -1.")
+                    "Invalid value '\(text.prefix(50))' for IP protocol: use tcp, udp, icmp, icmpv6, a number or -1.")
             }
         }
         return traffic
@@ -103,7 +103,7 @@ extension EC2Service {
     private static func range(_ text: String?, isIPv4: Bool) throws(AWSError) -> Traffic.Peer {
         let text = text ?? ""
         guard text.contains("/"), let range = AddressRange(text), range.isIPv4 == isIPv4 else {
-            throw .invalidValue("CIDR block \(text.prefix(100)) is malformed: it is written as 10.0.0.0/8.")
+            throw .invalidValue("CIDR block \(text.prefix(100)) is malformed: use the form 10.0.0.0/8.")
         }
         return .addresses(range)
     }

@@ -80,7 +80,7 @@ extension EC2Service {
                 let traffic = try traffic(wanted, isEgress: rule.traffic.isEgress, in: state)
                 guard traffic.peer.list == rule.traffic.peer.list else {
                     throw AWSError.invalidValue(
-                        "The source of \(rule.id) stays of its type: revoke the rule, and authorize another one.")
+                        "The source type of \(rule.id) cannot be changed: revoke the rule and authorize a new one.")
                 }
                 try check(traffic, isNewIn: group.rules)
                 var changed = rule

@@ -55,7 +55,7 @@ extension EC2Service {
         return try await keeper.update { state in
             var vpc = try changeable(vpc(input, in: state))
             guard vpc.range.contains(range) else {
-                throw AWSError(outside, "The CIDR '\(range)' is invalid: it is not within the VPC's, \(vpc.range).")
+                throw AWSError(outside, "The CIDR '\(range)' is invalid: it is outside the VPC's CIDR \(vpc.range).")
             }
             if let other = vpc.subnets.first(where: { $0.range.overlaps(range) }) {
                 throw AWSError("InvalidSubnet.Conflict", "The CIDR '\(range)' conflicts with the subnet \(other.id).")
@@ -84,7 +84,7 @@ extension EC2Service {
 
     private func modifySubnetAttribute(_ input: Input) async throws -> AWSValue {
         guard let wanted = input.structure("MapPublicIpOnLaunch")?.boolean("Value") else {
-            throw AWSError.invalidCombination("MapPublicIpOnLaunch is the only attribute of this region's subnets.")
+            throw AWSError.invalidCombination("MapPublicIpOnLaunch is the only supported subnet attribute.")
         }
         return try await keeper.update { state in
             let found = try subnet(input, in: state)

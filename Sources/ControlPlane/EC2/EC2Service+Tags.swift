@@ -28,7 +28,8 @@ extension EC2Service {
             let wanted = specification.string("ResourceType") ?? ""
             guard wanted == type.rawValue else {
                 throw .invalidValue(
-                    "'\(wanted.prefix(100))' is not a valid taggable resource type for this operation: it is \(type.rawValue)."
+                    "'\(wanted.prefix(100))' is not a valid taggable resource type for this operation: "
+                        + "use \(type.rawValue)."
                 )
             }
             tags += try specification.tags()
@@ -44,7 +45,7 @@ extension EC2Service {
             let old = state.ec2Tags
             for id in ids {
                 guard let tags = old[id].map(change) else {
-                    throw AWSError("InvalidID", "The ID '\(id.prefix(100))' is of nothing that can have tags.")
+                    throw AWSError("InvalidID", "The ID '\(id.prefix(100))' does not identify a taggable resource.")
                 }
                 guard tags.count <= Quota.tagsPerResource else { throw AWSError("TagLimitExceeded", TagChange.tooMany) }
                 state.setEC2Tags(tags, of: id)

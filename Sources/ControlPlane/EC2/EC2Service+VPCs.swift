@@ -37,7 +37,7 @@ extension EC2Service {
     func changeable(_ vpc: VPCRecord) throws(AWSError) -> VPCRecord {
         guard !vpc.isDefault else {
             throw AWSError(
-                "OperationNotPermitted", "The default VPC and its subnets stay as they are: make a VPC of your own.")
+                "OperationNotPermitted", "The default VPC and its subnets cannot be modified: create your own VPC.")
         }
         return vpc
     }
@@ -52,7 +52,7 @@ extension EC2Service {
                 "Value (\(text.prefix(100))) for parameter cidrBlock is invalid. This is not a valid CIDR block.")
         }
         guard Self.prefixLengths.contains(range.bits) else {
-            throw AWSError(code, "The CIDR '\(text)' is invalid: it has to be between /16 and /28.")
+            throw AWSError(code, "The CIDR '\(text)' is invalid: its prefix length must be between /16 and /28.")
         }
         return range
     }

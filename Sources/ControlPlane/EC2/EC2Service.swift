@@ -53,7 +53,8 @@ package struct EC2Service: HandlerService {
     /// - Parameter user: a resource that depends on the one being deleted, if any
     func checkUnused(_ id: String, by user: String?) throws(AWSError) {
         guard let user else { return }
-        throw AWSError("DependencyViolation", "resource \(id) has a dependent object: \(user). Take it out first.")
+        throw AWSError(
+            "DependencyViolation", "resource \(id) has a dependent object: \(user). Detach or delete it.")
     }
 
     /// The items that a call names, or all items if it names none.

@@ -76,7 +76,7 @@ package actor GlobalReconciler {
             } catch {
                 guard troubles.updateValue("\(error)", forKey: cluster.id) != "\(error)" else { continue }
                 logger.warning(
-                    "a member of a global cluster is not what it is to be",
+                    "cannot reconcile a member of a global cluster",
                     metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
             }
         }
@@ -142,7 +142,7 @@ package actor GlobalReconciler {
 
     private func create(_ cluster: ClusterRecord, _ part: GlobalPart) async throws {
         guard let source = part.source else {
-            throw ControlError("the primary cluster's region has not said where it is", remedy: "it is asked again")
+            throw ControlError("the primary region has not reported its cluster's address", remedy: "retrying")
         }
         let host = try await plane.ensureCluster(
             ClusterWish(
@@ -178,12 +178,12 @@ package actor GlobalReconciler {
         if let end, let position = await link.position(of: global, in: transition.to), position >= end {
             try await change(global) { $0.handOver() }
             return logger.notice(
-                "another region has the primary cluster now",
+                "switched the primary cluster over to another region",
                 metadata: ["global": "\(global.name)", "region": "\(transition.to)"])
         }
         guard Timestamp.now.seconds - transition.began.seconds > Self.catchUpSecondsMax else { return }
         logger.warning(
-            "a switchover is called off: its target does not catch up", metadata: ["global": "\(global.name)"])
+            "switchover aborted: the target did not catch up in time", metadata: ["global": "\(global.name)"])
         try await change(global) { $0.transition = nil }
     }
 

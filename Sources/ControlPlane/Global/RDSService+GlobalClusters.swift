@@ -21,10 +21,10 @@ extension RDSService {
         let name = try input.identifier("GlobalClusterIdentifier")
         let source = input.string("SourceDBClusterIdentifier").flatMap { $0.isEmpty ? nil : $0 }
         if source != nil, let extra = ["Engine", "EngineVersion", "DatabaseName"].first(where: input.has) {
-            throw AWSError.invalidCombination("\(extra) is the source cluster's: leave it out.")
+            throw AWSError.invalidCombination("\(extra) is inherited from the source cluster: omit it.")
         }
         if input.boolean("StorageEncrypted") == false {
-            throw AWSError.invalidCombination("Every volume of this region is encrypted; leave StorageEncrypted out.")
+            throw AWSError.invalidCombination("Every volume in this region is encrypted; omit StorageEncrypted.")
         }
         let offer = try offer(
             input.string("Engine") ?? EngineKind.postgres.awsName, version: input.string("EngineVersion"))
@@ -61,7 +61,7 @@ extension RDSService {
 
     private func checkReplicates(_ engine: String) throws {
         guard try !offer(engine, version: nil).isMySQL else {
-            throw AWSError.invalidCombination("MySQL's server has no global clusters in this region; MariaDB's has.")
+            throw AWSError.invalidCombination("This region does not support global clusters with MySQL; use MariaDB.")
         }
     }
 
@@ -81,12 +81,12 @@ extension RDSService {
             record.engine.major(of: global.engineVersion) == record.engine.major(of: record.engineVersion)
         else {
             throw AWSError.invalidCombination(
-                "Global cluster \(global.name) has the engine \(global.engine) \(global.engineVersion).")
+                "Global cluster \(global.name) requires the engine \(global.engine) \(global.engineVersion).")
         }
         try checkRoom(for: record, in: state)
         let own = ["MasterUsername", "MasterUserPassword", "ManageMasterUserPassword", "DatabaseName"]
         if global.primary != nil, global.primary != account.region, let extra = own.first(where: input.has) {
-            throw AWSError.invalidCombination("\(extra) is the primary cluster's: leave it out.")
+            throw AWSError.invalidCombination("\(extra) is inherited from the primary cluster: omit it.")
         }
         return global
     }
@@ -193,7 +193,8 @@ extension RDSService {
     private func modifyGlobalCluster(_ input: Input) async throws -> AWSValue {
         let global = try named(input)
         if let version = input.string("EngineVersion"), version != global.engineVersion {
-            throw AWSError.invalidCombination("The version is that of the programs that are installed in each region.")
+            throw AWSError.invalidCombination(
+                "EngineVersion cannot be changed: each region runs its installed version.")
         }
         let name = try input.has("NewGlobalClusterIdentifier") ? input.identifier("NewGlobalClusterIdentifier") : nil
         if let name, let other = state.globalCluster(named: name), other.id != global.id {
@@ -221,7 +222,7 @@ extension RDSService {
             global.members.first { arn($0) == text }
             ?? global.members.first { $0.cluster == text && $0.region == account.region }
         guard let found else {
-            throw fault("DBClusterNotFoundFault", "DBCluster \(name.prefix(200)) is no member of \(global.name).")
+            throw fault("DBClusterNotFoundFault", "DBCluster \(name.prefix(200)) is not a member of \(global.name).")
         }
         return found
     }
@@ -241,7 +242,7 @@ extension RDSService {
     private func failOverGlobalCluster(_ input: Input) async throws -> AWSValue {
         let allowsLoss = input.boolean("AllowDataLoss") == true
         guard !allowsLoss || input.boolean("Switchover") != true else {
-            throw AWSError.invalidCombination("AllowDataLoss and Switchover exclude each other.")
+            throw AWSError.invalidCombination("AllowDataLoss and Switchover cannot be specified together.")
         }
         guard allowsLoss else { return try await switchOver(input) }
         let global = try named(input)
@@ -249,24 +250,24 @@ extension RDSService {
         guard target.region == account.region else {
             throw fault(
                 "InvalidGlobalClusterStateFault",
-                "A failover that may lose data is asked of the target's own region, \(target.region).")
+                "A failover that may lose data must be requested in the target's own region, \(target.region).")
         }
         return try await update { state in
             guard var current = state.globalClusters[global.id], current.primary != account.region else {
                 throw fault(
                     "InvalidGlobalClusterStateFault",
-                    "\(target.cluster) is the primary cluster of \(global.name) already.")
+                    "\(target.cluster) is already the primary cluster of \(global.name).")
             }
             guard state.clusters[target.cluster]?.status == .available,
                 !state.members(of: target.cluster).isEmpty
             else {
                 throw fault(
-                    "InvalidDBClusterStateFault", "DB cluster \(target.cluster) has no instance that is available.")
+                    "InvalidDBClusterStateFault", "DB cluster \(target.cluster) has no available instance.")
             }
             guard state.clusters[target.cluster]?.isUnfilled != true else {
                 throw fault(
                     "InvalidDBClusterStateFault",
-                    "DB cluster \(target.cluster) has no complete copy of the primary one.")
+                    "DB cluster \(target.cluster) has no complete copy of the primary cluster.")
             }
             current.takeOver(in: account.region)
             state.globalClusters[current.id] = current
@@ -286,7 +287,7 @@ extension RDSService {
         }
         throw fault(
             "InvalidDBClusterStateFault",
-            "\(cluster.id) is a member of global cluster \(global.name): remove it there first."
+            "\(cluster.id) is a member of global cluster \(global.name): remove it from the global cluster first."
         )
     }
 }

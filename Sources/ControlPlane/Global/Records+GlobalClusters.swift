@@ -122,7 +122,7 @@ extension GlobalClusterRecord {
                 throw .state("Global cluster \(name) has no secondary cluster in \(region).")
             }
             guard target.isConnected else {
-                throw .state("The secondary cluster \(target.cluster) in \(region) does not replicate at the moment.")
+                throw .state("The secondary cluster \(target.cluster) in \(region) is not currently replicating.")
             }
             transition = Transition(from: primary, to: region, allowsDataLoss: false, began: .now)
         }
@@ -133,12 +133,12 @@ extension GlobalClusterRecord {
         if let known = member(in: region) {
             // Joining again with the same cluster is a retry after a lost response.
             guard known.cluster == cluster else {
-                throw .state("Global cluster \(name) has the cluster \(known.cluster) in \(region) already.")
+                throw .state("Global cluster \(name) already has the cluster \(known.cluster) in \(region).")
             }
             return
         }
         guard members.count < Self.membersMax else {
-            throw .state("Global cluster \(name) has \(members.count) members, the most there can be.")
+            throw .state("Global cluster \(name) already has the maximum of \(members.count) members.")
         }
         members.append(Member(region: region, cluster: cluster))
         primary = primary ?? region

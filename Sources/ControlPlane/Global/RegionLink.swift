@@ -94,7 +94,7 @@ package actor RegionLink {
         do {
             _ = try await send(nil, to: peer)
             if troubles.removeValue(forKey: peer.region) != nil {
-                logger.notice("another region answers again", metadata: ["region": "\(peer.region)"])
+                logger.notice("another region is reachable again", metadata: ["region": "\(peer.region)"])
             }
             return true
         } catch {
@@ -110,7 +110,7 @@ package actor RegionLink {
     func ask(_ wish: GlobalWish, of global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
         guard let peer = known.current.peers.first(where: { $0.region == global.decider }) else {
             throw GlobalRefusal.state(
-                "The region \(global.decider), which decides about global cluster \(global.name), is not known here.")
+                "The region \(global.decider), which manages global cluster \(global.name), is not a known peer.")
         }
         let answer: RegionAnswer
         do { answer = try await send(RegionMessage.Question(global: global.id, wish: wish), to: peer) } catch {
@@ -130,7 +130,7 @@ package actor RegionLink {
         }
         // The request carries the shared key.
         guard peer.endpoint.hasPrefix("https://") else {
-            throw ControlError("\(peer.endpoint) is no https address", remedy: "invite the region again")
+            throw ControlError("\(peer.endpoint) is not an HTTPS address", remedy: "invite the region again")
         }
         let message = RegionMessage(
             region: region, endpoint: endpoint,
@@ -145,7 +145,8 @@ package actor RegionLink {
             body: try JSONEncoder().encode(message))
         guard answer.status == 200 else {
             throw ControlError(
-                "it answers with status \(answer.status)", remedy: "if it does not know this region, invite it again")
+                "the peer region returned status \(answer.status)",
+                remedy: "if it does not know this region, invite it again")
         }
         if !peer.hasAnswered {
             try KnownRegions.change(path) { known in
@@ -193,7 +194,7 @@ package actor RegionLink {
                 return nil
             }
             guard global.decider == region else {
-                return .state("The primary cluster of \(global.name) is in \(global.decider): ask again.")
+                return .state("The primary cluster of \(global.name) is in \(global.decider): try again.")
             }
             do throws(GlobalRefusal) { try global.perform(question.wish) } catch { return error }
             state.globalClusters[global.id] = global
@@ -231,7 +232,7 @@ package actor RegionLink {
             }
         }
         guard let cluster else { return nil }
-        logger.notice("another region copies a cluster", metadata: ["cluster": "\(cluster.id)"])
+        logger.notice("another region is copying a cluster", metadata: ["cluster": "\(cluster.id)"])
         return try await plane.volume(of: cluster.planeID)
     }
 

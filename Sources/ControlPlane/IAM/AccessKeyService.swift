@@ -39,7 +39,8 @@ package struct AccessKeyService: AWSService {
 
     func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
         guard let principal = callers.principal(of: caller), principal.kind == .account, !principal.isTemporary else {
-            throw AWSError("AccessDeniedException", "Only the region's first key may do that.", status: 403)
+            throw AWSError(
+                "AccessDeniedException", "Only the region's first key can perform this operation.", status: 403)
         }
         return try await perform(operation, input)
     }
@@ -68,7 +69,7 @@ package struct AccessKeyService: AWSService {
             let user = try user(name, in: state)
             guard let policy = user.policies[Self.policyName] else {
                 throw Self.missing(
-                    "\(name) has no policy of `borealis access-key`, and may do \(rights(of: user, in: state))")
+                    "\(name) has no policy set by `borealis access-key`, and may do \(rights(of: user, in: state))")
             }
             return ["policy": .string(policy.text)]
         case "SetPolicy":
@@ -90,7 +91,7 @@ package struct AccessKeyService: AWSService {
     private func user(_ name: String, in state: DesiredState) throws(AWSError) -> IdentityRecord {
         guard let user = state.identity(.user, name) else {
             throw Self.missing(
-                name == "root" ? "the first key has no policy: it may do everything" : "there is no user \(name)")
+                name == "root" ? "the first key has no policy: it has full access" : "there is no user \(name)")
         }
         return user
     }
@@ -123,12 +124,12 @@ package struct AccessKeyService: AWSService {
             let name = try input.required("userName")
             let found = state.identity(.user, name)
             guard found != nil || state.identities[IdentityRecord.id(.user, name)] == nil else {
-                throw AWSError.invalidValue("there is a user whose name differs from \(name) only in its case")
+                throw AWSError.invalidValue("an existing user's name differs from \(name) only in case")
             }
             var user = found ?? IdentityRecord(.user, name)
             guard user.keys.count < Quota.keysPerUser else {
                 throw AWSError.invalidValue(
-                    "\(name) has \(Quota.keysPerUser) keys, which is the most: delete one first")
+                    "\(name) already has the maximum of \(Quota.keysPerUser) keys: delete one first")
             }
             if found == nil || policy != nil { Self.set(policy, of: &user) }
             user.keys.append(made.key)
@@ -143,7 +144,7 @@ package struct AccessKeyService: AWSService {
     /// Deletes the key with this identifier, or else the user with this name, including its keys and policies.
     private func delete(_ name: String) async throws -> AWSValue {
         guard name != callers.keys.current.accessKeyId else {
-            throw AWSError.invalidValue("\(name) is the first key, which stays")
+            throw AWSError.invalidValue("\(name) is the first key, which cannot be deleted")
         }
         try await callers.keeper.update { state in
             if let user = state.identities.values.first(where: { $0.keys.contains { $0.id == name } }) {
@@ -151,7 +152,7 @@ package struct AccessKeyService: AWSService {
             } else if let user = state.identity(.user, name) {
                 state.identities[user.id] = nil
             } else {
-                throw Self.missing("there is no key and no user \(name)")
+                throw Self.missing("there is no access key or user \(name)")
             }
         }
         return [:]

@@ -46,7 +46,8 @@ package struct AccessKeys: Codable, Sendable, Equatable {
     package static func load(_ path: String) throws -> AccessKeys? {
         guard let data = FileManager.default.contents(atPath: path) else { return nil }
         do { return try JSONDecoder().decode(AccessKeys.self, from: data) } catch {
-            throw ControlError("\(path) is damaged", remedy: "restore it from a backup, or remove it for new keys")
+            throw ControlError(
+                "\(path) is damaged", remedy: "restore it from a backup, or remove it to generate new keys")
         }
     }
 

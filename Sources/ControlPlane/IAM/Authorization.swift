@@ -34,7 +34,7 @@ struct Authorization: Sendable {
         }
         if let endpoint = origin.endpoint, endpoint.service != model.signingName {
             let message =
-                "The VPC endpoint \(endpoint.id) leads to \(endpoint.service) alone, not to \(model.signingName)."
+                "The VPC endpoint \(endpoint.id) serves only \(endpoint.service), not \(model.signingName)."
             throw AWSError(Self.refusalCode(of: model), message, status: 403)
         }
         // The first key bypasses resource policies other than a role's, so no key or topic policy can lock everyone

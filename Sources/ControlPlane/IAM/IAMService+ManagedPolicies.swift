@@ -78,7 +78,7 @@ extension IAMService {
     private func managed(_ input: Input, in state: DesiredState) throws(AWSError) -> ManagedPolicyRecord {
         let arn = try input.required("PolicyArn")
         guard AWSManagedPolicy.all[arn] == nil else {
-            throw AWSError("AccessDenied", "Policy \(arn) is AWS's own: nobody changes it.", status: 403)
+            throw AWSError("AccessDenied", "Policy \(arn) is managed by AWS and cannot be modified.", status: 403)
         }
         guard let found = state.managedPolicy(arn, account) else {
             throw fault("NoSuchEntityException", "Policy \(arn.prefix(200)) was not found.")

@@ -129,7 +129,7 @@ extension IAMService {
             role.trust = document
         }
         if let text = input.string("Description") {
-            guard text.count <= 1000 else { throw Self.invalid("A description has at most 1000 characters.") }
+            guard text.count <= 1000 else { throw Self.invalid("Description must be at most 1000 characters.") }
             role.description = text.isEmpty ? nil : text
         }
         if let seconds = input.integer("MaxSessionDuration") {

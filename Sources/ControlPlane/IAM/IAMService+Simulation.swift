@@ -24,7 +24,7 @@ extension IAMService {
         let actions = input.strings("ActionNames") ?? []
         try input.limit(["ActionNames": 128, "ResourceArns": 2048])
         guard actions.count * resources.count <= 1000 else {
-            throw Self.invalid("One call simulates at most 1000 pairs of an action and a resource.")
+            throw Self.invalid("A call can simulate at most 1000 action-resource pairs.")
         }
         var results: [AWSValue] = []
         for action in actions {

@@ -102,7 +102,8 @@ package struct IAMService: HandlerService {
         let name = try input.required(member)
         guard name.count <= lengthMax, name.wholeMatch(of: /[A-Za-z0-9+=,.@_\-]+/) != nil else {
             throw Self.invalid(
-                "The specified value for \(member) is invalid. It has 1 to \(lengthMax) alphanumeric characters or +=,.@_-"
+                "The specified value for \(member) is invalid. "
+                    + "It must contain 1 to \(lengthMax) alphanumeric characters or +=,.@_-"
             )
         }
         return name

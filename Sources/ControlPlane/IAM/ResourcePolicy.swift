@@ -73,7 +73,7 @@ package enum Refusal: Sendable {
         case .forbiddenByResource: "with an explicit deny in a resource-based policy"
         case .notAllowedByEndpoint: "because no VPC endpoint policy allows the \(action) action"
         case .forbiddenByEndpoint: "with an explicit deny in a VPC endpoint policy"
-        case .notTrusted: "because his policies or the role's trust policy do not allow it"
+        case .notTrusted: "because the caller's policies or the role's trust policy do not allow it"
         }
     }
 }

@@ -64,7 +64,7 @@ struct STSService: AWSService {
         let (arn, name) = (try input.required("RoleArn"), try input.required("RoleSessionName"))
         guard name.wholeMatch(of: /[A-Za-z0-9_+=,.@\-]{2,64}/) != nil else {
             throw IAMService.invalid(
-                "The value of roleSessionName has 2 to 64 letters, digits and characters of =,.@-_+")
+                "The value of roleSessionName must consist of 2 to 64 letters, digits and the characters =,.@-_+")
         }
         let state = callers.keeper.state
         // The role existed a moment ago, when the caller was authorized to assume it.
@@ -81,7 +81,7 @@ struct STSService: AWSService {
             }
             guard IAMService.size(text) <= 2048 else {
                 throw AWSError(
-                    model, "PackedPolicyTooLargeException", "A session's policy has at most 2048 characters.")
+                    model, "PackedPolicyTooLargeException", "A session policy must be at most 2048 characters.")
             }
         }
         token.policyARNs = (input.structures("PolicyArns") ?? []).compactMap { $0.string("arn") }
@@ -89,7 +89,7 @@ struct STSService: AWSService {
             throw IAMService.invalid("Policy \(unknown.prefix(200)) does not exist.")
         }
         guard token.policyARNs.count <= Quota.policiesPerIdentity else {
-            throw IAMService.invalid("A session has at most \(Quota.policiesPerIdentity) managed policies.")
+            throw IAMService.invalid("A session can have at most \(Quota.policiesPerIdentity) managed policies.")
         }
         let session = Principal(role, token, in: state, of: account)
         return [
@@ -102,7 +102,7 @@ struct STSService: AWSService {
         guard let seconds = input.integer("DurationSeconds") else { return nil }
         guard range.contains(seconds) else {
             throw IAMService.invalid(
-                "The requested DurationSeconds is not valid: it has to be from \(range.lowerBound) to \(range.upperBound)."
+                "The requested DurationSeconds is invalid: it must be from \(range.lowerBound) to \(range.upperBound)."
             )
         }
         return seconds

@@ -72,7 +72,7 @@ struct InsightsService: HandlerService {
     private func getMetrics(_ input: Input) async throws -> AWSValue {
         let (instance, window) = (try instance(input), try window(input))
         let queries = input.structures("MetricQueries") ?? []
-        guard (1...15).contains(queries.count) else { throw AWSError.invalidValue("There are 1 to 15 MetricQueries.") }
+        guard (1...15).contains(queries.count) else { throw AWSError.invalidValue("Specify 1 to 15 MetricQueries.") }
         let load = try await load(of: instance, window)
         let offset = input.string("PeriodAlignment") == "START_TIME" ? 0 : window.period
         func points(_ counts: Load.Counts) -> AWSValue {
@@ -145,7 +145,7 @@ struct InsightsService: HandlerService {
         do {
             return try await recorder.load(of: instance, in: window.seconds, period: window.period)
         } catch let refusal as KeyRefusal {
-            throw fault("NotAuthorizedException", "The KMS key of Performance Insights cannot be used: \(refusal).")
+            throw fault("NotAuthorizedException", "The Performance Insights KMS key cannot be used: \(refusal).")
         }
     }
 
@@ -189,15 +189,16 @@ struct InsightsService: HandlerService {
     private func window(_ input: Input) throws(AWSError) -> Window {
         guard let start = input.timestamp("StartTime"), let end = input.timestamp("EndTime"), start < end,
             start.seconds >= 0
-        else { throw .invalidValue("StartTime has to be after 1970, and before EndTime.") }
+        else { throw .invalidValue("StartTime must be in 1970 or later and before EndTime.") }
         let (first, last) = (Int(start.seconds), Int((end.milliseconds + 999) / 1000))
         let fitting = Self.periods.first { (last - first) / $0 <= Self.usualPointsMax }
         let period = input.integer("PeriodInSeconds") ?? fitting ?? 86400
         guard Self.periods.contains(period) else {
-            throw .invalidValue("PeriodInSeconds is 1, 60, 300, 3600 or 86400.")
+            throw .invalidValue("PeriodInSeconds must be 1, 60, 300, 3600 or 86400.")
         }
         guard (last - first) / period <= Self.pointsMax else {
-            throw .invalidValue("That is more than \(Self.pointsMax) periods: ask for longer ones, or for less time.")
+            throw .invalidValue(
+                "The time range spans more than \(Self.pointsMax) periods: shorten it or increase PeriodInSeconds.")
         }
         return Window(seconds: first / period * period..<(last + period - 1) / period * period, period: period)
     }
@@ -205,7 +206,7 @@ struct InsightsService: HandlerService {
     private func metric(_ input: Input) throws(AWSError) -> AWSValue {
         let name = try input.required("Metric")
         guard Self.metrics.contains(where: { name == "\($0).avg" }) else {
-            throw .invalidValue("The metric \(name.prefix(100)) is not known here: there is db.load.avg.")
+            throw .invalidValue("The metric \(name.prefix(100)) is not supported: use db.load.avg.")
         }
         return .string(name)
     }
@@ -236,6 +237,6 @@ struct InsightsService: HandlerService {
     }
 
     private func unknown(_ what: String, _ name: String) -> AWSError {
-        .invalidValue("The \(what) \(name.prefix(100)) is not known here: see ListAvailableResourceDimensions.")
+        .invalidValue("The \(what) \(name.prefix(100)) is not supported: see ListAvailableResourceDimensions.")
     }
 }

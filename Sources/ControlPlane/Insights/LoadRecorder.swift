@@ -101,7 +101,7 @@ package actor LoadRecorder {
     }
 
     private func attempt(_ body: () async throws -> Void) async {
-        do { try await body() } catch { logger.warning("load is not stored", metadata: ["error": "\(error)"]) }
+        do { try await body() } catch { logger.warning("cannot store DB load", metadata: ["error": "\(error)"]) }
     }
 
     private func storeNew(of instance: InstanceRecord) async throws {

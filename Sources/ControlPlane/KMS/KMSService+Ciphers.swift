@@ -19,13 +19,13 @@ extension KMSService {
 
     private func encrypt(_ input: Input) async throws -> AWSValue {
         let plain = input.bytes("Plaintext") ?? []
-        guard Self.plainBytes.contains(plain.count) else { throw invalid("Plaintext has between 1 and 4096 bytes.") }
+        guard Self.plainBytes.contains(plain.count) else { throw invalid("Plaintext must be 1 to 4096 bytes long.") }
         let (key, sealed) = try await use(input, sealing(plain, input))
         return ["CiphertextBlob": sealed, "KeyId": key, "EncryptionAlgorithm": .string(Self.symmetric)]
     }
 
     private func decrypt(_ input: Input) async throws -> AWSValue {
-        guard let sealed = input.bytes("CiphertextBlob") else { throw invalid("There is no CiphertextBlob.") }
+        guard let sealed = input.bytes("CiphertextBlob") else { throw invalid("CiphertextBlob is required.") }
         let named = try input.has("KeyId") ? name(input, mayBeAlias: true) : nil
         let (key, plain) = try await use(
             input, .open(Data(sealed), under: named, context: input.texts("EncryptionContext")))
@@ -36,7 +36,7 @@ extension KMSService {
     private func generateDataKey(_ input: Input, isShown: Bool) async throws -> AWSValue {
         let count = input.string("KeySpec").flatMap { Self.dataKeySpecs[$0] } ?? input.integer("NumberOfBytes") ?? 0
         guard input.has("KeySpec") != input.has("NumberOfBytes"), Self.dataKeyBytes.contains(count) else {
-            throw invalid("Give KeySpec, AES_256 or AES_128, or NumberOfBytes from 1 to 1024.")
+            throw invalid("Specify either KeySpec (AES_256 or AES_128) or NumberOfBytes (1 to 1024).")
         }
         let plain = (0..<count).map { _ in UInt8.random(in: .min ... .max) }
         let (key, sealed) = try await use(input, sealing(plain, input))
@@ -52,12 +52,12 @@ extension KMSService {
     /// Performs a cryptographic operation and returns the key's ARN and the result.
     private func use(_ input: Input, _ order: KeyOrder) async throws -> (key: AWSValue, data: AWSValue) {
         guard (input.strings("GrantTokens") ?? []).isEmpty else {
-            throw fault("InvalidGrantTokenException", "There are no grants in this region.")
+            throw fault("InvalidGrantTokenException", "This region does not support grants.")
         }
         guard input.string("EncryptionAlgorithm") ?? Self.symmetric == Self.symmetric else {
-            throw fault("InvalidKeyUsageException", "The keys of this region have the algorithm \(Self.symmetric).")
+            throw fault("InvalidKeyUsageException", "This region supports only the algorithm \(Self.symmetric).")
         }
-        guard !input.has("Recipient") else { throw AWSError.notImplemented("There are no enclaves in this region.") }
+        guard !input.has("Recipient") else { throw AWSError.notImplemented("This region does not support enclaves.") }
         let answer = try await keys.answer(order)
         guard input.boolean("DryRun") != true else {
             throw fault("DryRunOperationException", "The request would have succeeded, but the DryRun option is set.")

@@ -26,7 +26,7 @@ extension KMSService {
             guard isValid, tags[key] == nil else {
                 throw fault(
                     "TagException",
-                    "A tag's key has between 1 and 128 characters, does not begin with aws:, and is given once; its value has at "
+                    "Tag keys must be unique, be 1 to 128 characters long and not begin with aws:. Values must be at "
                         + "most 256 characters.")
             }
             tags[key] = value
@@ -44,7 +44,7 @@ extension KMSService {
     func policy(_ input: Input) throws -> String? {
         guard let text = input.string("Policy") else { return nil }
         guard text.utf8.count <= Self.policyBytesMax else {
-            throw fault("LimitExceededException", "A policy has at most \(Self.policyBytesMax) bytes.")
+            throw fault("LimitExceededException", "A key policy must be at most \(Self.policyBytesMax) bytes.")
         }
         do throws(IAMPolicy.Invalid) { return try IAMPolicy(text, kind: .resource).text } catch {
             throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
@@ -53,7 +53,7 @@ extension KMSService {
 
     private func checkPolicyName(_ input: Input) throws {
         guard input.string("PolicyName") ?? Self.policyName == Self.policyName else {
-            throw fault("NotFoundException", "No such policy exists: a key has the policy \(Self.policyName).")
+            throw fault("NotFoundException", "No such policy exists: a key's only policy is named \(Self.policyName).")
         }
     }
 
@@ -65,7 +65,7 @@ extension KMSService {
 
     private func putPolicy(_ input: Input) async throws -> AWSValue {
         try checkPolicyName(input)
-        guard let text = try policy(input) else { throw invalid("There is no Policy.") }
+        guard let text = try policy(input) else { throw invalid("Policy is required.") }
         return try await change(input, .setPolicy(text))
     }
 

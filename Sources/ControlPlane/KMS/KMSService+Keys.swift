@@ -48,10 +48,10 @@ extension KMSService {
             throw fault("CustomKeyStoreNotFoundException", "There are no custom key stores in this region.")
         }
         for (name, value) in Self.kinds where input.string(name) ?? value != value {
-            throw fault("UnsupportedOperationException", "\(name) has the value \(value) in this region.")
+            throw fault("UnsupportedOperationException", "\(name) must be \(value) in this region.")
         }
         guard input.boolean("MultiRegion") != true else {
-            throw fault("UnsupportedOperationException", "There is no other region to copy a key to.")
+            throw fault("UnsupportedOperationException", "Multi-Region keys are not supported.")
         }
         let made = try await key(
             .create(description: Self.description(input), tags: tags(input), policy: policy(input)))
@@ -92,7 +92,7 @@ extension KMSService {
 
     private func scheduleDeletion(_ input: Input) async throws -> AWSValue {
         let days = input.integer("PendingWindowInDays") ?? Self.deletionDays.upperBound
-        guard Self.deletionDays.contains(days) else { throw invalid("PendingWindowInDays has a value from 7 to 30.") }
+        guard Self.deletionDays.contains(days) else { throw invalid("PendingWindowInDays must be from 7 to 30.") }
         let changed = try await key(.change(name(input), .delete(afterDays: days)))
         var fields: [String: AWSValue] = [
             "KeyId": arn(changed), "KeyState": .string(changed.state.rawValue),
@@ -115,8 +115,8 @@ extension KMSService {
         guard isValid || !isNew else {
             throw fault(
                 "InvalidAliasNameException",
-                "An alias begins with alias/ and has letters, digits, slashes, underscores and hyphens; those that begin with "
-                    + "alias/aws/ are the region's own.")
+                "An alias must begin with alias/ and contain only letters, digits, slashes, underscores and hyphens. "
+                    + "The prefix alias/aws/ is reserved for the region.")
         }
         _ = try await key(.setAlias(alias, of: name(input, "TargetKeyId"), isNew: isNew))
         return [:]
@@ -147,7 +147,7 @@ extension KMSService {
     private func enableRotation(_ input: Input) async throws -> AWSValue {
         let days = input.integer("RotationPeriodInDays") ?? Self.yearDays
         guard Self.rotationDays.contains(days) else {
-            throw invalid("RotationPeriodInDays has a value from 90 to 2560.")
+            throw invalid("RotationPeriodInDays must be from 90 to 2560.")
         }
         return try await change(input, .rotate(everyDays: days))
     }
@@ -170,7 +170,7 @@ extension KMSService {
     private func listRotations(_ input: Input) async throws -> AWSValue {
         guard input.string("IncludeKeyMaterial") ?? "ROTATIONS_ONLY" == "ROTATIONS_ONLY" else {
             throw fault(
-                "UnsupportedOperationException", "IncludeKeyMaterial has the value ROTATIONS_ONLY in this region.")
+                "UnsupportedOperationException", "IncludeKeyMaterial must be ROTATIONS_ONLY in this region.")
         }
         let found = try await key(.describe(name(input)))
         let rotations = found.rotations.enumerated().map { number, rotation -> (String, AWSValue) in

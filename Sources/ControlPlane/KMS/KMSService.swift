@@ -34,10 +34,10 @@ struct KMSService: HandlerService {
     func name(_ input: Input, _ member: String = "KeyId", mayBeAlias: Bool = false) throws -> String {
         let text = try input.required(member)
         guard let name = account.keyName(text) else {
-            throw fault("InvalidArnException", "\(text.prefix(200)) is no ARN of a key of this region.")
+            throw fault("InvalidArnException", "\(text.prefix(200)) is not the ARN of a key in this region.")
         }
         guard mayBeAlias || !name.hasPrefix("alias/") else {
-            throw fault("NotFoundException", "Invalid keyId \(name.prefix(200)): name the key by its id or its ARN.")
+            throw fault("NotFoundException", "Invalid keyId \(name.prefix(200)): specify a key ID or key ARN.")
         }
         return name
     }

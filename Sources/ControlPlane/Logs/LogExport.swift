@@ -80,7 +80,7 @@ actor LogExport {
             if let log = source.log { try await export(log, of: source) } else { try await sample(source) }
             receivers.end(source.name, isTaken: true)
         } catch {
-            logger.info("a log stream waits", metadata: ["source": "\(source.name)", "error": "\(error)"])
+            logger.info("log export is delayed", metadata: ["source": "\(source.name)", "error": "\(error)"])
             receivers.end(source.name, isTaken: false)
         }
     }
@@ -131,7 +131,7 @@ actor LogExport {
             EngineLog.allCases.map { Source.name(of: $0, instance) }
         }
         do { try await store.keep(Dictionary(uniqueKeysWithValues: groups), notes: Set(notes)) } catch {
-            logger.warning("old log events stay", metadata: ["error": "\(error)"])
+            logger.warning("cannot delete old log events", metadata: ["error": "\(error)"])
         }
     }
 }

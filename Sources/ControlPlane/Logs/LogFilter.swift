@@ -13,12 +13,12 @@ package struct LogFilter: Sendable {
 
     package init(_ pattern: String) throws(AWSError) {
         guard pattern.count <= 1024, pattern.count(where: { $0 == "\"" }) % 2 == 0 else {
-            throw .invalidValue("A filter pattern has at most 1024 characters, and closes its quotes.")
+            throw .invalidValue("A filter pattern must be at most 1024 characters and have balanced quotes.")
         }
         for match in pattern.matches(of: /([?-]?)(?:"([^"]*)"|([^\s"]+))/) {
             if let first = match.3?.first, "{[%".contains(first) {
                 throw .invalidValue(
-                    "This region matches terms, and no JSON, fields or regular expressions. Put \(first) in quotes.")
+                    "This region supports only terms, not JSON, field or regex patterns. Put \(first) in quotes.")
             }
             let term = String(match.2 ?? match.3 ?? "")
             switch match.1 {

@@ -96,9 +96,11 @@ extension LogsService {
     private func filterEvents(_ input: Input) async throws -> AWSValue {
         let group = try group(input, in: keeper.state)
         var streams = input.strings("logStreamNames")
-        guard streams?.count ?? 0 <= 100 else { throw AWSError.invalidValue("There are at most 100 logStreamNames.") }
+        guard streams?.count ?? 0 <= 100 else { throw AWSError.invalidValue("Specify at most 100 logStreamNames.") }
         if let prefix = input.string("logStreamNamePrefix") {
-            guard streams == nil else { throw AWSError.invalidValue("Give logStreamNames or their prefix, not both.") }
+            guard streams == nil else {
+                throw AWSError.invalidValue("Specify logStreamNames or logStreamNamePrefix, not both.")
+            }
             streams = try await store.series(of: group.stored).map(\.name).filter { $0.hasPrefix(prefix) }
         }
         let start = try input.string("nextToken").map { try Mark($0) }

@@ -58,7 +58,7 @@ struct LogsService: HandlerService {
     private func createGroup(_ input: Input) async throws -> AWSValue {
         let name = try input.required("logGroupName")
         guard name.wholeMatch(of: /[A-Za-z0-9._\/#-]{1,512}/) != nil else {
-            throw AWSError.invalidValue("A log group's name has up to 512 letters, digits and . _ / # -")
+            throw AWSError.invalidValue("A log group name must consist of up to 512 letters, digits and . _ / # -")
         }
         try input.refuse(["deletionProtectionEnabled"])
         if input.string("logGroupClass") != "" { try input.refuse("logGroupClass", otherThan: "STANDARD") }
@@ -68,7 +68,7 @@ struct LogsService: HandlerService {
                 throw fault("ResourceAlreadyExistsException", "The specified log group already exists")
             }
             guard state.logGroups.count < Quota.logGroups else {
-                throw fault("LimitExceededException", "The quota of \(Quota.logGroups) log groups is reached.")
+                throw fault("LimitExceededException", "The quota of \(Quota.logGroups) log groups has been reached.")
             }
             state.logGroups[name] = group
         }

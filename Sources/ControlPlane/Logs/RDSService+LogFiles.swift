@@ -51,7 +51,8 @@ extension RDSService {
 
     private func ask(_ question: LogQuestion, of instance: InstanceRecord) async throws -> InstanceFacts {
         do { return try await logs.ask(question, of: instance) } catch {
-            throw fault("DBInstanceNotReadyFault", "The log files of \(instance.id) are not reached now: \(error)")
+            throw fault(
+                "DBInstanceNotReadyFault", "The log files of \(instance.id) are currently unavailable: \(error)")
         }
     }
 }

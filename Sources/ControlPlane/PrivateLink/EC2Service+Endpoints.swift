@@ -28,7 +28,7 @@ extension EC2Service {
             )
         }
         guard input.string("VpcEndpointType") == Self.endpointType else {
-            throw AWSError("InvalidParameter", "The VpcEndpointType of \(name) has to be \(Self.endpointType).")
+            throw AWSError("InvalidParameter", "The VpcEndpointType of \(name) must be \(Self.endpointType).")
         }
         try input.refuse("ServiceRegion", otherThan: account.region)
         let (token, tags) = (input.string("ClientToken"), try tags(for: .endpoint, input))
@@ -37,7 +37,8 @@ extension EC2Service {
             if let token, let made = state.vpcEndpoints.values.first(where: { $0.token == token }) {
                 guard made.vpc == vpc, made.service == service else {
                     throw AWSError(
-                        "IdempotentParameterMismatch", "The ClientToken is that of another endpoint, \(made.id).")
+                        "IdempotentParameterMismatch",
+                        "The ClientToken was already used for another endpoint, \(made.id).")
                 }
                 return ["VpcEndpoint": describe(made, in: state)]
             }
@@ -99,7 +100,7 @@ extension EC2Service {
             throw AWSError(Self.noSubnet, "The subnet ID '\(id.prefix(100))' does not exist in \(record.vpc)")
         }
         guard Set(known.filter { record.subnets.contains($0.id) }.map(\.zone)).count == record.subnets.count else {
-            throw AWSError("DuplicateSubnetsInSameZone", "A VPC endpoint has one subnet in a zone at most.")
+            throw AWSError("DuplicateSubnetsInSameZone", "A VPC endpoint can have at most one subnet per zone.")
         }
         if let id = record.securityGroups.first(where: { state.securityGroup($0)?.vpc != record.vpc }) {
             throw AWSError(
@@ -107,7 +108,7 @@ extension EC2Service {
                 "The security group '\(id.prefix(100))' does not exist in \(record.vpc)")
         }
         guard !record.securityGroups.isEmpty else {
-            throw AWSError("InvalidParameter", "A VPC endpoint has at least one security group.")
+            throw AWSError("InvalidParameter", "A VPC endpoint must have at least one security group.")
         }
     }
 

@@ -35,7 +35,7 @@ package struct EngineOffer: Sendable {
         let names = kind == .postgres ? ["postgres"] : ["mariadbd", "mysqld"]
         let candidates = [binaries, "/usr/sbin"].flatMap { directory in names.map { "\(directory)/\($0)" } }
         guard let program = candidates.first(where: { FileManager.default.isExecutableFile(atPath: $0) }) else {
-            throw ControlError("there is no program \(binaries)/\(names[0])", remedy: "install \(kind.package)")
+            throw ControlError("cannot find the program \(binaries)/\(names[0])", remedy: "install \(kind.package)")
         }
         return program
     }
@@ -47,7 +47,7 @@ package struct EngineOffer: Sendable {
         // MySQL and MariaDB print the program's path first, and it may contain numbers too.
         let said = output.range(of: " Ver ").map { output[$0.upperBound...] } ?? output[...]
         guard let match = said.firstMatch(of: /\d+\.\d+(\.\d+)?/) else {
-            throw ControlError("\(program) --version does not name a version", remedy: "install \(kind.package) again")
+            throw ControlError("\(program) --version printed no version number", remedy: "reinstall \(kind.package)")
         }
         return String(match.0)
     }

@@ -89,17 +89,18 @@ struct EventKind: Sendable {
     }
 
     static func incompatibleParameters(_ reason: String) -> EventKind {
-        EventKind("0035", "failure", "The engine does not start with the instance's parameters: \(reason)")
+        EventKind("0035", "failure", "The engine failed to start with the instance's parameters: \(reason)")
     }
 
     /// AWS has no dedicated event for this.
     static func activityWaits(_ reason: String) -> EventKind {
         EventKind(
-            "0180", "notification", "The database activity stream gets nothing until its key can be used: \(reason)")
+            "0180", "notification",
+            "The database activity stream receives no records until its key can be used: \(reason)")
     }
 
     static func restoreFailed(_ reason: String) -> EventKind {
-        EventKind("0354", "failure", "The DB cluster cannot be created, which is tried again: \(reason)")
+        EventKind("0354", "failure", "The DB cluster cannot be created; the restore will be retried: \(reason)")
     }
 
     static func parameterUpdated(_ name: String, to value: String, method: String) -> EventKind {

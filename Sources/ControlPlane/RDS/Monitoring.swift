@@ -59,8 +59,8 @@ package struct Monitoring: Codable, Equatable, Sendable {
         if let days {
             guard [7, 731].contains(days) || (days % 31 == 0 && (1...23).contains(days / 31)) else {
                 throw .invalidValue(
-                    "Invalid value \(days) for \(retentionParameter). It is 7, 731, or 31 times a number of months up to 23."
-                )
+                    "Invalid value \(days) for \(retentionParameter). It must be 7, 731, or 31 times "
+                        + "a number of months from 1 to 23.")
             }
             insights.retentionDays = days
         }
@@ -71,7 +71,8 @@ package struct Monitoring: Codable, Equatable, Sendable {
     private static func enhanced(_ old: Enhanced?, _ input: Input) throws(AWSError) -> Enhanced? {
         let seconds = input.integer("MonitoringInterval") ?? old?.intervalSeconds ?? 0
         guard intervals.contains(seconds) else {
-            throw .invalidValue("Invalid value \(seconds) for MonitoringInterval. It is 0, 1, 5, 10, 15, 30 or 60.")
+            throw .invalidValue(
+                "Invalid value \(seconds) for MonitoringInterval. It must be 0, 1, 5, 10, 15, 30 or 60.")
         }
         guard seconds > 0 else { return nil }
         guard let role = input.string("MonitoringRoleArn") ?? old?.role, !role.isEmpty else {
@@ -87,7 +88,7 @@ extension RDSService {
     func checkingInsights(_ input: Input, of engine: EngineKind) async throws -> Input {
         let flag = input.boolean("EnablePerformanceInsights")
         if flag == true, let offer = offers.first(where: { $0.kind == engine }), offer.isMySQL {
-            throw AWSError.invalidCombination("Performance Insights is not supported with MySQL's server; use MariaDB.")
+            throw AWSError.invalidCombination("Performance Insights is not supported with MySQL; use MariaDB.")
         }
         guard flag != false, let key = input.string(Monitoring.keyParameter), !key.isEmpty else { return input }
         return input.with(Monitoring.keyParameter, .string(try await usableKey(key).customersID ?? ""))

@@ -34,7 +34,7 @@ package struct ProgramRun {
         process.standardError = errors
         process.standardInput = standardInput
         do { try process.run() } catch {
-            throw ControlError("cannot run \(program): \(error)", remedy: "install it again")
+            throw ControlError("cannot run \(program): \(error)", remedy: "reinstall it")
         }
         let pid = process.processIdentifier
         let end = DispatchWorkItem { _ = kill(pid, SIGKILL) }
@@ -48,7 +48,7 @@ package struct ProgramRun {
         process.waitUntilExit()
         let complaint = complaints.wait()
         guard process.terminationReason == .exit else {
-            throw ControlError("\(program) was killed: it has \(limit) to end", remedy: "see the engine's log")
+            throw ControlError("\(program) was killed; its time limit is \(limit)", remedy: "see the engine's log")
         }
         guard process.terminationStatus == 0 else {
             let line = String(decoding: complaint, as: UTF8.self).split(separator: "\n").last.map(String.init)

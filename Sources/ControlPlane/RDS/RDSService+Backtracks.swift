@@ -35,18 +35,18 @@ extension RDSService {
             guard record.backtrackWindow != nil else { throw refuse("backtrack is not enabled for it") }
             try checkAvailable(record)
             // A snapshot or copy in progress would get the data from after the backtrack.
-            guard !state.isInUse(record) else { throw refuse("a snapshot or another cluster is being made of it") }
+            guard !state.isInUse(record) else { throw refuse("a snapshot, clone or restore of it is in progress") }
             let members = state.members(of: record.id)
             guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
-                throw refuse("every DB instance of it has to be available, and there has to be one")
+                throw refuse("it must have at least one DB instance, and all of them must be available")
             }
             let hasBinlog = members.contains {
                 ["on", "1"].contains(InstanceSettings($0, record, state).wanted["log_bin"]?.lowercased())
             }
             guard !hasBinlog || input.boolean("Force") == true else {
-                throw refuse("binary logging is enabled, whose consumers would not go back with it; specify Force")
+                throw refuse("binary logging is enabled, and binlog consumers would not be rewound; specify Force")
             }
-            guard let earliest = record.earliestBacktrack() else { throw refuse("it has just been made") }
+            guard let earliest = record.earliestBacktrack() else { throw refuse("it has no backtrack history yet") }
             // Compare in milliseconds, so that clients can pass the earliest time exactly as it was reported.
             guard wanted >= Timestamp(earliest) || input.boolean("UseEarliestTimeOnPointInTimeUnavailable") == true
             else {

@@ -122,8 +122,8 @@ extension RDSService {
             && name.allSatisfy(\.isASCII)
         guard isValid else {
             throw .invalidValue(
-                "MasterUsername \(name.prefix(100)) is not valid: a letter first, then letters, digits and underscores, at most \(lengthMax)."
-            )
+                "MasterUsername \(name.prefix(100)) is not valid: it must begin with a letter and consist of "
+                    + "at most \(lengthMax) letters, digits and underscores.")
         }
         // Readers log in as `rdsrepladmin`, which each writer recreates at startup.
         let names = ["rdsadmin", "rdsrepladmin", "mysql", "mariadb.sys", "borealis"]
@@ -169,7 +169,7 @@ extension RDSService {
         for (name, value, others) in Self.fixed {
             guard let wanted = input.string(name), wanted != value else { continue }
             guard others.contains(wanted) else { throw .invalidValue("Invalid value \(wanted) for \(name).") }
-            throw .invalidCombination("\(name) \(wanted) is not supported by this region; it is \(value).")
+            throw .invalidCombination("\(name) \(wanted) is not supported by this region; use \(value).")
         }
         switch input.string("NetworkType") {
         case nil, "IPV4": break
@@ -196,7 +196,7 @@ extension RDSService {
         try changeWindows(of: &cluster, input)
         if let type = input.string("StorageType") { try changeStorage(of: &cluster, to: type) }
         if input.boolean("StorageEncrypted") == false {
-            throw AWSError.invalidCombination("Every volume of this region is encrypted; leave StorageEncrypted out.")
+            throw AWSError.invalidCombination("Every volume in this region is encrypted; omit StorageEncrypted.")
         }
         if let group = input.string("DBClusterParameterGroupName") {
             guard let found = state.parameterGroup(.cluster, group, offers) else {
@@ -263,8 +263,8 @@ extension RDSService {
         if type == Self.ioOptimized, type != cluster.storageType, cluster.status != .creating {
             if let next = cluster.ioOptimizedNext, next > .now {
                 throw AWSError.invalidCombination(
-                    "The storage type of \(cluster.id) was changed to \(type) less than 30 days ago: it can be again from "
-                        + "\(next.iso8601) on.")
+                    "The storage type of \(cluster.id) was changed to \(type) less than 30 days ago. "
+                        + "Try again after \(next.iso8601).")
             }
             cluster.ioOptimizedNext = Timestamp(seconds: Timestamp.now.seconds + Self.ioOptimizedPauseSeconds)
         }
@@ -380,7 +380,7 @@ extension RDSService {
             let old = record
             try checkAvailable(record)
             if let port = input.integer("Port"), port != record.port {
-                throw AWSError.invalidCombination("The port of a cluster is fixed when it is made in this region.")
+                throw AWSError.invalidCombination("The port of an existing cluster cannot be changed in this region.")
             }
             if let version = input.string("EngineVersion"), version != record.engineVersion {
                 _ = try offer(record.engine.awsName, version: version)
@@ -393,7 +393,7 @@ extension RDSService {
                 let extra = ["MasterUserPassword", "ManageMasterUserPassword", "RotateMasterUserPassword"].first(
                     where: input.has)
             {
-                throw AWSError.invalidCombination("\(extra) is the primary cluster's: change it there.")
+                throw AWSError.invalidCombination("\(extra) can only be changed on the primary cluster.")
             }
             try change(&record, input)
             for member in state.members(of: record.id) {
@@ -498,7 +498,7 @@ extension RDSService {
             guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
                 throw fault(
                     "InvalidDBInstanceStateFault",
-                    "Every instance of DbCluster \(id) has to be available, and there has to be one.")
+                    "DbCluster \(id) must have at least one instance, and all of them must be available.")
             }
             for member in members {
                 state.instances[member.id]?.status = .stopping

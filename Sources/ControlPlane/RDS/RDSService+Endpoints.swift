@@ -28,8 +28,7 @@ extension RDSService {
             guard state.endpoints.values.count(where: { $0.cluster == cluster.id }) < Quota.endpointsPerCluster else {
                 throw fault(
                     "DBClusterEndpointQuotaExceededFault",
-                    "The cluster \(cluster.id) has \(Quota.endpointsPerCluster) custom endpoints, the most there can be."
-                )
+                    "The cluster \(cluster.id) has the maximum of \(Quota.endpointsPerCluster) custom endpoints.")
             }
             var record = ClusterEndpointRecord(
                 id: id, resourceID: ResourceID.make("cluster-endpoint"), cluster: cluster.id, type: type,
@@ -71,7 +70,7 @@ extension RDSService {
 
     private static func endpointType(_ text: String) throws(AWSError) -> ClusterEndpointRecord.Kind {
         guard let type = ClusterEndpointRecord.Kind(rawValue: text.uppercased()) else {
-            throw .invalidValue("Invalid endpoint type: \(text.prefix(100)). It is READER, WRITER or ANY.")
+            throw .invalidValue("Invalid endpoint type: \(text.prefix(100)). It must be READER, WRITER or ANY.")
         }
         return type
     }

@@ -74,7 +74,7 @@ extension RDSService {
             }
             guard topic.hasPrefix("arn:aws:sns:\(account.region):") else {
                 throw fault(
-                    "SNSTopicArnNotFoundFault", "The topic \(topic.prefix(300)) is not one of \(account.region).")
+                    "SNSTopicArnNotFoundFault", "The topic \(topic.prefix(300)) is not in region \(account.region).")
             }
             record.topicARN = topic
         }
@@ -90,7 +90,7 @@ extension RDSService {
                 throw fault("SourceNotFoundFault", "Invalid source type: \(type)")
             }
             for category in record.categories where !known.categories.contains(category) {
-                throw fault("SubscriptionCategoryNotFoundFault", "The category \(category) is not one of \(type).")
+                throw fault("SubscriptionCategoryNotFoundFault", "The category \(category) is not valid for \(type).")
             }
         }
     }
@@ -141,7 +141,7 @@ extension RDSService {
             let sources = change(record.sources, source)
             if sources.count > record.sources.count { try check(source, of: record, in: state) }
             guard sources != record.sources || record.sources.contains(source) else {
-                throw fault("SourceNotFoundFault", "Source \(source) is not one of the subscription \(record.id).")
+                throw fault("SourceNotFoundFault", "Source \(source) is not in the subscription \(record.id).")
             }
             record.sources = sources
             state.subscriptions[record.id] = record

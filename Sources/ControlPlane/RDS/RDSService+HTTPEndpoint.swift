@@ -18,7 +18,7 @@ extension RDSService {
             guard record.status.isSettled else {
                 throw fault(
                     "InvalidResourceStateFault",
-                    "The DB cluster \(record.id) is \(record.status.rawValue): wait until that is done.")
+                    "The DB cluster \(record.id) is \(record.status.rawValue): try again when it has finished.")
             }
             state.clusters[record.id]?.hasHTTPEndpoint = isEnabled
             return [

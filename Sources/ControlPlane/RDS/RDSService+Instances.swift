@@ -86,13 +86,13 @@ extension RDSService {
         guard !members.isEmpty else { return }
         guard cluster.engine.hasReaders(binaries: binaries) else {
             throw AWSError.notImplemented(
-                "The cluster \(cluster.id) has its writer, and \(cluster.engine.awsName) has no readers in this region yet."
-            )
+                "The cluster \(cluster.id) already has a writer, and \(cluster.engine.awsName) does not support "
+                    + "readers in this region yet.")
         }
         guard members.count < ObservedCluster.instancesMax else {
             throw fault(
                 "InstanceQuotaExceededFault",
-                "The cluster \(cluster.id) has \(members.count) instances, the most there can be.")
+                "The cluster \(cluster.id) already has the maximum of \(members.count) instances.")
         }
     }
 
@@ -113,8 +113,8 @@ extension RDSService {
         guard zones.contains(wanted) else {
             throw fault(
                 "InvalidVPCNetworkStateFault",
-                "The subnet group \(cluster.subnetGroup) has no subnet in \(wanted): it has \(zones.joined(separator: ", "))."
-            )
+                "The subnet group \(cluster.subnetGroup) has no subnet in \(wanted): it covers "
+                    + "\(zones.joined(separator: ", ")).")
         }
         return wanted
     }
@@ -161,14 +161,14 @@ extension RDSService {
         if let type = input.string("StorageType"), type != cluster.storageType {
             throw fault(
                 "StorageTypeNotSupportedFault",
-                "The storage type is the cluster's, \(cluster.storageType), not \(type).")
+                "An instance must use its cluster's storage type, \(cluster.storageType), not \(type).")
         }
         if let type = input.string("NetworkType"), type != "IPV4" {
             throw fault("NetworkTypeNotSupported", "The network type \(type) is not supported; use IPV4.")
         }
         if let group = input.string("DBSubnetGroupName"), group.lowercased() != cluster.subnetGroup {
             throw AWSError.invalidCombination(
-                "The DB subnet group of an instance is its cluster's, \(cluster.subnetGroup), not \(group).")
+                "An instance must use its cluster's DB subnet group, \(cluster.subnetGroup), not \(group).")
         }
         if let group = input.string("OptionGroupName"), !group.hasPrefix("default:") {
             throw fault("OptionGroupNotFoundFault", "Specified OptionGroupName: \(group) not found.")
@@ -355,7 +355,7 @@ extension RDSService {
             guard !heirs.isEmpty || cluster.status != .backtracking else {
                 throw fault(
                     "InvalidDBClusterStateFault",
-                    "The last instance of \(cluster.id) cannot be deleted while that is backtracking.")
+                    "The last instance of \(cluster.id) cannot be deleted while the cluster is backtracking.")
             }
             // A writer must fail over first, which is impossible while the cluster is stopping, stopped or starting.
             guard

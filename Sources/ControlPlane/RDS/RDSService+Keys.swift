@@ -19,7 +19,7 @@ extension RDSService {
     func usableKey(_ text: String) async throws -> KeyFacts {
         do {
             guard let name = account.keyName(text) else {
-                throw fault("KMSKeyNotAccessibleFault", "\(text.prefix(200)) is no ARN of a key of this region.")
+                throw fault("KMSKeyNotAccessibleFault", "\(text.prefix(200)) is not the ARN of a key in this region.")
             }
             guard let key = try await keys.answer(.use(name)).keys.first else { throw AWSError.internalFailure }
             return key

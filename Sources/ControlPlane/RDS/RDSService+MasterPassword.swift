@@ -16,7 +16,7 @@ extension RDSService {
         try checkSecretKey(input, isManaged: isManaged)
         guard let password = input.string("MasterUserPassword"), !password.isEmpty else {
             guard isManaged else {
-                throw .invalidCombination("Specify MasterUserPassword, or ManageMasterUserPassword to have one made.")
+                throw .invalidCombination("Specify MasterUserPassword, or ManageMasterUserPassword to generate one.")
             }
             return nil
         }
@@ -35,7 +35,7 @@ extension RDSService {
         let password = input.string("MasterUserPassword")
         guard isManaged || !wasManaged || password != nil else {
             throw AWSError.invalidCombination(
-                "Specify a MasterUserPassword to turn ManageMasterUserPassword off: the secret goes with the old one.")
+                "Specify a MasterUserPassword to turn ManageMasterUserPassword off: the secret will be deleted.")
         }
         if let password {
             try Self.checkChoice(isManaged: isManaged)
@@ -60,7 +60,7 @@ extension RDSService {
     private static func checkRotation(_ input: Input, isManaged: Bool) throws(AWSError) {
         guard isManaged else {
             throw .invalidCombination(
-                "RotateMasterUserPassword is for a DB cluster that has ManageMasterUserPassword on and keeps it.")
+                "RotateMasterUserPassword requires ManageMasterUserPassword to be on already and to stay on.")
         }
         guard input.boolean("ApplyImmediately") == true else {
             throw .invalidCombination("RotateMasterUserPassword must be specified with ApplyImmediately.")
@@ -74,7 +74,7 @@ extension RDSService {
         }
         guard account.keyName(key) == Self.secretKey else {
             throw .invalidCombination(
-                "MasterUserSecretKmsKeyId \(key.prefix(200)) is not supported by this region: leave it out, and the secret has "
+                "MasterUserSecretKmsKeyId \(key.prefix(200)) is not supported by this region: omit it to use "
                     + "the key \(Self.secretKey).")
         }
     }

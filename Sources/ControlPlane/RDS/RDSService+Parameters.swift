@@ -151,7 +151,7 @@ extension RDSService {
         let changes = input.structures("Parameters") ?? []
         let resetsAll = input.boolean("ResetAllParameters") ?? changes.isEmpty
         guard resetsAll != !changes.isEmpty else {
-            throw AWSError.invalidCombination("ResetAllParameters and Parameters exclude each other.")
+            throw AWSError.invalidCombination("ResetAllParameters and Parameters cannot be specified together.")
         }
         return try await changeValues(name, api) { group, catalog, _ in
             if resetsAll { group.values = [:] }
@@ -198,7 +198,7 @@ extension RDSService {
     ) throws -> String {
         let method = change.string("ApplyMethod") ?? (parameter.isDynamic ? "immediate" : "pending-reboot")
         guard ["immediate", "pending-reboot"].contains(method) else {
-            throw AWSError.invalidValue("ApplyMethod is immediate or pending-reboot.")
+            throw AWSError.invalidValue("ApplyMethod must be immediate or pending-reboot.")
         }
         // Some parameters that are dynamic in Aurora MySQL need a reboot here. For an unused group that is irrelevant.
         let isAlike = group.family.hasPrefix(EngineKind.mariadb.awsName) && !isUsed(group, in: state)
@@ -218,7 +218,7 @@ extension RDSService {
         guard ["integer", "float"].contains(parameter.dataType), let number = ParameterFormula(value)?.value(variables)
         else {
             throw .invalidValue(
-                "Invalid parameter value: \(value.prefix(100)) for: \(parameter.name). It is not a formula of numbers.")
+                "Invalid parameter value: \(value.prefix(100)) for: \(parameter.name). It is not a numeric formula.")
         }
         return "\(number)"
     }
@@ -274,7 +274,7 @@ extension RDSService {
         guard var found = state.catalogs[family] else {
             throw fault(
                 "InvalidDBParameterGroupStateFault",
-                "The engine of \(family) does not tell its parameters: create an instance, or wait for it."
+                "Cannot read the parameters of \(family) from its engine: create an instance, or wait for one to start."
             )
         }
         for index in found.parameters.indices {

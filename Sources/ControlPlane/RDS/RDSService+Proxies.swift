@@ -36,7 +36,7 @@ extension RDSService {
                 throw fault("DBProxyAlreadyExistsFault", "DB Proxy \(id) already exists.")
             }
             guard state.proxies.count < Self.proxiesMax else {
-                throw fault("DBProxyQuotaExceededFault", "There are \(Self.proxiesMax) proxies, the most there can be.")
+                throw fault("DBProxyQuotaExceededFault", "The quota of \(Self.proxiesMax) DB proxies is reached.")
             }
             let now = Timestamp.now
             let logins = try logins(input, family, state) ?? []
@@ -93,7 +93,7 @@ extension RDSService {
         return try await update { state in
             var record = try proxy(name, in: state)
             guard record.status != .deleting else {
-                throw fault("InvalidDBProxyStateFault", "The proxy \(record.id) is being deleted already.")
+                throw fault("InvalidDBProxyStateFault", "The proxy \(record.id) is already being deleted.")
             }
             record.status = .deleting
             state.proxies[record.id] = record
@@ -104,7 +104,7 @@ extension RDSService {
 
     private static func family(_ text: String) throws(AWSError) -> ProxyRecord.Family {
         guard let family = ProxyRecord.Family(rawValue: text.uppercased()) else {
-            throw .invalidValue("Invalid engine family: \(text.prefix(100)). This region has MYSQL and POSTGRESQL.")
+            throw .invalidValue("Invalid engine family: \(text.prefix(100)). It must be MYSQL or POSTGRESQL.")
         }
         return family
     }
@@ -128,7 +128,7 @@ extension RDSService {
         case nil: nil
         case "NONE": false
         case "IAM_AUTH": true
-        default: throw .invalidValue("Invalid DefaultAuthScheme. It is NONE or IAM_AUTH.")
+        default: throw .invalidValue("Invalid DefaultAuthScheme. It must be NONE or IAM_AUTH.")
         }
     }
 
@@ -139,13 +139,13 @@ extension RDSService {
     ) throws(AWSError) -> [ProxyRecord.Login]? {
         guard let items = input.structures("Auth") else { return nil }
         guard items.count <= Self.loginsMax else {
-            throw .invalidValue("A proxy has at most \(Self.loginsMax) entries of Auth.")
+            throw .invalidValue("A proxy can have at most \(Self.loginsMax) Auth entries.")
         }
         var logins: [ProxyRecord.Login] = []
         for item in items {
             let login = try login(item, family, state)
             guard !logins.contains(where: { $0.secret == login.secret }) else {
-                throw .invalidCombination("Two entries of Auth have the same SecretArn.")
+                throw .invalidCombination("Two Auth entries have the same SecretArn.")
             }
             logins.append(login)
         }
@@ -156,10 +156,10 @@ extension RDSService {
         _ item: Input, _ family: ProxyRecord.Family, _ state: DesiredState
     ) throws(AWSError) -> ProxyRecord.Login {
         guard (item.string("AuthScheme") ?? "SECRETS") == "SECRETS" else {
-            throw .invalidValue("Invalid AuthScheme. It is SECRETS.")
+            throw .invalidValue("Invalid AuthScheme. It must be SECRETS.")
         }
         guard item.string("UserName") ?? "" == "" else {
-            throw .invalidCombination("The user's name is in the secret: leave UserName out.")
+            throw .invalidCombination("UserName cannot be specified: the user name comes from the secret.")
         }
         var login = ProxyRecord.Login()
         if let name = item.string("SecretArn"), !name.isEmpty {
@@ -168,19 +168,19 @@ extension RDSService {
             }
             guard SecretLogin(secret, secrets, account) != nil else {
                 throw .invalidValue(
-                    "The secret \(secret.id) is not of a database user: it must be a JSON object with username and password."
-                )
+                    "The secret \(secret.id) has no database credentials: it must be a JSON object "
+                        + "with username and password.")
             }
             login.secret = secret.arn(account)
         }
         switch item.string("IAMAuth") ?? "DISABLED" {
         case "DISABLED": break
         case "REQUIRED": login.isIAM = true
-        default: throw .invalidValue("Invalid IAMAuth. It is DISABLED or REQUIRED.")
+        default: throw .invalidValue("Invalid IAMAuth. It must be DISABLED or REQUIRED.")
         }
         if let type = item.string("ClientPasswordAuthType") {
             guard Self.passwordTypes[family]?.contains(type) == true else {
-                throw .invalidValue("ClientPasswordAuthType \(type.prefix(60)) does not go with \(family.rawValue).")
+                throw .invalidValue("ClientPasswordAuthType \(type.prefix(60)) is not valid for \(family.rawValue).")
             }
             login.passwordType = type
         }

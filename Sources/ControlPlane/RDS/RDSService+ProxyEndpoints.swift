@@ -19,7 +19,7 @@ extension RDSService {
         let subnets = try proxySubnets(input)
         let role = input.string("TargetRole") ?? "READ_WRITE"
         guard ["READ_WRITE", "READ_ONLY"].contains(role) else {
-            throw AWSError.invalidValue("Invalid TargetRole. It is READ_WRITE or READ_ONLY.")
+            throw AWSError.invalidValue("Invalid TargetRole. It must be READ_WRITE or READ_ONLY.")
         }
         let tags = try input.tags()
         return try await update { state in
@@ -32,7 +32,7 @@ extension RDSService {
             guard state.endpoints(of: proxy).count < Self.proxyEndpointsMax else {
                 throw fault(
                     "DBProxyEndpointQuotaExceededFault",
-                    "The proxy \(proxy.id) has \(Self.proxyEndpointsMax) endpoints, the most there can be.")
+                    "The proxy \(proxy.id) already has the maximum of \(Self.proxyEndpointsMax) endpoints.")
             }
             let record = ProxyEndpointRecord(
                 id: id, resourceID: ResourceID.make("prx-endpoint").lowercased(), proxy: proxy.id,
@@ -76,7 +76,7 @@ extension RDSService {
             var record = try proxyEndpoint(name, in: state)
             guard record.status != .deleting else {
                 throw fault(
-                    "InvalidDBProxyEndpointStateFault", "The endpoint \(record.id) is being deleted already.")
+                    "InvalidDBProxyEndpointStateFault", "The endpoint \(record.id) is already being deleted.")
             }
             record.status = .deleting
             state.proxyEndpoints[record.id] = record

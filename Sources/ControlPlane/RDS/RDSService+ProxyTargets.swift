@@ -16,7 +16,7 @@ extension RDSService {
         guard let name = input.string("TargetGroupName"), name != "default" else { return }
         throw fault(
             "DBProxyTargetGroupNotFoundFault",
-            "The proxy \(proxy.id) has no target group \(name.prefix(100)): its only one is called default.")
+            "The proxy \(proxy.id) has no target group \(name.prefix(100)): the only one is named default.")
     }
 
     // MARK: - Targets
@@ -26,7 +26,7 @@ extension RDSService {
         let instances = input.strings("DBInstanceIdentifiers") ?? []
         guard clusters.count + instances.count == 1 else {
             throw .invalidCombination(
-                "Give one of DBClusterIdentifiers and DBInstanceIdentifiers, with one name in it.")
+                "Specify exactly one identifier, in either DBClusterIdentifiers or DBInstanceIdentifiers.")
         }
         if let name = clusters.first { return .cluster(try cluster(name, in: state).resourceID) }
         return .instance(try instance(instances[0], in: state).resourceID)
@@ -45,7 +45,7 @@ extension RDSService {
             guard state.cluster(of: record) == nil else {
                 throw fault(
                     "DBProxyTargetAlreadyRegisteredFault",
-                    "The proxy \(record.id) has a target already; a proxy has one cluster or one instance.")
+                    "The proxy \(record.id) already has a target; a proxy can have only one cluster or one instance.")
             }
             record.target = target
             guard state.cluster(of: record)?.engine == record.family.engine else {
@@ -55,7 +55,7 @@ extension RDSService {
             }
             let vpc = state.vpcID(ofSubnets: record.subnets)
             guard state.cluster(of: record)?.vpcID == vpc else {
-                throw AWSError.invalidValue("The target has to be in the VPC of the proxy \(record.id), \(vpc).")
+                throw AWSError.invalidValue("The target must be in the VPC of the proxy \(record.id), \(vpc).")
             }
             record.updated = .now
             state.proxies[record.id] = record
@@ -119,7 +119,7 @@ extension RDSService {
         case (_, .available) where !hasUsers:
             [
                 "State": "UNAVAILABLE", "Reason": "AUTH_FAILURE",
-                "Description": "The proxy has no credentials: none of its secrets names a user and a password.",
+                "Description": "The proxy has no credentials: none of its secrets has a username and password.",
             ]
         case (_, .available): ["State": "AVAILABLE"]
         case (_, .creating): ["State": "REGISTERING", "Description": "The instance is being created."]
@@ -158,7 +158,7 @@ extension RDSService {
     private func modifyTargetGroup(_ input: Input) async throws -> AWSValue {
         let name = try input.required("DBProxyName")
         guard !input.has("NewName") else {
-            throw AWSError.invalidCombination("The target group default keeps its name.")
+            throw AWSError.invalidCombination("The default target group cannot be renamed.")
         }
         return try await update { state in
             var record = try proxy(name, in: state)
@@ -183,7 +183,7 @@ extension RDSService {
         pool.borrowSeconds = try wish.integer("ConnectionBorrowTimeout", in: 0...300) ?? pool.borrowSeconds
         if let filters = wish.strings("SessionPinningFilters") {
             guard filters.isEmpty || (family == .mysql && filters == ["EXCLUDE_VARIABLE_SETS"]) else {
-                throw .invalidValue("SessionPinningFilters takes EXCLUDE_VARIABLE_SETS, for the engine family MYSQL.")
+                throw .invalidValue("SessionPinningFilters accepts only EXCLUDE_VARIABLE_SETS, and only for MYSQL.")
             }
             pool.pinningFilters = filters
         }

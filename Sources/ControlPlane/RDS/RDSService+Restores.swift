@@ -88,7 +88,7 @@ extension RDSService {
         guard !source.isRetained else {
             throw fault(
                 "DBClusterNotFoundFault",
-                "DBCluster \(cluster.id) not found. The backups of a deleted DB cluster are restored as a full-copy.")
+                "DBCluster \(cluster.id) not found. To restore a deleted DB cluster, use RestoreType full-copy.")
         }
         try checkAvailable(cluster)
         guard !state.members(of: cluster.id).isEmpty else {
@@ -140,7 +140,7 @@ extension RDSService {
         guard found.isRetained || found.cluster.isUnfilled != true && found.cluster.status != .deleting else {
             throw fault(
                 "InvalidDBClusterStateFault",
-                "The DB cluster \(found.cluster.id) is being deleted, or has no data before its first DB instance.")
+                "The DB cluster \(found.cluster.id) is being deleted, or has no data until a DB instance starts.")
         }
         return found
     }
@@ -156,7 +156,7 @@ extension RDSService {
         }
         guard !isNewest, input.string("RestoreType") != Self.clone else {
             throw .invalidCombination(
-                "RestoreToTime goes neither with UseLatestRestorableTime nor with the RestoreType \(Self.clone).")
+                "RestoreToTime cannot be specified with UseLatestRestorableTime or with RestoreType \(Self.clone).")
         }
         guard let window = source.window else {
             throw fault(
@@ -167,7 +167,7 @@ extension RDSService {
         guard earliest <= moment, moment <= latest else {
             throw fault(
                 "InvalidRestoreFault",
-                "\(source.cluster.id) can be restored to every moment from \(earliest.iso8601) to \(latest.iso8601).")
+                "\(source.cluster.id) can only be restored to a time from \(earliest.iso8601) to \(latest.iso8601).")
         }
         // Clients see the earliest time truncated to milliseconds, so clamp to the exact value.
         return max(moment.date, window.earliest)
@@ -201,7 +201,7 @@ extension RDSService {
             guard backup.isRetained else {
                 throw fault(
                     "InvalidDBClusterAutomatedBackupStateFault",
-                    "The automated backup of \(backup.cluster.id) is active: it can be deleted after the DB cluster.")
+                    "The automated backup of \(backup.cluster.id) is active: delete the DB cluster first.")
             }
             guard !state.isRestoringBackups(of: backup.name) else {
                 throw fault(

@@ -17,7 +17,7 @@ extension RDSService {
         for id in ids {
             guard let group = state.securityGroup(id) else {
                 throw .invalidValue(
-                    "Invalid security group, groupId= \(id.prefix(100)): this region has none of that identifier.")
+                    "Invalid security group, groupId= \(id.prefix(100)): no such group exists in this region.")
             }
             guard group.vpc == vpc else {
                 throw .invalidCombination(

@@ -11,7 +11,7 @@ extension RDSService {
         "DeleteDBClusterSnapshot": { try await $0.deleteSnapshot($1) },
         "DescribeDBClusterSnapshotAttributes": { try $0.describeSnapshotAttributes($1) },
         "ModifyDBClusterSnapshotAttribute": { _, _ in
-            throw AWSError.notImplemented("A snapshot cannot be shared: this region has one account.")
+            throw AWSError.notImplemented("A snapshot cannot be shared: this region has only one account.")
         },
     ]
 
@@ -33,7 +33,8 @@ extension RDSService {
     func checkFilled(_ cluster: ClusterRecord) throws(AWSError) {
         guard cluster.isUnfilled != true else {
             throw fault(
-                "InvalidDBClusterStateFault", "The DB cluster \(cluster.id) has no data before its first DB instance.")
+                "InvalidDBClusterStateFault",
+                "The DB cluster \(cluster.id) has no data until its first DB instance starts.")
         }
     }
 
@@ -106,7 +107,7 @@ extension RDSService {
             guard record.status != .deleting, !state.isInUse(record) else {
                 throw fault(
                     "InvalidDBClusterSnapshotStateFault",
-                    "The snapshot \(record.id) is being deleted already, or restored or copied.")
+                    "The snapshot \(record.id) is already being deleted, or is in use by a restore or a copy.")
             }
             record.status = .deleting
             state.snapshots[record.id] = record

@@ -30,10 +30,10 @@ extension RDSService {
 
     private func subnets(_ input: Input, in state: DesiredState) throws -> [SubnetGroupRecord.Subnet] {
         let ids = try subnetIDs(input, "SubnetIds")
-        guard Set(ids).count == ids.count else { throw fault("InvalidSubnet", "A subnet is named more than once.") }
+        guard Set(ids).count == ids.count else { throw fault("InvalidSubnet", "A subnet is listed more than once.") }
         guard ids.count <= Quota.subnetsPerGroup else {
             throw fault(
-                "DBSubnetQuotaExceededFault", "A DB subnet group has at most \(Quota.subnetsPerGroup) subnets.")
+                "DBSubnetQuotaExceededFault", "A DB subnet group can have at most \(Quota.subnetsPerGroup) subnets.")
         }
         let known = (state.vpcs[try vpc(ofSubnets: ids, in: state)] ?? .standard(account)).subnets
         let subnets = ids.enumerated().map { index, id in
@@ -54,7 +54,7 @@ extension RDSService {
         let name = try input.required("DBSubnetGroupName").lowercased()
         guard name.utf8.count <= 255, name.wholeMatch(of: /[a-z0-9._ -]+/) != nil else {
             throw .invalidValue(
-                "The parameter DBSubnetGroupName is not a valid name: it has at most 255 letters, digits, periods, "
+                "The parameter DBSubnetGroupName is not a valid name: use at most 255 letters, digits, periods, "
                     + "underscores, spaces and hyphens.")
         }
         return name
@@ -101,7 +101,7 @@ extension RDSService {
             guard let left = state.members(of: cluster.id).first(where: { !zones.contains($0.zone) }) else { continue }
             throw fault(
                 "SubnetAlreadyInUse",
-                "The subnet of \(left.zone) cannot be removed: the DB instance \(left.id) is in that zone.")
+                "The subnet in \(left.zone) cannot be removed: the DB instance \(left.id) is in that zone.")
         }
     }
 
@@ -111,10 +111,10 @@ extension RDSService {
             let group = try subnetGroup(name, in: state)
             let user = state.clusters.values.first { $0.subnetGroup == group.id }
             guard user == nil, group.id != ClusterRecord.defaultSubnetGroup else {
+                let reason = user.map { "at least one database cluster, \($0.id), is using it" } ?? "it is the default"
                 throw fault(
                     "InvalidDBSubnetGroupStateFault",
-                    "Cannot delete the subnet group '\(group.id)' because at least one database cluster, "
-                        + "\(user?.id ?? "the next one"), is using it.")
+                    "Cannot delete the subnet group '\(group.id)' because \(reason).")
             }
             state.subnetGroups[group.id] = nil
             return [:]

@@ -84,7 +84,8 @@ struct ScratchEngine {
         let base = account?.obstacle(on: usual) == nil ? usual : "/tmp"
         var template = Array("\(base)/borealis-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else {
-            throw ControlError("no temporary directory: \(String(cString: strerror(errno)))", remedy: "check $TMPDIR")
+            throw ControlError(
+                "cannot create a temporary directory: \(String(cString: strerror(errno)))", remedy: "check $TMPDIR")
         }
         let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
         chmod(path, 0o711)
@@ -93,7 +94,7 @@ struct ScratchEngine {
 
     private func makeDirectory(_ path: String, for account: EngineAccount?) throws {
         guard mkdir(path, 0o700) == 0, account.map({ chown(path, uid_t($0.uid), gid_t($0.gid)) }) ?? 0 == 0 else {
-            throw ControlError("cannot make \(path): \(String(cString: strerror(errno)))", remedy: "check $TMPDIR")
+            throw ControlError("cannot create \(path): \(String(cString: strerror(errno)))", remedy: "check $TMPDIR")
         }
     }
 
@@ -116,7 +117,7 @@ struct ScratchEngine {
         guard process.wait() == .code(0) else {
             let log = Self.text("\(directory)/log")
             let last = log.split(separator: "\n").last.map(String.init) ?? "it printed nothing"
-            throw ControlError("\(program) ended with \(process.wait()): \(last)", remedy: "install it again")
+            throw ControlError("\(program) ended with \(process.wait()): \(last)", remedy: "reinstall it")
         }
     }
 }

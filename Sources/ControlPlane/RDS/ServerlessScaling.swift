@@ -19,13 +19,13 @@ package struct ServerlessScaling: Codable, Equatable, Sendable {
         guard let minimum = input.double("MinCapacity") ?? old?.minimum,
             let maximum = input.double("MaxCapacity") ?? old?.maximum
         else {
-            throw .invalidCombination("A Serverless v2 scaling configuration has both MinCapacity and MaxCapacity.")
+            throw .invalidCombination("A Serverless v2 scaling configuration needs both MinCapacity and MaxCapacity.")
         }
         try Self.check(minimum, "minimum", from: 0)
         try Self.check(maximum, "maximum", from: 1)
         guard minimum <= maximum else {
             throw .invalidValue(
-                "Serverless v2 minimum capacity \(minimum) isn't valid. It is at most the maximum, \(maximum).")
+                "Serverless v2 minimum capacity \(minimum) isn't valid. It must not exceed the maximum, \(maximum).")
         }
         let seconds = try input.integer("SecondsUntilAutoPause", in: Self.pauseRange)
         guard seconds == nil || minimum == 0 else {
@@ -43,7 +43,7 @@ package struct ServerlessScaling: Codable, Equatable, Sendable {
         }
         guard units <= unitsMax, (units * 2).truncatingRemainder(dividingBy: 1) == 0 else {
             throw .invalidValue(
-                "Serverless v2 \(what) capacity \(units) isn't valid. It is at most \(unitsMax), in steps of 0.5.")
+                "Serverless v2 \(what) capacity \(units) isn't valid. It must be at most \(unitsMax), in steps of 0.5.")
         }
     }
 

@@ -63,7 +63,7 @@ extension Reconciler {
             try await plane.ensureSnapshot(snapshot.planeID, of: snapshot.cluster.planeID)
             crash.pass("snapshot-wanted")
             if let reason = found?.reason {
-                throw ControlError("the data plane has not made it: \(reason)", remedy: "see `borealis backup list`")
+                throw ControlError("cannot create the snapshot: \(reason)", remedy: "see `borealis backup list`")
             }
         case .deleting:
             if found.map(snapshot.isMeant) ?? true { try await plane.removeSnapshot(snapshot.planeID) }

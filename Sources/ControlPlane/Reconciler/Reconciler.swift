@@ -74,7 +74,7 @@ package actor Reconciler {
         while !Task.isCancelled {
             let seen = keeper.version
             do { try await pass() } catch {
-                logger.warning("the region does not answer the control plane", metadata: ["error": "\(error)"])
+                logger.warning("the control plane cannot reach the region", metadata: ["error": "\(error)"])
                 try? await Task.sleep(for: Self.idleInterval)
                 continue
             }
@@ -149,7 +149,7 @@ package actor Reconciler {
             // Log a repeated error only once: an object store may be down for days.
             guard last?.error != "\(error)" else { return }
             logger.warning(
-                "a step towards the desired state failed; it is tried again",
+                "a reconciliation step failed; retrying",
                 metadata: ["kind": "\(kind)", "id": "\(id)", "error": "\(error)"])
         }
     }

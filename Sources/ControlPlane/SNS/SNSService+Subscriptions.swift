@@ -23,7 +23,7 @@ extension SNSService {
     /// Subscribing an unconfirmed address again resends the confirmation request.
     private func subscribe(_ input: Input) async throws -> AWSValue {
         let (scheme, url) = (try input.required("Protocol"), try input.required("Endpoint"))
-        guard ["http", "https"].contains(scheme) else { throw invalid("Protocol: this region has http and https") }
+        guard ["http", "https"].contains(scheme) else { throw invalid("Protocol must be http or https") }
         guard url.hasPrefix("\(scheme)://"), url.utf8.count <= 2048, ReceiverAddress(url) != nil else {
             throw invalid("Endpoint must be a URL that matches the specified protocol")
         }
@@ -40,11 +40,11 @@ extension SNSService {
             guard topic.subscribers.count <= Quota.subscribersPerTopic else {
                 throw AWSError(
                     model, "SubscriptionLimitExceededException",
-                    "A topic has at most \(Quota.subscribersPerTopic) subscriptions.")
+                    "A topic can have at most \(Quota.subscribersPerTopic) subscriptions.")
             }
             state.topics[topic.id] = topic
             if !subscriber.isConfirmed, state.nextMessage(for: subscriber.arn) == nil {
-                let text = "To get the messages of the topic \(topic.id), visit the SubscribeURL of this one."
+                let text = "To confirm your subscription to \(topic.id), visit the SubscribeURL in this message."
                 var question = TopicMessage(date: .now, text: text)
                 question.token = subscriber.token
                 state.send(question, in: topic.id, to: [subscriber.arn])
@@ -108,7 +108,7 @@ extension SNSService {
 
     private func set(_ name: String, to value: String, of subscriber: inout TopicRecord.Subscriber) throws(AWSError) {
         guard name == "RawMessageDelivery" else { return try refuse(name, value) }
-        guard let flag = Bool(value) else { throw invalid("RawMessageDelivery is true or false") }
+        guard let flag = Bool(value) else { throw invalid("RawMessageDelivery must be true or false") }
         subscriber.isRaw = flag
     }
 

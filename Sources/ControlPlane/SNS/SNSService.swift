@@ -66,7 +66,7 @@ struct SNSService: HandlerService {
     private func create(_ input: Input) async throws -> AWSValue {
         let (name, tags) = (try input.required("Name"), try input.tags())
         guard name.wholeMatch(of: /[A-Za-z0-9_-]{1,256}/) != nil else {
-            throw invalid("Topic Name has 1 to 256 letters, digits, hyphens and underscores")
+            throw invalid("Topic Name must consist of 1 to 256 letters, digits, hyphens and underscores")
         }
         try input.refuse(["DataProtectionPolicy"])
         return try await keeper.update { state in
@@ -77,7 +77,8 @@ struct SNSService: HandlerService {
                 throw invalid("Topic already exists with different attributes or tags")
             }
             guard old != nil || state.topics.count < Quota.topics else {
-                throw AWSError(model, "TopicLimitExceededException", "The quota of \(Quota.topics) topics is reached.")
+                throw AWSError(
+                    model, "TopicLimitExceededException", "The quota of \(Quota.topics) topics has been reached.")
             }
             state.topics[topic.id] = topic
             return ["TopicArn": .string(topic.id)]
@@ -125,7 +126,7 @@ struct SNSService: HandlerService {
     private func set(_ name: String, to value: String, of topic: inout TopicRecord) throws(AWSError) {
         switch name {
         case "DisplayName":
-            guard value.count <= 100 else { throw invalid("DisplayName has at most 100 characters") }
+            guard value.count <= 100 else { throw invalid("DisplayName must be at most 100 characters") }
             topic.displayName = value
         case "Policy":
             do throws(IAMPolicy.Invalid) { topic.policy = try IAMPolicy(value, kind: .resource).text } catch {
@@ -155,7 +156,7 @@ struct SNSService: HandlerService {
         try await keeper.update { [message] state in
             if led.topic(arn) == nil { _ = try topic(input, in: state) }
             guard state.waitingMessages.values.reduce(0, { $0 + $1.message.bytes }) < Self.waitingBytesMax else {
-                throw AWSError("Throttled", "Too much waits for receivers that do not take it.", status: 429)
+                throw AWSError("Throttled", "The queue of undelivered messages is full. Retry later.", status: 429)
             }
             state.publish(message, in: arn, led: led)
         }

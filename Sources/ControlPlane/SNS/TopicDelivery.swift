@@ -54,7 +54,7 @@ actor TopicDelivery {
     private func feed() async {
         let (led, account) = (led.current, account)
         do { try await keeper.update { try $0.feedTopics(led: led, of: account, now: .now) } } catch {
-            logger.warning("topics are not told of events and alarms yet", metadata: ["error": "\(error)"])
+            logger.warning("cannot publish events and alarms to topics; will retry", metadata: ["error": "\(error)"])
         }
     }
 
@@ -64,7 +64,7 @@ actor TopicDelivery {
             while let waiting = keeper.state.nextMessage(for: receiver) {
                 if let status = try await deliver(waiting, to: receiver) {
                     logger.warning(
-                        "a message is refused for good",
+                        "the receiver rejected a message; it will not be retried",
                         metadata: [
                             "receiver": "\(receiver)", "status": "\(status)", "message": "\(waiting.message.id)",
                         ])
@@ -75,7 +75,7 @@ actor TopicDelivery {
         } catch {
             receivers.end(receiver, isTaken: false)
             logger.warning(
-                "a message is not delivered; it is tried again",
+                "cannot deliver a message; will retry",
                 metadata: ["receiver": "\(receiver)", "error": "\(error)"])
         }
     }
@@ -101,7 +101,7 @@ actor TopicDelivery {
         switch try await call.post(headers: headers, body: request.body).status {
         case 200...299: return nil
         case let status where (400...499).contains(status) && ![408, 429].contains(status): return status
-        case let status: throw ControlError("the receiver answers \(status)", remedy: "see what it logs")
+        case let status: throw ControlError("the receiver returned HTTP \(status)", remedy: "see its log")
         }
     }
 }

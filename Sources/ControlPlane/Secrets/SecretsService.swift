@@ -45,13 +45,13 @@ struct SecretsService: HandlerService {
     private func create(_ input: Input) async throws -> AWSValue {
         try input.refuse(["KmsKeyId", "Type", "CrossAccountPrimaryARN"])
         guard (input.structures("AddReplicaRegions") ?? []).isEmpty else {
-            throw fault("InvalidParameterException", "This region has no other region to copy a secret to.")
+            throw fault("InvalidParameterException", "Replicating secrets to other regions is not supported.")
         }
         let name = input.string("Name") ?? ""
         guard name.wholeMatch(of: /[A-Za-z0-9\/_+=.@-]{1,512}/) != nil else {
             throw fault(
                 "InvalidParameterException",
-                "Invalid name. It has 1 to 512 of the characters a-z A-Z 0-9 / _ + = . @ -")
+                "Invalid name. It must consist of 1 to 512 of the characters a-z A-Z 0-9 / _ + = . @ -")
         }
         let now = Timestamp.now
         var secret = SecretRecord(
@@ -69,7 +69,7 @@ struct SecretsService: HandlerService {
                 return answer(known)
             }
             guard state.secrets.count < Self.secretsMax else {
-                throw fault("LimitExceededException", "There are \(Self.secretsMax) secrets, the most there can be.")
+                throw fault("LimitExceededException", "The quota of \(Self.secretsMax) secrets has been reached.")
             }
             state.secrets[name] = made
             return answer(made)
@@ -90,10 +90,12 @@ struct SecretsService: HandlerService {
 
     private func put(_ input: Input) async throws -> AWSValue {
         guard (input.strings("VersionStages") ?? ["AWSCURRENT"]) == ["AWSCURRENT"] else {
-            throw fault("InvalidParameterException", "This region moves the stages AWSCURRENT and AWSPREVIOUS only.")
+            throw fault(
+                "InvalidParameterException",
+                "VersionStages must be AWSCURRENT in this region. AWSPREVIOUS is moved automatically.")
         }
         guard input.has("SecretString") || input.has("SecretBinary") else {
-            throw fault("InvalidParameterException", "Give SecretString or SecretBinary.")
+            throw fault("InvalidParameterException", "Specify SecretString or SecretBinary.")
         }
         var fields = try await change(input) { _ in }.structure ?? [:]
         fields["VersionStages"] = ["AWSCURRENT"]
@@ -149,7 +151,7 @@ struct SecretsService: HandlerService {
     private func has(_ version: SecretRecord.Version, in secret: SecretRecord) throws -> Bool {
         guard let known = secret.versions.first(where: { $0.version.id == version.id })?.version else { return false }
         guard try value(known, of: secret) == value(version, of: secret) else {
-            throw fault("ResourceExistsException", "The version \(version.id) of the secret has another value.")
+            throw fault("ResourceExistsException", "Secret version \(version.id) already exists with another value.")
         }
         return true
     }
@@ -163,10 +165,10 @@ struct SecretsService: HandlerService {
             return nil
         }
         guard binary == nil || !input.has("SecretString") else {
-            throw fault("InvalidParameterException", "Give one of SecretString and SecretBinary.")
+            throw fault("InvalidParameterException", "Specify SecretString or SecretBinary, not both.")
         }
         guard (1...Self.bytesMax).contains(text.utf8.count) else {
-            throw fault("InvalidParameterException", "A secret's value has between 1 and \(Self.bytesMax) bytes.")
+            throw fault("InvalidParameterException", "A secret value must be between 1 and \(Self.bytesMax) bytes.")
         }
         return SecretRecord.Version(
             id: input.string("ClientRequestToken") ?? UUID().uuidString.lowercased(),
@@ -184,7 +186,7 @@ struct SecretsService: HandlerService {
         guard let service = secret.owningService else { return }
         throw fault(
             "InvalidRequestException",
-            "The secret \(secret.id) is managed by the service \(service): use that one to change it.")
+            "The secret \(secret.id) is managed by the service \(service): use that service to change it.")
     }
 
     // MARK: - Rotating
@@ -202,7 +204,7 @@ struct SecretsService: HandlerService {
         else {
             throw fault(
                 "InvalidParameterException",
-                "In this region RotationRules have 1 to 1000 days, as AutomaticallyAfterDays or as rate(N days), and nothing else."
+                "RotationRules supports only an interval of 1 to 1000 days, as AutomaticallyAfterDays or rate(N days)."
             )
         }
         let token = input.string("ClientRequestToken")
@@ -213,7 +215,7 @@ struct SecretsService: HandlerService {
             else {
                 throw fault(
                     "InvalidRequestException",
-                    "This region has no rotation functions: only secrets that RDS manages rotate, without one.")
+                    "This region does not support rotation functions. Only secrets that RDS manages can be rotated.")
             }
             if days != nil { secret.rotationSchedule = schedule }
             secret.rotationDays = days ?? secret.rotationDays ?? SecretRecord.rotationDaysDefault
@@ -229,7 +231,8 @@ struct SecretsService: HandlerService {
             }
             guard !state.isSecondary(cluster, in: account.region) else {
                 throw fault(
-                    "InvalidRequestException", "The DB cluster \(cluster.id) has its primary cluster's password.")
+                    "InvalidRequestException",
+                    "The DB cluster \(cluster.id) uses its primary cluster's password. Rotate it on the primary.")
             }
             try state.renewPassword(of: &cluster, box, account, version: token)
             cluster.status = .resettingMasterCredentials
@@ -278,7 +281,7 @@ struct SecretsService: HandlerService {
         guard let (stage, version) = wanted else {
             throw fault(
                 "ResourceNotFoundException",
-                "Secrets Manager can't find the specified secret value for the version asked for.")
+                "Secrets Manager can't find the specified secret value for the requested version.")
         }
         let text = try box.open(version.value, context: secret.arn(account))
         var fields: [String: AWSValue] = [
@@ -309,7 +312,8 @@ struct SecretsService: HandlerService {
         for filter in input.structures("Filters") ?? [] {
             guard let key = filter.string("Key"), Self.filterKeys.contains(key) else {
                 throw fault(
-                    "InvalidParameterException", "A filter's key is one of \(Self.filterKeys.joined(separator: ", ")).")
+                    "InvalidParameterException",
+                    "A filter key must be one of \(Self.filterKeys.joined(separator: ", ")).")
             }
             filters.append((key, filter.strings("Values") ?? []))
         }
@@ -369,7 +373,7 @@ struct SecretsService: HandlerService {
         guard days.map(Self.recoveryDays.contains) ?? true, !isForced || days == nil else {
             throw fault(
                 "InvalidParameterException",
-                "Give RecoveryWindowInDays from 7 to 30, or ForceDeleteWithoutRecovery, or neither.")
+                "RecoveryWindowInDays must be from 7 to 30 and cannot be combined with ForceDeleteWithoutRecovery.")
         }
         return try await keeper.update { state in
             var secret = try find(input, in: state)

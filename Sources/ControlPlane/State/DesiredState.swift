@@ -62,7 +62,7 @@ package struct DesiredState: Sendable {
         for document in documents {
             guard let table = Self.tables.first(where: { $0.kind == document.key.kind }) else {
                 throw ControlError(
-                    "the metadata has records of the kind \(document.key.kind)",
+                    "the metadata has records of the unknown kind \(document.key.kind)",
                     remedy: "use the newer borealis that wrote them")
             }
             try table.add(document, &self)
@@ -77,11 +77,11 @@ package struct DesiredState: Sendable {
             table[document.key.id] = try decode(document.value)
         } catch DecodingError.keyNotFound(let key, _) {
             throw ControlError(
-                "the metadata's record \(document.key.kind) \(document.key.id) has no \(key.stringValue)",
-                remedy: "use the borealis that wrote it, or delete what it stands for with that one first")
+                "the metadata record \(document.key.kind) \(document.key.id) has no \(key.stringValue) field",
+                remedy: "use the borealis version that wrote it, or first delete the resource with that version")
         } catch {
             throw ControlError(
-                "the metadata's record \(document.key.kind) \(document.key.id) is damaged: \(error)",
+                "the metadata record \(document.key.kind) \(document.key.id) is damaged: \(error)",
                 remedy: "restore it from a backup")
         }
     }

@@ -49,7 +49,7 @@ struct EtcdClient: Sendable {
     /// A commit was not acknowledged, but may have been applied.
     struct Ambiguity: Error, CustomStringConvertible {
         var cause: any Error
-        var description: String { "it is not known whether etcd has made a change: \(cause)" }
+        var description: String { "the outcome of an etcd transaction is unknown: \(cause)" }
     }
 
     /// Applies all of the changes if all of the conditions hold, and otherwise none. Any error other than `Ambiguity`
@@ -224,7 +224,7 @@ struct EtcdClient: Sendable {
     }
 
     private static func unclear(_ call: String) -> ControlError {
-        ControlError("etcd's answer to \(call) is not understood", remedy: "use etcd 3.4 or a later 3.x")
+        ControlError("cannot parse etcd's response to \(call)", remedy: "use etcd 3.4 or a later 3.x")
     }
 
     // MARK: - HTTP
@@ -244,7 +244,7 @@ struct EtcdClient: Sendable {
     private func call<Answer: Decodable>(_ path: String, _ request: some Encodable) async throws -> Answer {
         let body = try JSONEncoder().encode(request)
         var last = Failure(
-            error: ControlError("no etcd server is named", remedy: "write etcd://host:port"), isCertain: true)
+            error: ControlError("no etcd server is specified", remedy: "use etcd://host:port"), isCertain: true)
         let first = answering.index.load(ordering: .relaxed)
         for index in servers.indices.map({ ($0 + first) % servers.count }) {
             // Never retry an ambiguous transaction: the first attempt might be applied after the retry, or even after
@@ -260,7 +260,8 @@ struct EtcdClient: Sendable {
                 last.error = ControlError(
                     "etcd at \(server.host):\(server.port) does not answer: \(error)",
                     remedy: tls == nil
-                        ? "start it; one with TLS wants --state https://…" : "start it; check --state-ca, --state-cert")
+                        ? "start it; if it uses TLS, pass --state https://…"
+                        : "start it, or check --state-ca and --state-cert")
                 if !(error is HTTPCall.Unsent) { last.isCertain = false }
                 continue
             }
@@ -268,7 +269,7 @@ struct EtcdClient: Sendable {
                 let text = String(decoding: answer.body.prefix(300), as: UTF8.self)
                 // Another member of the cluster may have a leader.
                 last.error = ControlError(
-                    "etcd refuses \(path): \(answer.status) \(text)", remedy: "see etcd's log; its alarms and quota")
+                    "etcd rejected \(path): \(answer.status) \(text)", remedy: "check etcd's log, alarms and quota")
                 if !Self.refusals.contains(answer.status) { last.isCertain = false }
                 continue
             }

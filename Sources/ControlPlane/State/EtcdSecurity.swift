@@ -33,12 +33,12 @@ package struct EtcdSecurity: Codable, Sendable, Equatable {
             configuration.privateKey = .privateKey(secret)
         case (nil, nil): break
         default:
-            throw ControlError("a client's certificate and its key go together", remedy: "give both, or neither")
+            throw ControlError("--state-cert and --state-key must be used together", remedy: "pass both or neither")
         }
         do { _ = try NIOSSLContext(configuration: configuration) } catch {
             throw ControlError(
-                "the files for etcd's TLS do not fit together: \(error)",
-                remedy: "check that the key is the certificate's")
+                "the TLS files for etcd do not match: \(error)",
+                remedy: "check that the key belongs to the certificate")
         }
         return configuration
     }
@@ -46,7 +46,7 @@ package struct EtcdSecurity: Codable, Sendable, Equatable {
     private static func read<Value>(_ path: String, _ option: String, _ body: (String) throws -> Value) throws -> Value
     {
         do { return try body(path) } catch {
-            throw ControlError("cannot read \(path) as PEM: \(error)", remedy: "correct the file, or \(option)")
+            throw ControlError("cannot read \(path) as PEM: \(error)", remedy: "check the file passed to \(option)")
         }
     }
 }

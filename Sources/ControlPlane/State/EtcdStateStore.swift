@@ -67,7 +67,7 @@ package final class EtcdStateStore: StateStore {
             } else if !isPatient {
                 isPatient = true
                 let other = String(decoding: holder?.value ?? Data(), as: UTF8.self)
-                logger.notice("another control plane leads; waiting", metadata: ["leader": "\(other)"])
+                logger.notice("another control plane is the leader; waiting", metadata: ["leader": "\(other)"])
             }
             try await Task.sleep(for: electionPause)
         }
@@ -107,7 +107,7 @@ package final class EtcdStateStore: StateStore {
             let parts = pair.key.utf8.dropFirst(start.utf8.count).split(separator: UInt8(ascii: "/"), maxSplits: 1).map
             { String(decoding: $0, as: UTF8.self) }
             guard parts.count == 2 else {
-                throw ControlError("etcd has the key \(pair.key), which cannot be", remedy: "remove it")
+                throw ControlError("etcd contains the malformed key \(pair.key)", remedy: "remove it")
             }
             return StoredDocument(key: StoreKey(kind: parts[0], id: parts[1]), value: pair.value)
         }
@@ -119,7 +119,7 @@ package final class EtcdStateStore: StateStore {
             Array(changes[$0..<min($0 + Self.operationsMax, changes.count)])
         }
         guard pieces.count <= Self.operationsMax else {
-            throw ControlError("a change of \(changes.count) documents is too large", remedy: "make smaller ones")
+            throw ControlError("a change of \(changes.count) documents is too large", remedy: "split it up")
         }
         try await write(
             try pieces.enumerated().map { number, piece in
@@ -171,6 +171,6 @@ package struct LeadershipLost: Error, CustomStringConvertible {
     package init() {}
 
     package var description: String {
-        "this control plane does not lead any more (it starts again, and waits for its turn)"
+        "this control plane is no longer the leader (it will restart as a standby)"
     }
 }

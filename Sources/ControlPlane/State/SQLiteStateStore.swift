@@ -22,7 +22,7 @@ package final class SQLiteStateStore: StateStore {
                 "cannot open \(path): \(error)", remedy: "check its owner and the free space, or restore it")
         }
         if try database.read({ try Self.migrator.hasBeenSuperseded($0) }) {
-            throw ControlError("\(path) is of a newer borealis", remedy: "use the newer borealis that wrote it")
+            throw ControlError("\(path) was written by a newer borealis", remedy: "use the version that wrote it")
         }
     }
 

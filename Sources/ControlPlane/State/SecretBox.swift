@@ -15,7 +15,7 @@ package struct SecretBox: Sendable {
     func seal(_ text: String, context: String) throws -> Data {
         let box = try AES.GCM.seal(Data(text.utf8), using: key, authenticating: Data(context.utf8))
         guard let combined = box.combined else {
-            throw ControlError("a secret was not sealed", remedy: "report this as a bug")
+            throw ControlError("cannot encrypt a secret", remedy: "report this as a bug")
         }
         return combined
     }

@@ -24,7 +24,7 @@ enum LocalDatabase {
             if let path { return try open(path, migrator) }
         } catch {
             logger.warning(
-                "a file of monitoring cannot be used, so that is kept in memory; remove it if it is damaged, and restart",
+                "cannot open a monitoring file, so data is kept in memory; if it is damaged, remove it and restart",
                 metadata: ["file": "\(path ?? "")", "error": "\(error)"])
         }
         let database = try DatabaseQueue()

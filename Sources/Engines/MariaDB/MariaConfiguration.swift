@@ -37,7 +37,7 @@ package struct MariaConfiguration: Sendable {
             reason: "native asynchronous I/O bypasses the shim, so its writes would not be in the volume"),
         Setting(
             name: "innodb_flush_method", value: "fsync",
-            reason: "a sync waits for a write quorum; O_DIRECT only avoids a page cache that here is the local copy"),
+            reason: "a sync waits for a write quorum; O_DIRECT would only bypass the page cache of the local copy"),
         Setting(
             name: "myisam_use_mmap", value: "0",
             reason: "a writable mapping of a volume file cannot be seen by the shim"),
@@ -47,10 +47,10 @@ package struct MariaConfiguration: Sendable {
     private static let mariaPinned = [
         Setting(
             name: "loose_innodb_log_file_buffering", value: "1",
-            reason: "the redo log's local copy is a cache like every other file's: no O_DIRECT, as above"),
+            reason: "the local redo log is a cache like every other file, so it does not use O_DIRECT either"),
         Setting(
             name: "loose_innodb_log_file_mmap", value: "0",
-            reason: "a mapped redo log would be read past the shim, which fetches a block when it is first read"),
+            reason: "reads of a mapped redo log would bypass the shim, which fetches blocks on first read"),
         Setting(
             name: "symbolic_links", value: "0",
             reason: "DATA DIRECTORY would put a table outside the volume, where nothing is replicated"),
@@ -59,21 +59,21 @@ package struct MariaConfiguration: Sendable {
     private static let mysqlPinned = [
         Setting(
             name: "persisted_globals_load", value: "0",
-            reason: "what SET PERSIST has written would outrank even the command line"),
+            reason: "values saved by SET PERSIST would override even the command line"),
         Setting(
             name: "partial_revokes", value: "1",
-            reason: "the administrator has all databases but `mysql`, which is taken from its rights"),
+            reason: "the administrator's global privileges must be revoked on the `mysql` database"),
         Setting(
             name: "secure_file_priv", value: "NULL",
             reason:
-                "files beside the volume are not the engine's, and a packaged server would ask for a directory of its own"
+                "files outside the volume are off limits, and a packaged server would require its own directory"
         ),
         Setting(
             name: "loose_mysqlx", value: "0",
-            reason: "the X protocol has a port and an address of its own, which no endpoint knows"),
+            reason: "the X protocol uses its own port and address, which no endpoint serves"),
         Setting(
             name: "loose_innodb_dedicated_server", value: "0",
-            reason: "it would size memory and log by a machine that others use, too"),
+            reason: "it would size memory and the redo log for the whole machine, which is shared"),
     ]
 
     private var pinnedSettings: [Setting] {
@@ -89,17 +89,17 @@ package struct MariaConfiguration: Sendable {
                 Setting(
                     name: "log_bin", value: "binlog",
                     reason:
-                        "for readers, or asked for with --set log_bin=on; it is in the volume, as replicas' GTIDs rest on it"
+                        "for readers or --set log_bin=on; stored in the volume because replicas' GTIDs depend on it"
                 ),
                 Setting(
                     name: "sync_binlog", value: "1",
-                    reason: "a commit is acknowledged when the binlog's sync returns: a write quorum has it then"),
+                    reason: "a commit is acknowledged when the binlog sync returns, once a write quorum has it"),
                 redoSettingBesideBinlog,
             ]
             : [
                 Setting(
                     name: "skip_log_bin", value: "",
-                    reason: "backup and failover do not need a binlog here, and it costs every commit"),
+                    reason: "backup and failover do not need a binlog here, and it slows every commit"),
                 Setting(
                     name: "innodb_flush_log_at_trx_commit", value: "1",
                     reason: "without a binlog the redo log's sync is what acknowledges a commit"),
@@ -113,7 +113,7 @@ package struct MariaConfiguration: Sendable {
         return overrides[name] == strict
             ? Setting(
                 name: name, value: strict,
-                reason: "asked for with --set: XA statements wait for InnoDB too, and so does every commit")
+                reason: "requested with --set: XA statements wait for InnoDB too, and so does every commit")
             : Setting(
                 name: name, value: "2",
                 reason: "in one ordered log, a durable binlog write implies the prepare before it")
@@ -123,7 +123,7 @@ package struct MariaConfiguration: Sendable {
         guard let replication, isReplica || overrides["server_id"] == nil else { return [] }
         return [
             Setting(
-                name: "server_id", value: "\(replication.serverID)", reason: "no other instance of the cluster has it")
+                name: "server_id", value: "\(replication.serverID)", reason: "unique within the cluster")
         ]
     }
 
@@ -131,41 +131,41 @@ package struct MariaConfiguration: Sendable {
     private static let readerSettings = [
         Setting(
             name: "log_bin", value: "binlog",
-            reason: "the mount's recovery needs the writer's: it holds which transactions are committed"),
+            reason: "the mount's recovery needs the writer's binlog to tell which transactions committed"),
         Setting(
             name: "log_slave_updates", value: "0",
             reason: "a reader that becomes the writer attaches the volume, whose binlog has everything"),
-        Setting(name: "sync_binlog", value: "0", reason: "nothing here has to be durable"),
-        Setting(name: "innodb_flush_log_at_trx_commit", value: "0", reason: "nothing here has to be durable"),
+        Setting(name: "sync_binlog", value: "0", reason: "a reader's writes need not be durable"),
+        Setting(name: "innodb_flush_log_at_trx_commit", value: "0", reason: "a reader's writes need not be durable"),
     ]
 
     /// For a secondary cluster, which is as durable as a writer otherwise.
     private static let secondaryPinned = [
         Setting(
             name: "log_slave_updates", value: "1",
-            reason: "its binlog says how far it is, and feeds its readers and, one day, other regions"),
-        Setting(name: "gtid_strict_mode", value: "1", reason: "it is filled anew rather than go on from a wrong place"),
+            reason: "a secondary's binlog records its position and feeds its readers and, if promoted, other regions"),
+        Setting(name: "gtid_strict_mode", value: "1", reason: "reseed rather than resume from the wrong position"),
     ]
 
     /// These and `replicaSettings` apply to readers and secondary clusters.
     private static let replicaPinned = [
-        Setting(name: "read_only", value: "1", reason: "the writer would not have what is written here"),
+        Setting(name: "read_only", value: "1", reason: "writes made here would never reach the writer"),
         Setting(
             name: "skip_slave_start", value: "1",
-            reason: "the instance says from where it replicates, once it knows what the files hold"),
+            reason: "the instance starts replication once it knows the position of the data files"),
         Setting(name: "event_scheduler", value: "0", reason: "events run on the writer and are replicated"),
     ]
 
     private static let replicaSettings = [
         Setting(
             name: "slave_parallel_threads", value: "4",
-            reason: "a reader's cache starts empty: while one transaction waits for a block others go on"),
+            reason: "a reader's cache starts empty: while one transaction waits for a block, others proceed"),
         Setting(
             name: "slave_parallel_mode", value: "conservative",
-            reason: "together runs what was committed together: it cannot be in each other's way"),
+            reason: "transactions that committed together cannot conflict, so they are applied in parallel"),
         Setting(
             name: "slave_net_timeout", value: "10",
-            reason: "a source that is silent for so long is gone: it sends a heartbeat each second"),
+            reason: "the source sends a heartbeat every second, so this much silence means it is down"),
     ]
 
     /// The buffer pool dump from the last shutdown. Its default file name could also be a database's name.
@@ -178,12 +178,12 @@ package struct MariaConfiguration: Sendable {
         Setting(name: "innodb_buffer_pool_size", value: "128M", reason: "the server's own default"),
         Setting(
             name: "innodb_buffer_pool_filename", value: bufferPoolDump,
-            reason: "it stays local by its name, which no database can have"),
+            reason: "this name keeps the file local and cannot clash with a database name"),
         Setting(
             name: "innodb_flush_neighbors", value: "0",
-            reason: "no disk head is spared: to write a page's neighbours early only makes the log longer"),
+            reason: "there are no disk seeks to save, and flushing adjacent pages early only lengthens the log"),
         Setting(
-            name: "skip_name_resolve", value: "1", reason: "accounts are not tied to names; DNS would delay a login"),
+            name: "skip_name_resolve", value: "1", reason: "accounts do not use host names; DNS would slow logins"),
         Setting(name: "character_set_server", value: "utf8mb4", reason: "all of Unicode"),
         Setting(
             name: "max_allowed_packet", value: "64M",
@@ -193,49 +193,49 @@ package struct MariaConfiguration: Sendable {
     private static let mariaDefaults = [
         Setting(
             name: "innodb_log_file_size", value: "96M",
-            reason: "MariaDB's own default; what a crash recovery replays is at most this"),
+            reason: "MariaDB's own default; it limits how much crash recovery has to replay"),
         Setting(
             name: "tcp_keepalive_time", value: "30",
-            reason: "a client whose machine is lost, or the one that it came through, keeps its locks for a minute"),
-        Setting(name: "tcp_keepalive_interval", value: "10", reason: "and not for two hours"),
-        Setting(name: "tcp_keepalive_probes", value: "3", reason: "not every packet arrives"),
+            reason: "release a client's locks within a minute if its machine, or one that relays for it, fails"),
+        Setting(name: "tcp_keepalive_interval", value: "10", reason: "the defaults would take two hours"),
+        Setting(name: "tcp_keepalive_probes", value: "3", reason: "tolerate some packet loss"),
     ]
 
     /// Set only if huge pages are available; otherwise the server would warn at each start.
     private static let hugePages = Setting(
-        name: "large_pages", value: "1", reason: "the buffer pool in pages of 2 MiB: addresses are translated sooner")
+        name: "large_pages", value: "1", reason: "2 MiB pages speed up address translation for the buffer pool")
 
     private static let mysqlDefaults = [
         Setting(
             name: "innodb_redo_log_capacity", value: "100M",
-            reason: "MySQL's own default; what a crash recovery replays is at most this"),
+            reason: "MySQL's own default; it limits how much crash recovery has to replay"),
         Setting(
             name: "innodb_log_write_ahead_size", value: "512",
             reason:
-                "zeros written ahead spare a disk a read, but the local copy is in memory and the volume knows no sectors"
+                "zero padding saves a disk read, but the local copy is in memory and the volume has no sectors"
         ),
     ]
 
     /// For a cluster with a binlog only.
     private static let sharedBinlogSettings = [
-        Setting(name: "server_id", value: "1", reason: "a replica needs another"),
+        Setting(name: "server_id", value: "1", reason: "each replica needs a different ID"),
         Setting(
-            name: "binlog_format", value: "ROW", reason: "a replica's rows are the writer's, whatever the statement"),
+            name: "binlog_format", value: "ROW", reason: "replicas get the same rows as the writer for any statement"),
         Setting(
             name: "log_bin_trust_function_creators", value: "1",
-            reason: "making a trigger would take SUPER, which nobody has; and rows are logged, not statements"),
+            reason: "creating a trigger would require SUPER, which no user has; rows are logged, not statements"),
         Setting(name: "binlog_expire_logs_seconds", value: "86400", reason: "readers follow within seconds"),
     ]
 
     private static let mariaBinlogSettings = [
         Setting(
-            name: "gtid_strict_mode", value: "1", reason: "positions that differ between servers are an error at once")
+            name: "gtid_strict_mode", value: "1", reason: "fail immediately if positions diverge between servers")
     ]
 
     private static let mysqlBinlogSettings = [
-        Setting(name: "gtid_mode", value: "ON", reason: "a replica finds its place by what it has"),
+        Setting(name: "gtid_mode", value: "ON", reason: "a replica resumes from the GTIDs that it has applied"),
         Setting(
-            name: "enforce_gtid_consistency", value: "ON", reason: "GTIDs take statements that are one transaction"),
+            name: "enforce_gtid_consistency", value: "ON", reason: "GTIDs require transactionally safe statements"),
     ]
 
     /// Defaults that suit a log-structured volume. They apply unless pinned or overridden.
@@ -263,45 +263,48 @@ package struct MariaConfiguration: Sendable {
     /// Why a pinned setting may have no other value, where the reasons above do not say it.
     private static let warnings: [String: String] = [
         "innodb_flush_log_at_trx_commit":
-            "a commit would be acknowledged before a write quorum has it (with the binlog on, 2 is chosen by itself unless 3 is asked for)",
+            """
+            a commit would be acknowledged before a write quorum has it \
+            (with the binlog on, 2 is used automatically unless you set 3)
+            """,
         "sync_binlog": "a commit would be acknowledged before a write quorum has it",
         "innodb_flush_method": "a method without syncs acknowledges commits before a write quorum has them",
     ]
 
     /// Why a setting may not be changed.
     private static let managed: [String: String] = [
-        "datadir": "it is in the volume", "innodb_data_home_dir": "it is in the volume",
-        "innodb_log_group_home_dir": "it is in the volume", "innodb_undo_directory": "it is in the volume",
-        "aria_log_dir_path": "it is in the volume", "log_bin_index": "it is in the volume",
+        "datadir": "it must be in the volume", "innodb_data_home_dir": "it must be in the volume",
+        "innodb_log_group_home_dir": "it must be in the volume", "innodb_undo_directory": "it must be in the volume",
+        "aria_log_dir_path": "it must be in the volume", "log_bin_index": "it must be in the volume",
         "log_tc": "the instance keeps it local",
         "innodb_directories": "DATA DIRECTORY would put a table outside the volume, where nothing is replicated",
         "innodb_data_file_path": "files outside the data directory would not be in the volume",
-        "innodb_temp_data_file_path": "temporary files stay local by their names",
+        "innodb_temp_data_file_path": "temporary files are kept local based on their names",
         "tmpdir": "the instance keeps temporary files local", "socket": "the instance's health check uses it",
-        "pid_file": "the instance watches the engine itself", "log_error": "the instance keeps the log",
-        "general_log_file": "the instance keeps the log", "slow_query_log_file": "the instance keeps the log",
-        "log_slow_query_file": "the instance keeps the log",
-        "ssl": "it is always there; require_secure_transport demands it",
-        "ssl_cert": "the region's authority issues it",
-        "ssl_key": "the region's authority issues it", "skip_ssl": "readers and proxies insist on TLS",
+        "pid_file": "the instance watches the engine itself", "log_error": "the instance manages the log",
+        "general_log_file": "the instance manages the log", "slow_query_log_file": "the instance manages the log",
+        "log_slow_query_file": "the instance manages the log",
+        "ssl": "TLS is always available; use require_secure_transport to enforce it",
+        "ssl_cert": "the region's CA issues it",
+        "ssl_key": "the region's CA issues it", "skip_ssl": "readers and proxies require TLS",
         "port": "use `borealis up --port`", "user": "use `borealis up --engine-user`",
-        "skip_networking": "clients connect over TCP", "skip_grant_tables": "anybody on this machine could log in",
-        "initialize": "the instance fills the volume itself",
-        "initialize_insecure": "the instance fills the volume itself",
+        "skip_networking": "clients connect over TCP", "skip_grant_tables": "anyone on this machine could log in",
+        "initialize": "the instance initializes the volume",
+        "initialize_insecure": "the instance initializes the volume",
         "innodb_redo_log_archive_dirs": "the redo log is in the volume",
         "mysqlx_port": "the X protocol is off", "mysqlx_bind_address": "the X protocol is off",
-        "init_file": "the instance runs the engine as it is", "bootstrap": "the instance fills the volume itself",
-        "include": "overrides are given one by one", "includedir": "overrides are given one by one",
-        "binlog_do_db": "a commit that the binlog leaves out is not waited for",
-        "binlog_ignore_db": "a commit that the binlog leaves out is not waited for",
-        "read_only": "an instance's part in its cluster decides", "skip_slave_start": "the instance starts replication",
-        "tx_read_only": "what the instance writes at the server's start would be refused",
-        "transaction_read_only": "what the instance writes at the server's start would be refused",
+        "init_file": "the instance controls engine startup", "bootstrap": "the instance initializes the volume",
+        "include": "set each parameter individually", "includedir": "set each parameter individually",
+        "binlog_do_db": "commits omitted from the binlog would not wait for durability",
+        "binlog_ignore_db": "commits omitted from the binlog would not wait for durability",
+        "read_only": "the instance's role determines it", "skip_slave_start": "the instance starts replication",
+        "tx_read_only": "the instance's own writes at server startup would be rejected",
+        "transaction_read_only": "the instance's own writes at server startup would be rejected",
         "relay_log": "a reader keeps it local",
         "relay_log_index": "a reader keeps it local", "relay_log_info_file": "a reader keeps it local",
         "master_info_file": "a reader keeps it local",
-        "innodb_force_recovery": "it starts by leaving committed changes out",
-        "tc_heuristic_recover": "it decides over prepared transactions without knowing what became of them",
+        "innodb_force_recovery": "it can discard committed changes at startup",
+        "tc_heuristic_recover": "it resolves prepared transactions without knowing their outcome",
         "chroot": "the volume would not be found",
         "debug_no_sync": "commits would be acknowledged before a write quorum has them",
         ActivityIdentity.setting: ActivityIdentity.reason,
@@ -353,7 +356,7 @@ package struct MariaConfiguration: Sendable {
         }
         if name == "log_bin" {
             guard written == name, ["on", "off"].contains(value.lowercased()) else {
-                throw EngineError("log_bin is on or off", remedy: "write log_bin=on; the instance names the files")
+                throw EngineError("log_bin must be on or off", remedy: "use log_bin=on; the instance names the files")
             }
             return (name, value.lowercased())
         }
@@ -366,16 +369,16 @@ package struct MariaConfiguration: Sendable {
             let reason = (sharedPinned + mariaPinned + mysqlPinned)
                 .first { $0.name == name || $0.name == "loose_\(name)" }?.reason
             throw EngineError(
-                "\(name) cannot be \(value): \(warnings[name] ?? reason ?? "durability rests on it")",
-                remedy: "leave --set \(name) out")
+                "\(name) cannot be \(value): \(warnings[name] ?? reason ?? "durability depends on it")",
+                remedy: "remove --set \(name)")
         }
         if let reason = managed[name] ?? managed["skip_\(name)"] {
-            throw EngineError("\(name) cannot be set: \(reason)", remedy: "leave --set \(name) out")
+            throw EngineError("\(name) cannot be set: \(reason)", remedy: "remove --set \(name)")
         }
         // The server accepts any unambiguous prefix of a name.
         let guarded = (Array(managed.keys) + Array(harmless.keys)).sorted()
         if !logSwitches.contains(name), let whole = guarded.first(where: { $0.hasPrefix(name) }) {
-            throw EngineError("\(name) is short for \(whole)", remedy: "write the whole name of what you mean")
+            throw EngineError("\(name) is short for \(whole)", remedy: "use the setting's full name")
         }
         return (written, value)
     }
@@ -405,7 +408,7 @@ package struct MariaConfiguration: Sendable {
         for setting in defaultSettings where overrides[setting.name] == nil && !pinned.contains(setting.name) {
             lines += Self.lines(setting)
         }
-        lines += ["", "# Asked for with --set."]
+        lines += ["", "# Requested with --set."]
         for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where isSettable(name) {
             lines.append("\(Self.optionNames[name] ?? name) = \(value)")
         }

@@ -32,17 +32,17 @@ extension MariaEngine {
             guard found.server.flavour == .mysql || program(installer, in: directory) != nil else {
                 throw EngineError(
                     "there is no program \(installer) in or beside \(directory)",
-                    remedy: "install the whole server, or name its directory with --mariadb-bin")
+                    remedy: "install the complete server, or specify its directory with --mariadb-bin")
             }
             return directory
         }
         guard let named else {
             throw EngineError(
                 "MariaDB's server programs are not installed",
-                remedy: "run `apt-get install mariadb-server`, or name their directory with --mariadb-bin")
+                remedy: "run `apt-get install mariadb-server`, or specify their directory with --mariadb-bin")
         }
         throw EngineError(
-            "there is no program mariadbd or mysqld in or beside \(named) that tells its version",
-            remedy: "name the directory of the server with --mariadb-bin or BOREALIS_MARIADB_BIN")
+            "there is no program mariadbd or mysqld in or beside \(named) that reports its version",
+            remedy: "specify the server's directory with --mariadb-bin or BOREALIS_MARIADB_BIN")
     }
 }

@@ -198,7 +198,7 @@ package struct MariaEngine: EngineAdapter {
         shift 2
         if [ -e "$0/mysql.ibd" ]; then maker=MySQL; elif [ -d "$0/mysql" ]; then maker=MariaDB; else maker=; fi
         [ "$maker" = "$flavour" ] || {
-            echo "[ERROR] $0 is not a data directory of $flavour${maker:+, but of $maker} (start the engine that the volume was made with)" >&2
+            echo "[ERROR] $0 is not a data directory of $flavour${maker:+, but of $maker} (start the engine that created the volume)" >&2
             exit 1
         }
         for note in "$0/mariadb_upgrade_info" "$0/mysql_upgrade_info"; do
@@ -206,7 +206,7 @@ package struct MariaEngine: EngineAdapter {
             IFS=. read -r major minor rest < "$note"
             case "$major$minor" in '' | *[!0-9]*) continue ;; esac
             [ $((major * 1000 + minor)) -le "$limit" ] || {
-                echo "[ERROR] the data directory is of MariaDB $major.$minor, newer than this server (start it with that version: --mariadb-bin)" >&2
+                echo "[ERROR] the data directory is from MariaDB $major.$minor, newer than this server (start it with that version: --mariadb-bin)" >&2
                 exit 1
             }
         done
@@ -302,7 +302,7 @@ package struct MariaEngine: EngineAdapter {
 
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
         guard let replication = settings.replication else {
-            throw EngineError("\(settings.directory) is of an instance without a cluster", remedy: "restart the region")
+            throw EngineError("the instance in \(settings.directory) has no cluster", remedy: "restart the region")
         }
         let session = try ownSession(timeoutMilliseconds: timeoutMilliseconds)
         return MariaLink(session, replication, authority: isSecondary ? sourceAuthority : ownIdentity?.authority)
@@ -314,9 +314,9 @@ package struct MariaEngine: EngineAdapter {
         if let reason = demotion(from: old) { return reason }
         guard let new = settings.replication, !new.isReader else { return nil }
         if new.hasReaders && !MariaEngine(old).configuration.hasBinlog {
-            return "its binlog is turned on, which readers need"
+            return "readers need the binlog to be enabled"
         }
-        return new.account != old.replication?.account ? "readers log in with another account" : nil
+        return new.account != old.replication?.account ? "the replication account has changed" : nil
     }
 
     package func statements(after old: [String: String]) -> [String] { configuration.statements(after: old) }

@@ -42,7 +42,7 @@ struct MariaHold {
                     password: account.password, timeoutMilliseconds: (Self.restSeconds + 3) * 1000)
                 if try session.variable("log_bin") == "1" { return session }
                 session.leave()
-                throw EngineError("the writer has no binlog yet", remedy: "it is restarted with one by itself")
+                throw EngineError("the writer has no binlog yet", remedy: "it will restart automatically to enable it")
             } catch {
                 guard ContinuousClock.now < end else { throw error }
                 usleep(50_000)

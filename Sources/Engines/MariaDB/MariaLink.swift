@@ -83,7 +83,7 @@ final class MariaLink: EngineLink {
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start) } ?? problemOfRecovery()
-            if state.dead == nil, now?.isApplying == false { state.dead = "somebody has ended its replay" }
+            if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }
         } else {
             try secondary.judge(&state, now, start: start)
         }
@@ -98,7 +98,7 @@ final class MariaLink: EngineLink {
             """
         ).first
         guard let count = row?["users"].flatMap({ Int($0) }) else {
-            throw EngineSilence("MariaDB does not say who uses it")
+            throw EngineSilence("MariaDB did not report its session count")
         }
         return count
     }
@@ -146,7 +146,7 @@ final class MariaLink: EngineLink {
     private func problemOfChange(to start: String?) throws -> String? {
         guard start != writerStart else { return nil }
         if writerStart != nil, try !session.prepared().isEmpty {
-            return "the writer started again, and may not know what is prepared here"
+            return "the writer restarted and may not have the transactions prepared on this reader"
         }
         writerStart = start
         return nil

@@ -21,7 +21,7 @@ package enum MariaProbe {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             // The server creates its socket last, once its log is replayed.
             return errno == ENOENT || errno == ECONNREFUSED
-                ? .silent("it does not listen yet") : .silent(String(cString: strerror(errno)))
+                ? .silent("the engine is not listening yet") : .silent(String(cString: strerror(errno)))
         }
         defer { close(fd) }
         let found = logIn(fd, user: user, password: password)
@@ -35,7 +35,7 @@ package enum MariaProbe {
     private static func logIn(_ fd: Int32, user: String, password: String) -> EngineReadiness {
         guard let greeting = receive(fd) else { return .silent("no greeting") }
         if greeting.first == 0xff { return judge(error: greeting) }
-        guard let challenge = challenge(in: greeting) else { return .silent("the greeting is not MariaDB's") }
+        guard let challenge = challenge(in: greeting) else { return .silent("invalid MariaDB greeting") }
         let answer = response(user: user, password: password, challenge: challenge)
         guard transmit(fd, answer, sequence: 1), let first = receive(fd),
             let verdict = first.first == 0xfe ? switchPlugin(fd, request: first, password: password) : first
@@ -47,9 +47,9 @@ package enum MariaProbe {
     /// Any error but "shutdown in progress" means that the server is up, such as a changed password or too many
     /// connections.
     package static func judge(error packet: [UInt8]) -> EngineReadiness {
-        guard packet.count >= 3 else { return .silent("the answer is not MariaDB's") }
+        guard packet.count >= 3 else { return .silent("invalid MariaDB response") }
         let code = Int(packet[1]) | Int(packet[2]) << 8
-        return code == 1053 ? .notYet("the engine shuts down") : .ready
+        return code == 1053 ? .notYet("the engine is shutting down") : .ready
     }
 
     /// The 20 random bytes of an initial handshake of protocol version 10.

@@ -64,7 +64,7 @@ struct MariaSecondary {
         // The cluster must not be promoted until the suspect is resolved.
         state.position = nil
         guard state.isReceiving, search.isSure else { return }
-        state.divergence = "the XA transaction \(suspect) is prepared here, and not in the primary cluster"
+        state.divergence = "the XA transaction \(suspect) is prepared here but not in the primary cluster"
     }
 
     /// The server's role is in its settings, so all that is left to do here is to apply what has arrived.

@@ -37,7 +37,7 @@ package final class MariaSession {
             title = "MariaDB at \(host):\(port)"
             found = LocalSocket.connect(host: host, port: port, timeoutMilliseconds: timeoutMilliseconds)
         }
-        guard let found else { throw EngineSilence("\(title) does not listen: \(String(cString: strerror(errno)))") }
+        guard let found else { throw EngineSilence("\(title) is not listening: \(String(cString: strerror(errno)))") }
         // From here on `deinit` closes the socket, even if the login fails.
         fd = found
         try logIn(user, password, at: address)
@@ -55,8 +55,8 @@ package final class MariaSession {
             try send(Array(answer.prefix(MySQLHandshakeResponse.tlsRequestLength)), sequence: 1)
             guard let client = TLSClient(over: fd, host: host, authority: authority) else {
                 throw EngineError(
-                    "\(title) shows no certificate of the region's authority for its address",
-                    remedy: "find out what listens there")
+                    "\(title) did not present a certificate from the region's CA for its address",
+                    remedy: "check what is listening at that address")
             }
             tls = client
         }
@@ -94,7 +94,7 @@ package final class MariaSession {
         while true {
             let packet = try receive()
             if packet.first == 0xfe, packet.count < 9 { return rows }
-            if packet.first == 0xff { throw refusal(packet, of: "the answer") }
+            if packet.first == 0xff { throw refusal(packet, of: "the query") }
             var fields = MariaFields(packet)
             rows.append(
                 try Row(
@@ -118,9 +118,9 @@ package final class MariaSession {
         return packet
     }
 
-    private var lost: EngineSilence { EngineSilence("\(title) does not answer in time") }
+    private var lost: EngineSilence { EngineSilence("\(title) did not respond in time") }
     private var malformed: EngineError {
-        EngineError("\(title) sent what is no answer", remedy: "check what listens there")
+        EngineError("\(title) sent an invalid response", remedy: "check what is listening at that address")
     }
 
     private func refusal(_ packet: [UInt8], of what: String) -> EngineError {

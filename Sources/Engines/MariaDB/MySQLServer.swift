@@ -42,8 +42,8 @@ package struct MySQLServer: Sendable, Equatable {
     /// MariaDB has its system tables in Aria since 10.4, which recovers them; MySQL has its own in InnoDB since 8.0.
     package var obstacle: String? {
         switch flavour {
-        case .mariadb where number < 10_004: "\(title) keeps its accounts in tables that no crash recovery mends"
-        case .mysql where major < 8: "\(title) keeps its accounts in tables that no crash recovery mends"
+        case .mariadb where number < 10_004: "\(title) keeps its accounts in tables that are not crash-safe"
+        case .mysql where major < 8: "\(title) keeps its accounts in tables that are not crash-safe"
         default: nil
         }
     }

@@ -35,14 +35,14 @@ package struct PostgresConfiguration: Sendable {
             reason: "a commit is acknowledged when its sync returns, which is when a write quorum has it"),
         Setting(
             name: "data_sync_retry", value: "off",
-            reason: "a failed sync means a lost volume: only a new attach recovers"),
+            reason: "a failed sync means the volume must be attached again"),
         Setting(
             name: "restart_after_crash", value: "off",
             reason: "an engine is never restarted on a used ring: the instance restarts it on a new one"),
-        Setting(name: "wal_sync_method", value: "fdatasync", reason: "the plainest call, and the one that is tested"),
+        Setting(name: "wal_sync_method", value: "fdatasync", reason: "the simplest call, and the one that is tested"),
         Setting(
             name: "dynamic_shared_memory_type", value: "posix",
-            reason: "the type mmap maps files of the data directory shared and writable, which no shim can see"),
+            reason: "mmap uses shared writable mappings in the data directory, which the shim cannot see"),
         Setting(
             name: "allow_in_place_tablespaces", value: "on",
             reason: "a tablespace has to be inside the volume: CREATE TABLESPACE t LOCATION ''"),
@@ -54,7 +54,7 @@ package struct PostgresConfiguration: Sendable {
             reason: "one engine write is one record of the volume's log, so a page is never torn"),
         Setting(
             name: "wal_recycle", value: "off",
-            reason: "a recycled WAL file would be written over, a new one costs nothing here"),
+            reason: "a recycled WAL file must be overwritten, while a new one costs nothing here"),
         Setting(
             name: "wal_init_zero", value: "off", reason: "zeros need not be shipped: space is not reserved in a log"),
         Setting(
@@ -65,31 +65,31 @@ package struct PostgresConfiguration: Sendable {
             reason: "recovery begins where the last complete checkpoint began, so they should not take long"),
         Setting(
             name: "max_wal_size", value: "256MB",
-            reason: "a bulk load checkpoints more often than by the clock, or its crash would be replayed for long"),
+            reason: "bulk loads trigger extra checkpoints, which keeps crash recovery short"),
         Setting(
             name: "recovery_init_sync_method", value: "syncfs",
             reason: "one sync covers the whole volume, so recovery need not open every file twice"),
-        Setting(name: "checkpoint_warning", value: "0", reason: "frequent checkpoints are what is wanted"),
+        Setting(name: "checkpoint_warning", value: "0", reason: "frequent checkpoints are intentional"),
         Setting(
             name: "maintenance_io_concurrency", value: "64",
-            reason: "recovery says so many blocks ahead what it will read; absent ones are fetched beside each other"),
+            reason: "recovery prefetches this many blocks; uncached ones are fetched in parallel"),
         Setting(
             name: "effective_io_concurrency", value: "16",
-            reason: "a bitmap scan does the same; an absent block costs a round trip to a storage node"),
+            reason: "bitmap scans prefetch too; an uncached block costs a round trip to a storage node"),
         Setting(name: "shared_buffers", value: "128MB", reason: "PostgreSQL's own default"),
         Setting(
             name: "bgwriter_delay", value: "20ms",
-            reason: "changed pages are written before a session needs their room and waits for their log"),
-        Setting(name: "bgwriter_lru_maxpages", value: "1000", reason: "as many as a busy server reads meanwhile"),
-        Setting(name: "bgwriter_lru_multiplier", value: "4", reason: "and more than it read last"),
+            reason: "write dirty pages before a session has to evict them and wait for their WAL"),
+        Setting(name: "bgwriter_lru_maxpages", value: "1000", reason: "as many as a busy server reads per round"),
+        Setting(name: "bgwriter_lru_multiplier", value: "4", reason: "stay ahead of recent demand"),
         Setting(
             name: "tcp_keepalives_idle", value: "30",
-            reason: "a client whose machine is lost, or the one that it came through, keeps its locks for a minute"),
-        Setting(name: "tcp_keepalives_interval", value: "10", reason: "and not for two hours"),
-        Setting(name: "tcp_keepalives_count", value: "3", reason: "not every packet arrives"),
-        Setting(name: "password_encryption", value: "scram-sha-256", reason: "the only method pg_hba.conf admits"),
+            reason: "release a client's locks within a minute if its machine, or one that relays for it, fails"),
+        Setting(name: "tcp_keepalives_interval", value: "10", reason: "the defaults would take two hours"),
+        Setting(name: "tcp_keepalives_count", value: "3", reason: "tolerate some packet loss"),
+        Setting(name: "password_encryption", value: "scram-sha-256", reason: "the only method pg_hba.conf allows"),
         Setting(name: "log_line_prefix", value: "%m [%p] ", reason: "time and process"),
-        Setting(name: "log_timezone", value: "UTC", reason: "one zone for all logs of a region"),
+        Setting(name: "log_timezone", value: "UTC", reason: "one time zone for all logs in a region"),
         Setting(name: "log_checkpoints", value: "off", reason: "twice a minute is noise"),
     ]
 
@@ -97,7 +97,7 @@ package struct PostgresConfiguration: Sendable {
     private static let gatheringSettings = [
         Setting(
             name: "commit_delay", value: "500",
-            reason: "a commit waits half a millisecond for those of five others: one batch wakes the zones for all")
+            reason: "with five other transactions active, a commit waits 0.5 ms so that they share one batch")
     ]
 
     /// For an instance of a cluster that can have readers.
@@ -105,38 +105,38 @@ package struct PostgresConfiguration: Sendable {
         Setting(name: "max_wal_senders", value: "20", reason: "a cluster has up to fifteen readers"),
         Setting(
             name: "wal_keep_size", value: "256MB",
-            reason: "a reader that was away for longer is mounted anew, which costs no more than waiting for it"),
+            reason: "a reader that falls further behind is remounted, which costs no more than catching up"),
         Setting(
             name: "hot_standby_feedback", value: "on",
-            reason: "what a reader's queries still see is not vacuumed away; it ends with the reader's connection"),
+            reason: "rows that a reader's queries still need are not vacuumed while the reader is connected"),
         Setting(name: "max_standby_streaming_delay", value: "14s", reason: "Aurora's default"),
         Setting(
             name: "wal_retrieve_retry_interval", value: "200ms",
             reason: "a reader follows the new writer soon after a failover"),
         Setting(name: "wal_receiver_status_interval", value: "1s", reason: "the writer's view of its readers is fresh"),
-        Setting(name: "wal_receiver_timeout", value: "10s", reason: "the writer has a heartbeat of a second"),
+        Setting(name: "wal_receiver_timeout", value: "10s", reason: "the writer sends a heartbeat every second"),
     ]
 
     /// Replaces the default above if other regions replicate from this one.
     private static let keptLog = Setting(
         name: "wal_keep_size", value: "2GB",
-        reason: "another region that was away for longer copies the whole cluster again")
+        reason: "a secondary region that falls further behind must copy the whole cluster again")
 
     /// Why a setting may not be changed; lower-case names.
     private static let managed: [String: String] = [
         "config_file": "the instance writes it", "hba_file": "the instance writes it",
         "ident_file": "the instance writes it",
-        "data_directory": "it is in the volume", "external_pid_file": "the instance watches the engine itself",
+        "data_directory": "it must be in the volume", "external_pid_file": "the instance watches the engine itself",
         "unix_socket_directories": "the instance's health check uses it",
         "listen_addresses": "an engine listens at its instance's address",
-        "port": "use `borealis up --port`", "include": "overrides are given one by one",
-        "include_dir": "overrides are given one by one", "include_if_exists": "overrides are given one by one",
+        "port": "use `borealis up --port`", "include": "set each parameter individually",
+        "include_dir": "set each parameter individually", "include_if_exists": "set each parameter individually",
         "io_method": "asynchronous I/O bypasses the shim, so its writes would be lost",
-        "ssl_cert_file": "the region's authority issues it", "ssl_key_file": "the region's authority issues it",
+        "ssl_cert_file": "the region's CA issues it", "ssl_key_file": "the region's CA issues it",
         "debug_io_direct": "direct I/O bypasses the diff against the cache",
-        "primary_conninfo": "the region decides whom a reader follows",
-        "primary_slot_name": "a slot could fill the volume", "hot_standby": "readers answer queries",
-        "logging_collector": "the instance keeps the log", "log_destination": "the instance keeps the log",
+        "primary_conninfo": "the region sets a reader's replication source",
+        "primary_slot_name": "a slot could fill the volume", "hot_standby": "readers must accept queries",
+        "logging_collector": "the instance manages the log", "log_destination": "the instance manages the log",
         ActivityIdentity.setting: ActivityIdentity.reason,
     ]
 
@@ -174,10 +174,10 @@ package struct PostgresConfiguration: Sendable {
             throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
         }
         if let pinned = pinnedSettings.first(where: { $0.name == name }), value.lowercased() != pinned.value {
-            throw EngineError("\(name) must stay \(pinned.value): \(pinned.reason)", remedy: "leave --set \(name) out")
+            throw EngineError("\(name) must stay \(pinned.value): \(pinned.reason)", remedy: "remove --set \(name)")
         }
         if let reason = managed[name] {
-            throw EngineError("\(name) cannot be set: \(reason)", remedy: "leave --set \(name) out")
+            throw EngineError("\(name) cannot be set: \(reason)", remedy: "remove --set \(name)")
         }
         return (name, value)
     }
@@ -200,7 +200,7 @@ package struct PostgresConfiguration: Sendable {
             lines.append(Self.line(setting.name, setting.value, setting.reason))
         }
         if isPublic, overrides["ssl"] == nil {
-            lines.append(Self.line("ssl", "on", "clients of other machines are let in over TLS only"))
+            lines.append(Self.line("ssl", "on", "clients on other machines must use TLS"))
         }
         if let replication { lines += replicationLines(replication, authority: identity?.authority) }
         if let identity {
@@ -209,14 +209,14 @@ package struct PostgresConfiguration: Sendable {
                 "ssl_key_file = \(Self.quoted(identity.key))",
             ]
         }
-        lines += ["", "# Asked for with --set."]
+        lines += ["", "# Requested with --set."]
         for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where name != ActivityIdentity.setting {
             lines.append("\(name) = \(Self.quoted(value))")
         }
-        if forcesTLS { lines.append(Self.line("ssl", "on", "\(Self.forceTLS) asks for it")) }
-        if tokenMethod != nil { lines.append(Self.line("ssl", "on", "IAM tokens are taken over TLS only")) }
+        if forcesTLS { lines.append(Self.line("ssl", "on", "required by \(Self.forceTLS)")) }
+        if tokenMethod != nil { lines.append(Self.line("ssl", "on", "IAM tokens are accepted only over TLS")) }
         if let replication {
-            lines += ["", "# A reader may not be below its writer: postgresql.org/docs/15/hot-standby.html."]
+            lines += ["", "# Must be at least the writer's values: postgresql.org/docs/15/hot-standby.html."]
             // This also applies to a promoted reader, which must recover its predecessor's prepared transactions.
             for name in replication.minimums.keys.sorted()
             where replication.source != nil || name == "max_prepared_transactions" {

@@ -16,7 +16,7 @@ extension PostgresEngine {
             if let missing = firstMissing(in: named) {
                 throw EngineError(
                     "there is no program \(named)/\(missing)",
-                    remedy: "name the directory of PostgreSQL 15's programs with --pg-bin or BOREALIS_PG_BIN")
+                    remedy: "specify the directory of PostgreSQL 15's programs with --pg-bin or BOREALIS_PG_BIN")
             }
             return named
         }
@@ -26,7 +26,7 @@ extension PostgresEngine {
         }
         throw EngineError(
             "PostgreSQL's server programs are not installed",
-            remedy: "run `apt-get install postgresql-15`, or name their directory with --pg-bin")
+            remedy: "run `apt-get install postgresql-15`, or specify their directory with --pg-bin")
     }
 
     private static func firstMissing(in directory: String) -> String? {

@@ -31,7 +31,7 @@ package final class PostgresLink: EngineLink {
     /// The timeout applies to each call on the socket.
     package init(socket path: String, user: String, database: String, timeoutMilliseconds: Int) throws {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
-            throw EngineSilence("it does not listen: \(String(cString: strerror(errno)))")
+            throw EngineSilence("PostgreSQL is not listening: \(String(cString: strerror(errno)))")
         }
         self.fd = fd
         let parameters = ["user", user, "database", database] + Self.settings.flatMap { [$0.key, $0.value] }
@@ -95,7 +95,7 @@ package final class PostgresLink: EngineLink {
     package func checkpoint() throws -> UInt64? {
         let row = try query("SELECT redo_lsn, coalesce(pg_last_wal_replay_lsn(), '0/0') FROM pg_control_checkpoint()")
             .compactMap { $0.flatMap(Self.position) }
-        guard row.count == 2 else { throw EngineSilence("it does not say where its checkpoint is") }
+        guard row.count == 2 else { throw EngineSilence("PostgreSQL did not report its checkpoint position") }
         let end = recovered ?? row[1]
         recovered = end
         return row[0] >= end ? row[0] : nil
@@ -122,12 +122,12 @@ package final class PostgresLink: EngineLink {
                 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
                 CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() END
             """)
-        guard row.count == 5 else { throw EngineSilence("it does not say how far it is") }
+        guard row.count == 5 else { throw EngineSilence("PostgreSQL did not report its replay position") }
         let dead: String? =
             switch row[4] {
-            case nil: "somebody has promoted it"
+            case nil: "the replica was promoted manually"
             case "paused":
-                "replay is paused: by somebody, or for a limit such as max_connections that is below the writer's"
+                "replay is paused, either manually or because a limit such as max_connections is below the writer's"
             default: nil
             }
         return ReplicaState(
@@ -145,7 +145,7 @@ package final class PostgresLink: EngineLink {
                 AND usename IS DISTINCT FROM \(Self.literal(readers.user))
             """)
         guard let count = row.first.flatMap({ $0 }).flatMap({ Int($0) }) else {
-            throw EngineSilence("it does not say who uses it")
+            throw EngineSilence("PostgreSQL did not report its session count")
         }
         return count
     }
@@ -189,7 +189,7 @@ package final class PostgresLink: EngineLink {
         let length = withUnsafeBytes(of: UInt32(body.count + 4).bigEndian) { Array($0) }
         let packet = (type.map { [$0] } ?? []) + length + body
         guard send(fd, packet, packet.count, Int32(MSG_NOSIGNAL)) == packet.count else {
-            throw EngineSilence("it takes no message: \(String(cString: strerror(errno)))")
+            throw EngineSilence("cannot send to PostgreSQL: \(String(cString: strerror(errno)))")
         }
     }
 
@@ -201,14 +201,14 @@ package final class PostgresLink: EngineLink {
             let (type, body) = try receive()
             switch type {
             case UInt8(ascii: "Z"):
-                if let failure { throw EngineError("PostgreSQL says: \(failure)", remedy: "see its log") }
+                if let failure { throw EngineError("PostgreSQL reported: \(failure)", remedy: "see its log") }
                 return rows
             case UInt8(ascii: "D"): rows.append(Self.values(in: body))
             case UInt8(ascii: "E"):
                 failure = failure ?? Self.message(in: body)
                 // A fatal error ends the session without ReadyForQuery; so does one during the login.
                 if Self.field(UInt8(ascii: "S"), in: body) != "ERROR" {
-                    throw EngineError("PostgreSQL says: \(failure ?? "")", remedy: "see its log")
+                    throw EngineError("PostgreSQL reported: \(failure ?? "")", remedy: "see its log")
                 }
             case UInt8(ascii: "R") where body.prefix(4) != [0, 0, 0, 0]:
                 throw EngineError("PostgreSQL asks for a password", remedy: "restart the instance")
@@ -220,7 +220,7 @@ package final class PostgresLink: EngineLink {
     private func receive() throws -> (type: UInt8, body: [UInt8]) {
         let head = try receive(exactly: 5)
         let length = head[1...].reduce(0) { $0 << 8 | Int($1) }
-        guard (4...Self.messageBytesMax).contains(length) else { throw EngineSilence("the answer is not PostgreSQL's") }
+        guard (4...Self.messageBytesMax).contains(length) else { throw EngineSilence("invalid PostgreSQL response") }
         return (head[0], try receive(exactly: length - 4))
     }
 
@@ -230,7 +230,7 @@ package final class PostgresLink: EngineLink {
         while done < count {
             let got = bytes.withUnsafeMutableBytes { recv(fd, $0.baseAddress! + done, count - done, 0) }
             if got < 0 && errno == EINTR { continue }
-            guard got > 0 else { throw EngineSilence(got == 0 ? "it hung up" : "it does not answer in time") }
+            guard got > 0 else { throw EngineSilence(got == 0 ? "PostgreSQL disconnected" : "PostgreSQL timed out") }
             done += got
         }
         return bytes

@@ -14,7 +14,7 @@ package enum PostgresProbe {
         defer { close(fd) }
         let packet = startupMessage(user: user)
         guard send(fd, packet, packet.count, Int32(MSG_NOSIGNAL)) == packet.count else {
-            return .silent("the startup packet was not taken")
+            return .silent("cannot send the startup packet")
         }
         var answer = [UInt8](repeating: 0, count: 1024)
         let count = recv(fd, &answer, answer.count, 0)
@@ -37,7 +37,7 @@ package enum PostgresProbe {
         case UInt8(ascii: "E"):
             let fields = errorFields(answer)
             return fields[UInt8(ascii: "C")] == "57P03" ? .notYet(fields[UInt8(ascii: "M")] ?? "starting") : .ready
-        default: return .silent("the answer is not PostgreSQL's")
+        default: return .silent("invalid PostgreSQL response")
         }
     }
 

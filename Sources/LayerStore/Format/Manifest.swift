@@ -82,16 +82,16 @@ struct Manifest: Hashable, Sendable {
         guard length > 0, let front = bytes.getSlice(at: bytes.readerIndex, length: length),
             bytes.getInteger(at: bytes.readerIndex + length, endianness: .little, as: UInt32.self)
                 == front.checksum
-        else { throw .badManifest("checksum") }
+        else { throw .badManifest("checksum mismatch") }
         guard
             let (magic, version, group, volume, node, _, numbers) = bytes.readMultipleIntegers(
                 endianness: .little, as: (UInt64, UInt32, UInt32, UInt64, UInt16, UInt16, UInt32).self),
             let (layered, previous, retired, time, timeLSN, count) = bytes.readMultipleIntegers(
                 endianness: .little, as: (UInt64, UInt64, UInt64, UInt64, UInt64, UInt32).self),
             magic == Self.magic, (1...Self.version).contains(version)
-        else { throw .badManifest("front") }
+        else { throw .badManifest("malformed header") }
         guard identity == SegmentID(volume: VolumeID(volume), group: GroupID(group), node: NodeID(node)) else {
-            throw .badManifest("another segment's")
+            throw .badManifest("it belongs to another segment")
         }
         numbersBelow = numbers
         layeredLSN = LSN(layered)
@@ -99,13 +99,13 @@ struct Manifest: Hashable, Sendable {
         retiredLSN = LSN(retired)
         timelineBase = time == 0 ? nil : TimelinePoint(microseconds: time, lsn: LSN(timeLSN))
         for _ in 0..<count {
-            guard let layer = LayerDescriptor(decoding: &bytes) else { throw .badManifest("layer") }
+            guard let layer = LayerDescriptor(decoding: &bytes) else { throw .badManifest("malformed layer list") }
             layers.append(layer)
         }
         if version > 1 {
             guard let count = bytes.readInteger(endianness: .little, as: UInt32.self),
                 Int(count) * 8 <= bytes.readableBytes
-            else { throw .badManifest("volumes") }
+            else { throw .badManifest("malformed volume list") }
             for _ in 0..<count {
                 guard let origin = bytes.readInteger(endianness: .little, as: UInt64.self) else { break }
                 origins.append(VolumeID(origin))

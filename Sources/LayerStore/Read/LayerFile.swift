@@ -126,7 +126,7 @@ final class LayerFile: Sendable {
     /// Reads and opens a chunk. Throws `damaged` if it does not authenticate or cannot be read, and `shortage`.
     func chunk(_ index: Int) throws(LayerStoreError) -> ByteBuffer {
         guard let plain = try storedChunk(index).expanded else {
-            throw .damaged(layer: number, chunk: UInt32(index), what: "does not expand")
+            throw .damaged(layer: number, chunk: UInt32(index), what: "decompression failed")
         }
         return plain
     }
@@ -146,7 +146,7 @@ final class LayerFile: Sendable {
             let plain = sealer.open(
                 sealed, nonce: Sealer.Nonce(number, UInt64(index)),
                 context: LayerFormat.context(identity, layer: number, chunk: UInt32(index)))
-        else { throw .damaged(layer: number, chunk: UInt32(index), what: "does not authenticate") }
+        else { throw .damaged(layer: number, chunk: UInt32(index), what: "authentication failed") }
         return StoredChunk(
             kind: row.kind, first: row.first, flags: row.flags, bytes: plain)
     }

@@ -99,13 +99,13 @@ package struct SegmentDescription: Hashable, Sendable {
             let (magic, layered, previous, retired, time, timeLSN, count) = bytes.readMultipleIntegers(
                 endianness: .little, as: (UInt64, UInt64, UInt64, UInt64, UInt64, UInt64, UInt32).self),
             magic == Self.magic
-        else { throw .badImport("front") }
+        else { throw .badImport("malformed header") }
         var layers: [LayerDescriptor] = []
         var lengths: [UInt64] = []
         for _ in 0..<count {
             guard let layer = LayerDescriptor(decoding: &bytes),
                 let length = bytes.readInteger(endianness: .little, as: UInt64.self)
-            else { throw .badImport("layer row") }
+            else { throw .badImport("malformed layer list") }
             layers.append(layer)
             lengths.append(length)
         }

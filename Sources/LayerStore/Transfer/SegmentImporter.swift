@@ -50,15 +50,15 @@ package final class SegmentImporter {
     private static func check(_ description: SegmentDescription) throws {
         let images = description.layers.filter { $0.kind == .image }.sorted { $0.first < $1.first }
         for (left, right) in zip(images, images.dropFirst()) where left.last.successor != right.first {
-            throw LayerStoreError.badImport("images do not tile")
+            throw LayerStoreError.badImport("images do not tile the key space")
         }
         if let first = images.first, let last = images.last, first.first != .lowest || last.last != .highest {
-            throw LayerStoreError.badImport("images do not tile")
+            throw LayerStoreError.badImport("images do not tile the key space")
         }
         guard images.allSatisfy({ $0.first <= $0.last }),
             description.layers.allSatisfy({ $0.end <= description.layeredLSN && $0.start <= $0.end }),
             description.layers.count == description.streamBytes.count
-        else { throw LayerStoreError.badImport("layers") }
+        else { throw LayerStoreError.badImport("inconsistent layer list") }
     }
 
     /// The layer whose plain stream is wanted, from which offset on; nil when all is there.
@@ -70,7 +70,7 @@ package final class SegmentImporter {
     /// The next bytes of the wanted layer's stream, cut anywhere.
     /// - Throws: `badImport`, `system`; the importer is of no use then.
     package func append(_ bytes: ByteBuffer) throws {
-        guard index < description.layers.count else { throw LayerStoreError.badImport("more than was described") }
+        guard index < description.layers.count else { throw LayerStoreError.badImport("more data than described") }
         received += UInt64(bytes.readableBytes)
         guard received <= description.streamBytes[index] else {
             throw LayerStoreError.badImport("layer longer than described")
@@ -98,7 +98,7 @@ package final class SegmentImporter {
         try store.syncDirectory()
         try store.commit { set in
             guard description.layeredLSN >= set.layeredLSN else {
-                throw LayerStoreError.badImport("it ends at \(description.layeredLSN), ours at \(set.layeredLSN)")
+                throw LayerStoreError.badImport("source ends at \(description.layeredLSN), target at \(set.layeredLSN)")
             }
             set.remove(Set(set.all.map(\.layer.number)))
             for live in made { set.add(live) }

@@ -89,7 +89,7 @@ final class ListenerContext: Sendable {
         do {
             return try content(path)
         } catch {
-            throw ProxyError("read \(path), which must be a file in PEM", error)
+            throw ProxyError("cannot read \(path) as a PEM file", error)
         }
     }
 }

@@ -156,7 +156,7 @@ extension ProxyConfiguration {
         proxyID = file.proxyID ?? 0
         for (id, address) in file.peers ?? [:] {
             guard let number = Int(id), Self.proxyIDs.contains(number) else {
-                throw Invalid("peers.\(id)", "is not the number of a proxy, which is from 0 to 127")
+                throw Invalid("peers.\(id)", "is not a valid proxy ID (0 to 127)")
             }
             peers[number] = address
         }
@@ -193,10 +193,10 @@ extension ProxyConfiguration {
     private static func pool(_ pool: File.Pool, _ path: String) throws(Invalid) -> PoolSettings {
         let isPart = pool.maxConnectionsPercent != nil || pool.maxIdleConnectionsPercent != nil
         guard !isPart || pool.targetMaxConnections != nil else {
-            throw Invalid("\(path).target_max_connections", "is missing: it is what the percentages are of")
+            throw Invalid("\(path).target_max_connections", "is missing: the percentages are relative to it")
         }
         guard pool.maxConnections == nil || pool.maxConnectionsPercent == nil else {
-            throw Invalid("\(path).max_connections_percent", "and max_connections exclude each other")
+            throw Invalid("\(path).max_connections_percent", "cannot be combined with max_connections")
         }
         var result = PoolSettings()
         if let limit = pool.maxConnections {
@@ -211,7 +211,7 @@ extension ProxyConfiguration {
             / 2
         result.minConnections = pool.minConnections ?? 0
         guard result.minConnections <= result.maxConnections else {
-            throw Invalid("\(path).min_connections", "is more than the \(result.maxConnections) there may be at most")
+            throw Invalid("\(path).min_connections", "is more than the maximum of \(result.maxConnections)")
         }
         if let seconds = pool.connectionBorrowTimeoutSeconds { result.borrowTimeout = .seconds(seconds) }
         if let seconds = pool.idleClientTimeoutSeconds { result.idleClientTimeout = .seconds(seconds) }

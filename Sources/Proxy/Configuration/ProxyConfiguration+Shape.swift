@@ -45,22 +45,22 @@ private indirect enum Shape: Sendable {
     func check(_ node: Node, at path: String) throws(ProxyConfiguration.Invalid) {
         if node.null != nil { return }
         switch self {
-        case .text: if node.scalar == nil { throw .init(path, "is not a text") }
-        case .flag: if node.bool == nil { throw .init(path, "is neither true nor false") }
+        case .text: if node.scalar == nil { throw .init(path, "is not a string") }
+        case .flag: if node.bool == nil { throw .init(path, "must be true or false") }
         case .whole(let range):
             guard let number = node.int else { throw .init(path, "is not a whole number") }
             guard range.contains(number) else {
-                throw .init(path, "is \(number), and not from \(range.lowerBound) to \(range.upperBound)")
+                throw .init(path, "is \(number), but must be from \(range.lowerBound) to \(range.upperBound)")
             }
         case .number(let range):
             guard let number = node.float else { throw .init(path, "is not a number") }
             guard range.contains(number) else {
-                throw .init(path, "is \(number), and not from \(Int(range.lowerBound)) to \(Int(range.upperBound))")
+                throw .init(path, "is \(number), but must be from \(Int(range.lowerBound)) to \(Int(range.upperBound))")
             }
         case .word(let words):
             guard let word = node.string, words.contains(word) else {
                 throw .init(
-                    path, "is \(node.string ?? "a collection"), and not one of \(words.joined(separator: ", "))")
+                    path, "is \(node.string ?? "a collection"), but must be one of \(words.joined(separator: ", "))")
             }
         case .list(let element):
             guard let nodes = node.sequence else { throw .init(path, "is not a list") }
@@ -70,7 +70,7 @@ private indirect enum Shape: Sendable {
         case .keys(let shapes):
             for (key, node) in try Self.pairs(node, path) {
                 guard let shape = shapes[String(key.dropFirst(path.isEmpty ? 0 : path.count + 1))] else {
-                    throw .init(key, "is not a setting; there are \(shapes.keys.sorted().joined(separator: ", "))")
+                    throw .init(key, "is not a setting; use one of \(shapes.keys.sorted().joined(separator: ", "))")
                 }
                 try shape.check(node, at: key)
             }
@@ -179,7 +179,7 @@ extension ProxyConfiguration.File {
             .init("line \(mark.line), column \(mark.column)", problem)
         case .duplicatedKeysInMapping(let keys, let context):
             .init("line \(context.mark.line)", "has \(keys.joined(separator: ", ")) twice")
-        default: .init("", "is not YAML: \(error)")
+        default: .init("", "is not valid YAML: \(error)")
         }
     }
 }

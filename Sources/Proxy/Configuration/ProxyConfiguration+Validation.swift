@@ -14,7 +14,7 @@ extension ProxyConfiguration {
             for (index, listener) in group.listeners.enumerated() {
                 let path = "\(path).listeners[\(index)]"
                 guard listener.port == 0 || taken.insert(listener.address).inserted else {
-                    throw Invalid(path, "has the address of another listener")
+                    throw Invalid(path, "has the same address as another listener")
                 }
                 guard listener.tls != nil || !listener.requireTLS else {
                     throw Invalid("\(path).require_tls", "needs tls, with a certificate and its key")
@@ -30,10 +30,10 @@ extension ProxyConfiguration.Group {
             throw .init("\(path).targets", "is empty, and there is no targets_file")
         }
         guard targetCA == nil || targetTLS != .disable else {
-            throw .init("\(path).target_ca", "needs target_tls, which is disable")
+            throw .init("\(path).target_ca", "needs target_tls, which is set to disable")
         }
         guard targetCA != nil || targetTLS != .verifyFull else {
-            throw .init("\(path).target_ca", "is missing, and target_tls is verify-full")
+            throw .init("\(path).target_ca", "is missing, but target_tls is verify-full")
         }
         guard !listeners.isEmpty else { throw .init("\(path).listeners", "is empty") }
         // A region's proxy may temporarily have no users; it still monitors its targets.
@@ -42,21 +42,21 @@ extension ProxyConfiguration.Group {
         var passwords: [String: Secret] = [:]
         for (index, user) in users.enumerated() {
             let path = "\(path).users[\(index)]"
-            guard names.insert(user.name).inserted else { throw .init(path, "names \(user.name) a second time") }
+            guard names.insert(user.name).inserted else { throw .init(path, "duplicates the user \(user.name)") }
             try user.validate(path, engine)
             // Users with the same backend account share pools.
             let account = user.backendUser ?? user.name
             if let password = user.backendPassword ?? user.password,
                 passwords.updateValue(password, forKey: account) ?? password != password
             {
-                throw .init(path, "has another password for \(account) on the targets than a user before it")
+                throw .init(path, "conflicts with an earlier user's backend password for \(account)")
             }
             guard user.method != .iam || listeners.contains(where: { $0.tls != nil }) else {
-                throw .init("\(path).method", "IAM needs a listener with tls, as tokens are taken over TLS only")
+                throw .init("\(path).method", "IAM needs a listener with tls, as tokens are accepted only over TLS")
             }
         }
         guard healthPassword != nil || healthUser.map(names.contains) ?? true else {
-            throw .init("\(path).health", "has no password, and its user is none of the group's users")
+            throw .init("\(path).health", "has no password, and its user is not one of the group's users")
         }
     }
 }
@@ -65,16 +65,17 @@ extension ProxyConfiguration.User {
     fileprivate func validate(_ path: String, _ engine: ProxyConfiguration.Engine) throws(ProxyConfiguration.Invalid) {
         switch (method, engine) {
         case (.native, .postgresql), (.cachingSHA2, .postgresql), (.scram, .mysql), (.md5, .mysql):
-            throw .init("\(path).method", "is another engine's")
+            throw .init("\(path).method", "is not supported by this group's engine")
         case (nil, _), (.scram, _), (.md5, _), (.native, _), (.cachingSHA2, _), (.cleartext, _), (.trust, _), (.iam, _):
             break
         }
         guard password != nil || method == .trust || method == .iam else {
-            throw .init("\(path).password", "is missing; a user who needs none has the method TRUST")
+            throw .init("\(path).password", "is missing; use the method TRUST for a user without a password")
         }
         guard backendPassword != nil || !(method == .iam || isVerifier(engine)) else {
             throw .init(
-                "\(path).backend_password", "is missing: with what \(name) shows the proxy cannot log in to a server")
+                "\(path).backend_password",
+                "is missing: the proxy cannot log in to a server with the token or password hash of \(name)")
         }
     }
 

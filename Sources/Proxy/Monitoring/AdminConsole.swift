@@ -26,7 +26,7 @@ final class AdminConsole {
             guard header.kind == FrontendMessage.query,
                 let (text, _) = input.postgresString(at: index + 5, limit: index + header.total)
             else {
-                ServerError.fatal("0A000", "the admin console takes simple queries only").write(to: &out)
+                ServerError.fatal("0A000", "the admin console supports only simple queries").write(to: &out)
                 return (out, true)
             }
             run(text, state, &out)
@@ -38,7 +38,7 @@ final class AdminConsole {
         let words = text.lowercased().split { !$0.isLetter }
         let subject = words.first == "show" ? words.dropFirst().first.map(String.init) : nil
         guard let (columns, rows) = AdminConsole.table(subject ?? "", state) else {
-            ServerError(code: "42601", message: "the admin console knows SHOW PINS, CLIENTS, POOLS, STATS and TARGETS")
+            ServerError(code: "42601", message: "supported commands: SHOW PINS, CLIENTS, POOLS, STATS and TARGETS")
                 .write(to: &out)
             out.writePostgresReady(.idle)
             return

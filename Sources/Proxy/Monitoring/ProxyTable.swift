@@ -19,7 +19,7 @@ package struct ProxyTable: Sendable {
         guard answer.hasPrefix("HTTP/1.1 200"), let head = answer.range(of: "\r\n\r\n"),
             let objects = try? JSONDecoder().decode(
                 [[String: String?]].self, from: Data(answer[head.upperBound...].utf8))
-        else { throw Unanswered(address: address, reason: "what is there is not a proxy") }
+        else { throw Unanswered(address: address, reason: "the server at that address is not a proxy") }
         return ProxyTable(columns: columns, rows: objects.map { object in columns.map { object[$0] ?? nil } })
     }
 
@@ -58,7 +58,7 @@ package struct ProxyTable: Sendable {
         let address: ProxyConfiguration.Address
         let reason: String
         var description: String {
-            "no proxy answers at \(address.host):\(address.port): \(reason) (start it, or name the right file)"
+            "no proxy answers at \(address.host):\(address.port): \(reason) (start it, or specify the correct file)"
         }
     }
 }

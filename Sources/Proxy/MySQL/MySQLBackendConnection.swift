@@ -134,7 +134,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
         if case MySQLWireError.authentication(let text) = error {
             fail(MySQLServerError(code: 2059, state: "28000", message: text))
         } else {
-            fail(.lost("the server sent something the proxy does not understand"))
+            fail(.lost("the proxy received an invalid or unsupported message from the server"))
         }
     }
 

@@ -44,7 +44,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     override func begin() {
         switch register() {
-        case .tooFast: return refuseLogin("Too many log-ins a second from this address")
+        case .tooFast: return refuseLogin("Too many logins per second from this address")
         case .tooMany: return refuseLogin("Too many connections")
         case .admitted: break
         }
@@ -274,7 +274,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             do {
                 need = try session.advanceFront(toBackend: &toBackend, toClient: &toClient)
             } catch {
-                loop.logger.info("client broke the protocol", metadata: ["error": "\(error)", "user": "\(user)"])
+                loop.logger.info("client violated the protocol", metadata: ["error": "\(error)", "user": "\(user)"])
                 return reject(
                     MySQLServerError(code: 1835, state: "HY000", message: "Malformed communication packet"), sequence: 1
                 )
@@ -356,7 +356,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         case .noReader:
             error = MySQLServerError(
                 code: 2003, state: "08001",
-                message: "This endpoint is for readers, and the proxy has no reader among its targets")
+                message: "This endpoint is read-only, but the proxy has no reader among its targets")
         case .login(let refusal): error = refusal
         }
         if isWelcoming { return finishWelcome(error) }

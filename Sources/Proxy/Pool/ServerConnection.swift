@@ -59,7 +59,7 @@ class ServerConnection: RelayEnd {
     /// it is not read until then.
     final func open(on loop: any EventLoop) {
         loginDeadline = loop.assumeIsolated().scheduleTask(in: .seconds(Self.loginSeconds)) {
-            self.failed("no login at \(self.target.host):\(self.target.port) within \(Self.loginSeconds) s")
+            self.failed("login to \(self.target.host):\(self.target.port) timed out after \(Self.loginSeconds) s")
         }
         ClientBootstrap(group: loop)
             .connectTimeout(.seconds(3))
@@ -93,7 +93,7 @@ class ServerConnection: RelayEnd {
 
     /// Closes the connection. If it is still connecting, reports a failure to the owner instead.
     final func close() {
-        if let context { context.close(promise: nil) } else { failed("given up before it was connected") }
+        if let context { context.close(promise: nil) } else { failed("the connection attempt was abandoned") }
     }
 
     /// Starts TLS on the connection.
@@ -109,7 +109,7 @@ class ServerConnection: RelayEnd {
             try received(unwrapInboundIn(data), context)
         } catch {
             group.logger.warning(
-                "backend broke the protocol",
+                "backend violated the protocol",
                 metadata: ["error": "\(error)", "target": "\(target.host):\(target.port)"])
             violated(error)
         }

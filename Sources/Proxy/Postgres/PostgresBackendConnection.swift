@@ -77,7 +77,7 @@ final class PostgresBackendConnection: ServerConnection, PooledBackend {
     }
 
     override func violated(_ error: any Error) {
-        fail(.fatal("08P01", "the server sent something the proxy does not understand"))
+        fail(.fatal("08P01", "the proxy received an invalid or unsupported message from the server"))
     }
 
     override func failed(_ text: String) { fail(.fatal("08006", text)) }

@@ -108,7 +108,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
 
     private func authenticate(_ parameters: StartupParameters) {
         switch register() {
-        case .tooFast: return reject(.fatal("53300", "too many log-ins a second from this address"))
+        case .tooFast: return reject(.fatal("53300", "too many logins per second from this address"))
         case .tooMany: return reject(.fatal("53300", "sorry, too many clients already"))
         case .admitted: break
         }
@@ -204,7 +204,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             case "user", "database", "replication": continue
             case "options":
                 guard let settings = StartupParameters.settings(inOptions: value) else {
-                    reject(.fatal("0A000", "the proxy understands only -c name=value in the startup options"))
+                    reject(.fatal("0A000", "the proxy supports only -c name=value in the startup options"))
                     return nil
                 }
                 for (name, value) in settings { values[name.lowercased()] = .value(value) }
@@ -341,7 +341,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     }
 
     private func protocolViolation(_ error: any Error) {
-        loop.logger.info("client broke the protocol", metadata: ["error": "\(error)", "user": "\(user)"])
+        loop.logger.info("client violated the protocol", metadata: ["error": "\(error)", "user": "\(user)"])
         reject(.fatal("08P01", "invalid message from the client"))
     }
 
@@ -371,7 +371,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         case .tooManyWaiting: error = .fatal("53300", "too many clients are waiting for a database connection")
         case .timedOut: error = .fatal("08006", "Timed-out waiting to acquire database connection")
         case .noReader:
-            error = .fatal("08001", "this endpoint is for readers, and the proxy has no reader among its targets")
+            error = .fatal("08001", "this endpoint is read-only, but the proxy has no reader among its targets")
         case .login(let refusal): error = refusal
         }
         isWaiting = false
@@ -446,14 +446,14 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             connection.session?.fatal
             ?? ServerError(code: "08006", message: "the database server closed the connection")
         error.severity = "ERROR"
-        error.detail = "The proxy keeps this session; whether the statement took effect is not known."
+        error.detail = "The session remains open, but it is not known whether the statement took effect."
         var out = RelayOutput()
         let loss = session.backendLost(error, toClient: &out)
         if let bytes = out.take() { write(bytes, flush: true) }
         switch loss {
         case .fatal:
             error.severity = "FATAL"
-            error.detail = "The transaction, or state of this session, was lost with its database connection."
+            error.detail = "The transaction or session state was lost along with the database connection."
             reject(error)
         case .cut: close()
         case .answered, .unnoticed:

@@ -139,7 +139,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             if !probes[index].wasSilent {
                 let target = probes[index].target
                 group.logger.warning(
-                    "target has stopped answering", metadata: ["target": "\(target.host):\(target.port)"])
+                    "target has stopped responding", metadata: ["target": "\(target.host):\(target.port)"])
             }
             probes[index].wasSilent = true
             probes[index].connection?.close()
@@ -186,7 +186,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
         guard let index = index(connection) else { return }
         if probes[index].failures == 0 {
             group.logger.warning(
-                "target does not answer",
+                "cannot connect to target",
                 metadata: [
                     "target": "\(connection.target.host):\(connection.target.port)", "error": "\(Backend.words(error))",
                 ])

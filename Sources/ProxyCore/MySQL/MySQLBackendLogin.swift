@@ -131,8 +131,8 @@ public struct MySQLBackendLogin {
         case MySQLScrambles.ed25519: return Ed25519.sign(challenge, password: password)
         case MySQLScrambles.clear where encrypted: return password + [0]
         case MySQLScrambles.clear:
-            throw .authentication("the server asks for the password in clear, which needs target_tls")
-        default: throw .authentication("the server asks for the authentication plugin \(plugin), which the proxy lacks")
+            throw .authentication("the server asks for a cleartext password, which requires target_tls")
+        default: throw .authentication("the server requires authentication plugin \(plugin), unsupported by the proxy")
         }
     }
 
@@ -161,7 +161,7 @@ public struct MySQLBackendLogin {
             if encrypted { return .send(packet { $0.writeBytes(password + [0]) }) }
             // The server's RSA key is not authenticated.
             guard !verifiesServer else {
-                throw .authentication("the server asks for the password, and has no TLS to verify it by")
+                throw .authentication("the server asks for the password but cannot be verified without TLS")
             }
             state = .publicKey
             return .send(packet { $0.writeInteger(UInt8(2)) })

@@ -266,7 +266,7 @@ extension MySQLClientSession {
             return (effects, mayPin ? Fingerprint.ofMySQL(text) : "")
         }
         // If a statement pins although its text shows no reason, a procedure is the cause.
-        frontFingerprint = fingerprint.isEmpty ? "CALL or other statement with effects of its own" : fingerprint
+        frontFingerprint = fingerprint.isEmpty ? "CALL or other statement with side effects" : fingerprint
         frontEffects = effects
         return effects
     }
@@ -334,7 +334,7 @@ extension MySQLClientSession {
             answer(
                 MySQLServerError(
                     code: 1105, state: "HY000",
-                    message: "The proxy prepares statements of up to \(MySQLClientSession.heldTextLimit) bytes"),
+                    message: "The proxy limits prepared statements to \(MySQLClientSession.heldTextLimit) bytes"),
                 &toClient)
             drop(front)
             return nil

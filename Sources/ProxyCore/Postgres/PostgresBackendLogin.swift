@@ -132,7 +132,7 @@ public struct PostgresBackendLogin {
         salted: (_ salt: [UInt8], _ iterations: Int) -> [UInt8]
     ) throws(PostgresWireError) -> Action {
         guard !isUnverified || isSCRAM(code) else {
-            return .fail(.fatal("28000", "the server has no TLS to verify it by, and does not use SCRAM-SHA-256"))
+            return .fail(.fatal("28000", "cannot verify the server: it uses neither TLS nor SCRAM-SHA-256"))
         }
         switch code {
         case 0:
@@ -159,7 +159,7 @@ public struct PostgresBackendLogin {
             try client.receiveFinal(text)
             state = .scramProved
             return .send(ByteBuffer())
-        default: throw .authentication("the server asks for an authentication method (\(code)) the proxy lacks")
+        default: throw .authentication("the proxy does not support the server's authentication method (\(code))")
         }
     }
 
@@ -185,7 +185,7 @@ public struct PostgresBackendLogin {
                 $0.writeString(client.first)
             }
         }
-        throw .authentication("the server offers no SASL mechanism the proxy has")
+        throw .authentication("the server offers no SASL mechanism that the proxy supports")
     }
 
     private func sendPassword(_ make: (Secret) -> String) throws(PostgresWireError) -> Action {

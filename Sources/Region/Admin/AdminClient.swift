@@ -67,7 +67,7 @@ package struct AdminClient: Sendable {
         while let answer = socket.readLine() {
             guard let reply = try? JSONDecoder().decode(AdminReply.self, from: answer) else {
                 throw RegionError(
-                    "the answer from \(name) is not understood", remedy: "restart the region with this borealis")
+                    "cannot parse the reply from \(name)", remedy: "restart the region with this version of borealis")
             }
             guard let ok = reply.ok else {
                 try intermediate(reply)
@@ -99,12 +99,12 @@ package struct AdminClient: Sendable {
         guard FileLock.holder("\(directory)/lock") != nil else {
             return RegionError(
                 "nothing is running in \(directory)",
-                remedy: "start it with `borealis up`, or name its directory with --data")
+                remedy: "start it with `borealis up`, or specify its directory with --data")
         }
         let role = parts.last?.prefix { $0 != "." } ?? ""
         return RegionError(
-            "\(role == "region" ? "the supervisor" : "the process \(role)") in \(directory) does not listen",
-            remedy: "it starts or shuts down: try again in a moment")
+            "\(role == "region" ? "the supervisor" : "the process \(role)") in \(directory) is not listening",
+            remedy: "it is starting or shutting down: try again in a moment")
     }
 }
 

@@ -162,7 +162,7 @@ extension AdminReply {
     /// Returns a field that the reply must have. Throws if it is missing, as in a reply from another program version.
     package func required<Value>(_ member: KeyPath<AdminReply, Value?>, _ name: String) throws -> Value {
         guard let value = self[keyPath: member] else {
-            throw RegionError("the answer has no \(name)", remedy: "restart the region with this borealis")
+            throw RegionError("the reply has no \(name)", remedy: "restart the region with this version of borealis")
         }
         return value
     }

@@ -41,7 +41,7 @@ package final class AdminServer: Sendable {
         guard let listener = LocalSocket.listen(path) else {
             throw RegionError(
                 "cannot listen on \(path): \(String(cString: strerror(errno)))",
-                remedy: "check the data directory's owner and length")
+                remedy: "check the data directory's owner and path length")
         }
         self.init(listener, path: path, connectionsMax: AdminServer.connectionsMax.here, handler: handler) {
             LineSocket($0)
@@ -55,7 +55,7 @@ package final class AdminServer: Sendable {
         guard let listener = LocalSocket.listen(host: address.host, port: address.port) else {
             throw RegionError(
                 "cannot listen on \(address): \(String(cString: strerror(errno)))",
-                remedy: "see that the machine has this address, and that nobody else has the port")
+                remedy: "check that this machine has the address and that the port is free")
         }
         self.init(listener, path: nil, connectionsMax: AdminServer.connectionsMax.host, handler: handler) {
             descriptor in
@@ -94,7 +94,7 @@ package final class AdminServer: Sendable {
                 }
                 last.ok = last.ok ?? true
             } catch let error as DecodingError {
-                last = AdminReply(ok: false, error: "the request is not understood: \(error.readable)")
+                last = AdminReply(ok: false, error: "cannot parse the request: \(error.readable)")
             } catch {
                 last = AdminReply(ok: false, error: "\(error)")
             }

@@ -17,7 +17,7 @@ package enum ClusterChoice {
                 "no cluster\(named.map { " \($0)" } ?? "") runs here", remedy: "start one with `borealis up`")
         }
         let names = known.map(id).joined(separator: ", ")
-        throw named.map { RegionError("no cluster \($0) runs here", remedy: "there are: \(names)") }
+        throw named.map { RegionError("no cluster \($0) runs here", remedy: "choose one of: \(names)") }
             ?? RegionError("several clusters run here", remedy: "name one with --cluster: \(names)")
     }
 }

@@ -224,7 +224,7 @@ extension StatusReport.Cluster {
     /// Parses `name=value` by the rules of the cluster's engine.
     package func parseSetting(_ text: String) throws -> (name: String, value: String) {
         guard let kind = EngineKind(rawValue: engine) else {
-            throw RegionError("the engine \(engine) is not known", remedy: "use the borealis that runs the region")
+            throw RegionError("unknown engine \(engine)", remedy: "use the same borealis version as the region")
         }
         return try kind.parseSetting(text)
     }

@@ -22,7 +22,7 @@ extension VolumeInspector {
     func dump(_ view: View, _ order: VolumeOrder, emit: (String) -> Bool) throws {
         let limit = order.limit ?? Int.max
         guard limit >= 0 else {
-            throw RegionError("the number of records is out of range", remedy: "give --limit a number from 0")
+            throw RegionError("the number of records is out of range", remedy: "set --limit to 0 or more")
         }
         let from = LSN(order.fromLSN ?? 0)
         let to = order.toLSN.map { LSN($0) } ?? view.vdl

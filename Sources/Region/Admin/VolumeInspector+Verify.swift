@@ -88,7 +88,7 @@ extension VolumeInspector {
             let isHopeless = unread.allSatisfy { node in !view.nodes.contains { $0.node == node && $0.state == "up" } }
             if isHopeless || Date() > deadline { return (view, unread) }
             let names = unread.map(\.description).joined(separator: ", ")
-            guard progress("waiting until \(names) has caught up") else { return nil }
+            guard progress("waiting for \(names) to catch up") else { return nil }
             Thread.sleep(forTimeInterval: 1)
             view = try View(first.reader)
         }
@@ -167,7 +167,7 @@ extension VolumeInspector {
                     complete: complete)
                 seen.append((node, digests))
                 work.result.copies[node.description, default: 0] += count
-            } catch { fail(&work, node, "\(name(file, namespace)), block \(block) and on", error) }
+            } catch { fail(&work, node, "\(name(file, namespace)), from block \(block)", error) }
         }
         for difference in BlockDifference.among(seen) {
             work.result.disagreements += 1

@@ -46,7 +46,7 @@ struct VolumeInspector {
             let first = reader.segments(of: reader.survey().nodes).map(\.segment)
                 .filter { $0.group == GroupID.namespace.value }
             guard let known = first.map({ min($0.scl, $0.vdl) }).max() else {
-                throw RegionError("no storage node that is up has the volume", remedy: "see `borealis status`")
+                throw RegionError("no running storage node has the volume", remedy: "see `borealis status`")
             }
             vdl = LSN(known)
             ends = try reader.ends(at: vdl)

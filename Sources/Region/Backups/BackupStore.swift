@@ -44,8 +44,8 @@ struct BackupStore: ObjectStore {
 
     var lackOfRoom: ObjectStoreError {
         ObjectStoreError(
-            "there is too little room on the disk of \(address)",
-            remedy: "make room, or start with `borealis up` and another place for --backups, or --backup-days 0")
+            "not enough disk space for \(address)",
+            remedy: "free up space, or run `borealis up` with another --backups location or with --backup-days 0")
     }
 
     /// - Throws: if a directory's disk would be nearly full after writing `bytes` more

@@ -58,7 +58,7 @@ extension Backups {
             return state.untidiness != trouble
         }
         if let trouble, isNews {
-            logger.warning("backups that nobody needs stay for now", metadata: ["error": "\(trouble)"])
+            logger.warning("cannot delete expired backups yet", metadata: ["error": "\(trouble)"])
         }
         return trouble == nil
     }

@@ -40,9 +40,8 @@ extension Backups {
             guard ContinuousClock.now < deadline, !isEnding.load(ordering: .relaxed) else {
                 throw RegionError(
                     "\(volume) may have commits beyond the LSN \(known), and has not been recovered",
-                    remedy:
-                        "that takes four storage nodes, and its writer if it has one; `--at \(known)` exports or opens it without"
-                )
+                    remedy: "recovery needs four storage nodes and the writer, if there is one; "
+                        + "`--at \(known)` exports or opens the volume without recovery")
             }
             usleep(100_000)
         }

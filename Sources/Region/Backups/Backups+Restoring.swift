@@ -32,7 +32,7 @@ extension Backups {
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
         let time = wish.time.map { UInt64((max(0, $0) * 1_000_000).rounded()) }
         guard time ?? 0 <= Self.now else {
-            throw RegionError("that moment is in the future", remedy: "choose one that has passed")
+            throw RegionError("that time is in the future", remedy: "choose a time in the past")
         }
         // A cluster that has since been backtracked had a different volume at that time.
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),
@@ -53,8 +53,8 @@ extension Backups {
         }
         let fitting = time.map { time in points.filter { $0.holds(time: time) } } ?? Array(points.suffix(1))
         guard let found = try fitting.last(where: { try promise($0.lsn, of: volume) }) else {
-            let spans = points.isEmpty ? "nothing" : Self.text(RestorePoint.earliest(points), points.last?.time)
-            throw RegionError("that moment cannot be restored", remedy: "there is \(spans)")
+            let spans = points.isEmpty ? "none" : Self.text(RestorePoint.earliest(points), points.last?.time)
+            throw RegionError("that time cannot be restored", remedy: "restorable times: \(spans)")
         }
         return origin(volume, found.lsn, time, note)
     }
@@ -73,6 +73,6 @@ extension Backups {
 
     private static func text(_ from: UInt64?, _ to: UInt64?) -> String {
         func text(_ time: UInt64?) -> String { Date(microseconds: time ?? 0).formatted(.iso8601) }
-        return "everything from \(text(from)) to \(text(to))"
+        return "from \(text(from)) to \(text(to))"
     }
 }

@@ -50,8 +50,8 @@ extension Backups {
     func ensureSnapshot(_ name: String, of cluster: ClusterRecord, atLeast lsn: LSN) throws {
         guard Snapshot.isName(name) else {
             throw RegionError(
-                "a snapshot cannot be called `\(name)`",
-                remedy: "take lower-case letters, digits and single hyphens, a letter first")
+                "invalid snapshot name `\(name)`",
+                remedy: "use lower-case letters, digits and single hyphens, starting with a letter")
         }
         guard cluster.state == .available else {
             throw RegionError("\(cluster.id) is still being created", remedy: "wait until it is available")
@@ -85,7 +85,7 @@ extension Backups {
             guard state.withLock({ $0.wishes[name]?.number == wish.number }) else { return }
             let other = try catalog.snapshot(name)
             if let other, other.volume != snapshot.volume {
-                throw RegionError("another region has made a snapshot \(name)", remedy: "choose another name")
+                throw RegionError("another region has created a snapshot named \(name)", remedy: "choose another name")
             }
             if other == nil { try catalog.save(snapshot) }
             state.withLock { state in
@@ -107,7 +107,7 @@ extension Backups {
         let origin = try origin(of: wish, end)
         let order = origin.order
         guard let volume = VolumeID(text: order.volume), let point = try catalog.point(order.point, of: volume) else {
-            throw RegionError("its restore point is gone", remedy: "try again")
+            throw RegionError("the source's restore point no longer exists", remedy: "try again")
         }
         defer { endPromise(order.point, of: volume) }
         var copy =

@@ -246,7 +246,7 @@ final class Backups: Sendable {
         // A store within the data directory is exempt: the user may have deleted all its backups.
         if let known, !store.address.hasPrefix(setup.directory.path + "/") {
             throw RegionError(
-                "\(store.address) is not what it was",
+                "the backup store \(store.address) has a missing or different ID",
                 remedy: "mount its disk; if it was emptied, write \(known) into \(store.address)/store")
         }
         let name = found ?? String(UInt64.random(in: 1 ... .max), radix: 16)
@@ -261,8 +261,8 @@ final class Backups: Sendable {
         if found == note { return }
         if let found, found.region != region, state.withLock({ $0.volumes[id]?.isClaimed }) == true {
             throw RegionError(
-                "a copy of this region backs \(note.cluster) up to \(store.address) as well",
-                remedy: "name another place for one of them with `borealis up --backups`")
+                "a copy of this region is also backing up \(note.cluster) to \(store.address)",
+                remedy: "give one of them another location with `borealis up --backups`")
         }
         try catalog.save(note, of: id)
         state.withLock { $0.volumes[id]?.isClaimed = true }
@@ -291,10 +291,11 @@ final class Backups: Sendable {
             volume.lastWrite = lastWrite
             if let began = volume.began, began >= lastWrite { return nil }
             if volume.trouble == nil { volume.next = .now }
-            return volume.trouble ?? "it is being made"
+            return volume.trouble ?? "it is in progress"
         }
         if let reason {
-            throw RegionError("\(cluster.id) has no last backup yet: \(reason)", remedy: "it is removed after that")
+            throw RegionError(
+                "\(cluster.id) has no final backup yet: \(reason)", remedy: "the cluster is removed after the backup")
         }
     }
 

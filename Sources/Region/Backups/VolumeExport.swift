@@ -68,7 +68,7 @@ extension Supervisor {
     /// would stay wrong.
     private func startPoint(of cluster: ClusterRecord) throws -> UInt64 {
         guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
-            throw RegionError("the cluster \(cluster.id) has no writer", remedy: "make an instance of it")
+            throw RegionError("the cluster \(cluster.id) has no writer", remedy: "add an instance to it")
         }
         var replica = try setup.instance(writer).engine
         let source = ReplicationSource(host: replica.host, port: replica.port)
@@ -76,12 +76,12 @@ extension Supervisor {
         let point = try replica.adapter.startPoint {
             let found = try client(forWriterOf: cluster.id).send(AdminRequest(.instances), timeoutSeconds: 2).process
             guard let vdl = found?.instances.first(where: { $0.id == writer.id })?.driver?.vdl else {
-                throw RegionError("\(writer.id) does not say where its log ends", remedy: "it is asked again")
+                throw RegionError("\(writer.id) did not report the end of its log", remedy: "this will be retried")
             }
             return vdl
         }
         if let obstacle = point?.obstacle {
-            throw RegionError("\(writer.id) does not come to rest: \(obstacle)", remedy: "it is tried again")
+            throw RegionError("cannot quiesce \(writer.id): \(obstacle)", remedy: "this will be retried")
         }
         return try point?.found ?? newestPoint(of: cluster)
     }

@@ -81,13 +81,13 @@ extension HostAgent {
                     defer { standing.trouble = trouble }
                     return standing.trouble != trouble
                 }
-                if isNews { logger.warning("the region is not taken over", metadata: ["error": "\(trouble)"]) }
+                if isNews { logger.warning("cannot take over the region", metadata: ["error": "\(trouble)"]) }
             }
         }
     }
 
     private func takeOver(in term: Term) throws {
-        logger.info("the region's supervisor is silent: this host tries to take its place")
+        logger.info("the region's supervisor is not responding: this host is trying to take over")
         let attempt = try TakeOver(in: directory, logger: logger)
         let answer = try attempt.claim(term, isOrdered: false)
         var hasWon = false

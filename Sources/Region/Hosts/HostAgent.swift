@@ -66,11 +66,11 @@ package final class HostAgent: Sendable {
         let servers = try agent.start()
         _ = signals.wait()
         let victory = agent.standing.withLock { $0.victory }
-        logger.notice("the host \(victory == nil ? "shuts down" : "makes way for the supervisor")")
+        logger.notice("the host \(victory == nil ? "is shutting down" : "is becoming the supervisor")")
         for server in servers { server.stop() }
         agent.stop(isHurried: victory != nil)
         do { try victory?.complete(logger: logger) } catch {
-            logger.error("the region is not taken over", metadata: ["error": "\(error)"])
+            logger.error("cannot take over the region", metadata: ["error": "\(error)"])
         }
         withExtendedLifetime(lock) {}
         return victory != nil
@@ -99,7 +99,7 @@ package final class HostAgent: Sendable {
             let authority = try? String(contentsOfFile: directory.authorityFile, encoding: .utf8)
             guard let path, try Invitation.load(path).authority == authority else {
                 throw RegionError(
-                    "\(directory.path) has a region of its own", remedy: "name another directory with --data")
+                    "\(directory.path) already contains a region", remedy: "choose another directory with --data")
             }
         }
         try Retirement.setAside(directory)
@@ -111,8 +111,8 @@ package final class HostAgent: Sendable {
         guard let path else {
             guard isMember else {
                 throw RegionError(
-                    "this machine is no host yet",
-                    remedy: "name the file that `borealis up --host` has written: `borealis host b.json`")
+                    "this machine is not a host yet",
+                    remedy: "pass the invitation file written by `borealis up --host`: `borealis host b.json`")
             }
             return try Invitation.load(directory.ownInvitation)
         }
@@ -121,7 +121,7 @@ package final class HostAgent: Sendable {
             let known = try Invitation.load(directory.ownInvitation)
             guard known.zone == given.zone else {
                 throw RegionError(
-                    "\(directory.path) is that of zone \(known.zone)", remedy: "name another directory with --data")
+                    "\(directory.path) belongs to zone \(known.zone)", remedy: "choose another directory with --data")
             }
         }
         try ConfigurationFile.save(given, to: directory.ownInvitation)
@@ -131,7 +131,7 @@ package final class HostAgent: Sendable {
     private func start() throws -> [AdminServer] {
         let security = try invitation.install(in: directory)
         guard let context = try TLSContext(security) else {
-            throw RegionError("there is no TLS", remedy: "ask for another invitation")
+            throw RegionError("cannot set up TLS", remedy: "ask for another invitation")
         }
         _ = HugePages.offer()
         // Start only this zone: a former supervisor's machine has the settings of all zones.
@@ -150,7 +150,7 @@ package final class HostAgent: Sendable {
         }
         Thread.detachNewThread { [self] in watchSupervisor() }
         logger.notice(
-            "the host listens", metadata: ["zone": "\(invitation.zone)", "address": "\(invitation.address)"])
+            "the host is listening", metadata: ["zone": "\(invitation.zone)", "address": "\(invitation.address)"])
         return [local, remote]
     }
 
@@ -255,7 +255,7 @@ package final class HostAgent: Sendable {
     }
 
     private static let unclear = RegionError(
-        "the request is not for a host", remedy: "use the same borealis on all machines")
+        "the request is not for a host", remedy: "use the same borealis version on all machines")
 
     /// Forwards the supervisor's request to a local process.
     private func pass(_ request: AdminRequest, to role: String, emit: (AdminReply) -> Bool) throws -> AdminReply {
@@ -267,7 +267,7 @@ package final class HostAgent: Sendable {
         }
         (request.role, request.parcel) = (nil, nil)
         return try AdminClient(path: directory.socket(role)).send(request, timeoutSeconds: 3600) { reply in
-            guard emit(reply) else { throw RegionError("nobody listens any more", remedy: "ask again") }
+            guard emit(reply) else { throw RegionError("the client has disconnected", remedy: "try again") }
         }
     }
 

@@ -31,7 +31,7 @@ package final class HostLine: Sendable {
         let identity = try authority.identity(role: supervisor, hosts: [])
         let security = TransportSecurity.mutual(
             certificateFile: identity.certificate, keyFile: identity.key, authorityFile: identity.authority)
-        guard let context = try TLSContext(security) else { preconditionFailure("only plain connections have none") }
+        guard let context = try TLSContext(security) else { preconditionFailure("mutual TLS must have a TLS context") }
         return context
     }
 
@@ -43,7 +43,7 @@ package final class HostLine: Sendable {
         guard let address = host.address else {
             throw RegionError(
                 "zone \(host.zone) has lost its machine",
-                remedy: "name another with `borealis up --host \(host.zone)=ADDRESS`")
+                remedy: "assign another with `borealis up --host \(host.zone)=ADDRESS`")
         }
         let descriptor = LocalSocket.connect(
             host: address.host, port: address.port, timeoutMilliseconds: Self.connectMilliseconds)
@@ -54,9 +54,8 @@ package final class HostLine: Sendable {
         else {
             throw RegionError(
                 "\(name) does not answer at \(address)",
-                remedy:
-                    "run `borealis host` there; the first time, copy \(directory.invitation(host.zone)) there and name it"
-            )
+                remedy: "run `borealis host` there; the first time, "
+                    + "copy \(directory.invitation(host.zone)) there and pass it as the argument")
         }
         return socket
     }

@@ -33,8 +33,8 @@ package struct Invitation: Codable, Hashable, Sendable {
         let invitation: Invitation = try ConfigurationFile.load(path)
         guard invitation.format == format else {
             throw RegionError(
-                "the invitation \(path) has format \(invitation.format), this program knows \(format)",
-                remedy: "use the borealis that the region runs with")
+                "the invitation \(path) has format \(invitation.format), but this version supports \(format)",
+                remedy: "use the same borealis version as the region")
         }
         return invitation
     }

@@ -20,7 +20,7 @@ package struct Parcel: Codable, Hashable, Sendable {
         self.init(directory: directory.path, files: [:])
         for path in paths {
             guard let place = directory.place(of: path), let content = FileManager.default.contents(atPath: path) else {
-                throw RegionError("cannot read \(path)", remedy: "restart the region: it makes what is missing")
+                throw RegionError("cannot read \(path)", remedy: "restart the region to recreate missing files")
             }
             files[place] = content
         }
@@ -30,7 +30,8 @@ package struct Parcel: Codable, Hashable, Sendable {
     func unpack(in directory: DataDirectory) throws {
         for (place, content) in files.sorted(by: { $0.key < $1.key }) {
             guard !place.split(separator: "/").contains("..") else {
-                throw RegionError("\(place) is in no data directory", remedy: "use the same borealis on both machines")
+                throw RegionError(
+                    "\(place) is outside the data directory", remedy: "use the same borealis version on both machines")
             }
             let path = "\(directory.path)/\(place)"
             try directory.make((path as NSString).deletingLastPathComponent, mode: 0o700)

@@ -141,7 +141,7 @@ final class RemoteKeeper: RoleKeeper {
     private func attempt(_ what: String, _ body: () throws -> Void) {
         do { try body() } catch {
             logger.warning(
-                "a host does not do what it is told",
+                "a request to a host failed",
                 metadata: ["process": "\(role)", "order": "\(what)", "error": "\(error)"])
         }
     }

@@ -65,7 +65,7 @@ final class RemoteMachine: Machine {
                     take(report, isNew: isNew)
                     isNew = false
                 }
-                lose("\(line.name) has ended")
+                lose("\(line.name) has stopped")
             } catch {
                 lose("\(error)")
                 if let error = error as? Superseded { return superseded(error) }
@@ -84,7 +84,7 @@ final class RemoteMachine: Machine {
             }
             state.report = report
         }
-        if isNew { logger.notice("a host answers", metadata: ["zone": "\(line.host.zone)"]) }
+        if isNew { logger.notice("connected to a host", metadata: ["zone": "\(line.host.zone)"]) }
         news.signal()
     }
 
@@ -94,7 +94,7 @@ final class RemoteMachine: Machine {
             return state.report != nil
         }
         if isNews {
-            logger.warning("a host is lost", metadata: ["zone": "\(line.host.zone)", "reason": "\(reason)"])
+            logger.warning("lost contact with a host", metadata: ["zone": "\(line.host.zone)", "reason": "\(reason)"])
         }
         news.signal()
     }
@@ -103,7 +103,7 @@ final class RemoteMachine: Machine {
     var contact: Int? { state.withLock { $0.report == nil ? nil : $0.contacts } }
 
     /// Why the host's state is unknown. Nil if it is reachable.
-    var trouble: String? { state.withLock { $0.report == nil ? $0.trouble ?? "it is looked for" : nil } }
+    var trouble: String? { state.withLock { $0.report == nil ? $0.trouble ?? "connecting to the host" : nil } }
 
     /// The host's latest report. Nil while it is unreachable.
     var report: HostReport? { state.withLock { $0.report } }
@@ -157,7 +157,7 @@ final class RemoteMachine: Machine {
     func hasFilledVolume(_ instance: RoleConfiguration.Instance) throws -> Bool {
         guard let report else {
             throw RegionError(
-                "only \(line.name) knows whether \(instance.id) has filled its volume", remedy: "start it again")
+                "only \(line.name) knows whether \(instance.id) has initialized its volume", remedy: "restart the host")
         }
         return report.instances[instance.id] == instance.volume
     }

@@ -15,14 +15,14 @@ enum Retirement {
             let metadata = try MetadataStore(path: directory.metadata)
             try RegionSetup.closeNetwork(metadata)
             guard let zone = RegionSetup.ownZone(try metadata.hosts()), let address = try RegionSetup.address(metadata)
-            else { throw RegionError("no other machine can have this region", remedy: "run `borealis up`") }
+            else { throw RegionError("no other machine can take over this region", remedy: "run `borealis up`") }
             let authority = try LocalAuthority(directory: directory.tls)
             try ConfigurationFile.save(
                 try Invitation(zone: zone, address: address, authority), to: directory.ownInvitation)
         }
         if let term, term.number > Allegiance(directory).term?.number ?? 0 { try Allegiance(directory).save(term) }
         try setAside(directory)
-        logger.notice("this machine is a host of the region now", metadata: ["supervisor": "\(term?.holder ?? "-")"])
+        logger.notice("this machine is now a host of the region", metadata: ["supervisor": "\(term?.holder ?? "-")"])
     }
 
     /// A host has no metadata of its own.

@@ -122,8 +122,8 @@ package struct Succession: Sendable {
 extension Succession.Refusal: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .supervisorIsHeard: "it hears the region's supervisor, or did seconds ago"
-        case .knowsMore: "it knows more of the region"
+        case .supervisorIsHeard: "it heard from the region's supervisor within the last few seconds"
+        case .knowsMore: "it has newer region metadata"
         case .regionIsShutDown: "the region was shut down"
         }
     }

@@ -44,7 +44,7 @@ struct TakeOver: Sendable {
         invitation = try Invitation.load(directory.ownInvitation)
         copies = MetadataCopies(directory: directory, logger: logger)
         guard let copy = copies.newest(), access("\(directory.tls)/authority.key", F_OK) == 0 else {
-            throw RegionError("this host was never told what its region is", remedy: "take over on another host")
+            throw RegionError("this host has never received the region's metadata", remedy: "take over on another host")
         }
         knowledge = copy.knowledge
         let metadata = try MetadataStore(path: copy.path, isReadOnly: true)
@@ -92,7 +92,7 @@ struct TakeOver: Sendable {
         guard unlink(directory.ownInvitation) == 0 else {
             throw RegionError("cannot remove \(directory.ownInvitation)", remedy: "run as its owner, and try again")
         }
-        logger.notice("the region is taken over", metadata: ["term": "\(term.number)"])
+        logger.notice("this machine has taken over the region", metadata: ["term": "\(term.number)"])
     }
 
     /// Takes over on an operator's order, with no host agent running. Can be retried until the directory holds a
@@ -123,7 +123,7 @@ struct TakeOver: Sendable {
 extension RegionError {
     static func refused(_ answer: TakeOver.Answer) -> RegionError {
         RegionError(
-            "the region stays where it is: \(answer.refusals.sorted().joined(separator: "; "))",
-            remedy: "most of its machines have to answer, and its old supervisor must not")
+            "the takeover was refused: \(answer.refusals.sorted().joined(separator: "; "))",
+            remedy: "a majority of the region's machines must be reachable, and the old supervisor must not be")
     }
 }

@@ -95,7 +95,9 @@ package final class ActivityCollector: Sendable {
                 state.trouble = nil
             } catch {
                 if state.trouble != "\(error)" {
-                    logger.error("activity of clients waits in the engine's file", metadata: ["error": "\(error)"])
+                    logger.error(
+                        "cannot collect activity events: they remain in the engine's file",
+                        metadata: ["error": "\(error)"])
                 }
                 state.trouble = "\(error)"
             }
@@ -167,7 +169,7 @@ package final class ActivityCollector: Sendable {
             #"{"type":"DatabaseActivityMonitoringRecord","clusterId":"\#(identity.cluster)","#
             + #""instanceId":"\#(identity.instance)","databaseActivityEventList":["#
         if try spool.add(Gzip.pack(Array(head.utf8) + events + Array("]}".utf8))) {
-            logger.warning("the oldest activity of clients is lost: nobody has fetched it for too long")
+            logger.warning("dropped the oldest activity events: they were not fetched in time")
         }
         state.added = .now
     }
@@ -176,7 +178,7 @@ package final class ActivityCollector: Sendable {
         guard let size = try? Int64(file.seekToEnd()), size - state.offset > backlogMax else { return }
         let skipped = size - state.offset - backlogMax / 2
         logger.warning(
-            "activity of clients is lost: there is more of it than can be read", metadata: ["bytes": "\(skipped)"])
+            "dropped activity events: they arrive faster than they can be read", metadata: ["bytes": "\(skipped)"])
         state.held = []
         state.offset += skipped
         bx_punch_hole(file.fileDescriptor, 0, state.offset)

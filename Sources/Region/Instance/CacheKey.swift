@@ -26,7 +26,7 @@ struct CacheKey {
         let error = Self.ask(directory) { fd in key.withUnsafeBytes { bx_fscrypt_add_key(fd, $0.baseAddress, &id) } }
         guard error != EDQUOT else {
             throw RegionError(
-                "Linux takes no more keys of this account, and \(directory) needs one",
+                "cannot add a key for \(directory): this account's kernel key quota is exhausted",
                 remedy: "raise kernel.keys.maxkeys and kernel.keys.maxbytes")
         }
         // File systems and sandboxes report an unsupported call with many different errors.

@@ -8,7 +8,7 @@ extension InstanceRunner {
         switch question {
         case .sessions:
             guard state.withLock({ $0.phase == .available }) else {
-                throw RegionError("\(role.id) accepts no connections now", remedy: "see `borealis status`")
+                throw RegionError("\(role.id) is not accepting connections", remedy: "see `borealis status`")
             }
             return InstanceFacts(try sessions.look(at: engine))
         case .logs(let question): return try question.answer(in: engine.settings.directory)

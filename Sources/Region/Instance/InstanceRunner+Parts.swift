@@ -75,11 +75,11 @@ extension InstanceRunner {
         let settings = engine.settings
         let isMaster = user == settings.superuser
         if isMaster, PasswordDigests.equal(password.bytes, Array(settings.password.utf8)) { return true }
-        var reason: String? = "the cluster has no IAM database authentication"
+        var reason: String? = "IAM database authentication is disabled for the cluster"
         if let logins = settings.logins { reason = logins.refusal(of: user, password, now: Int64(time(nil))) }
         guard let reason else { return true }
         logger.notice(
-            "a log-in by token is refused",
+            "an IAM token login was refused",
             metadata: ["instance": "\(role.id)", "user": "\(String(reflecting: user))", "reason": "\(reason)"])
         return false
     }
@@ -101,7 +101,7 @@ extension InstanceRunner {
         guard let (lsn, obstacle) = point else { return nil }
         if let obstacle {
             logger.warning(
-                "the reader is mounted while the writer works: what has no transactions may differ until it is mounted anew",
+                "mounting the reader while the writer is busy: non-transactional data may differ until a remount",
                 metadata: ["instance": "\(role.id)", "reason": "\(obstacle)"])
         }
         return lsn
@@ -121,7 +121,7 @@ extension InstanceRunner {
         let ring = state.withLock { $0.ring }
         let count = try EngineProcesses(directory: role.directory, ring: ring, account: role.engine.account)
             .killAll(timeoutMilliseconds: timeoutMilliseconds)
-        if count > 0 { logger.info("killed what an engine left", metadata: ["processes": "\(count)"]) }
+        if count > 0 { logger.info("killed leftover engine processes", metadata: ["processes": "\(count)"]) }
         engine.removeLeftovers(root: cache)
     }
 

@@ -40,7 +40,7 @@ extension InstanceRunner {
         while process.poll() == nil {
             if let room = DiskRoom(role.directory), room.isNearlyGone {
                 let log = FileHandle(forWritingAtPath: restoreLogFile)
-                let reason = "error: the clusters need the \(room.free >> 20) MB that are left on the disk: make room\n"
+                let reason = "error: the clusters need the \(room.free >> 20) MB left on the disk: free up space\n"
                 _ = try? log?.seekToEnd()
                 try? log?.write(contentsOf: Data(reason.utf8))
                 return process.signal(SIGKILL)
@@ -53,15 +53,15 @@ extension InstanceRunner {
 
     /// Runs the engine to recover another cluster's files and set the administrator's password that clients are given.
     func adoptData(_ attachment: Attachment) throws {
-        state.withLock { $0.progress = "the engine recovers what is there" }
+        state.withLock { $0.progress = "the engine is recovering the data" }
         let exit = try spawnAndWait(engine.adoption(mount(attachment)), ring: attachment.ringPath) { process in
             Thread.detachNewThread { [self] in endIfItServes(process, root: attachment.root) }
         }
         try killLeftovers()
         guard exit == .code(0) else {
             throw RegionError(
-                "the engine does not take over what is there, \(exit): \(lastLine(of: engine.logFile))",
-                remedy: "read \(engine.logFile); choose another moment or snapshot")
+                "the engine's recovery of the data ended with \(exit): \(lastLine(of: engine.logFile))",
+                remedy: "read \(engine.logFile); choose another time or snapshot")
         }
     }
 

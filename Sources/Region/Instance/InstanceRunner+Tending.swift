@@ -149,7 +149,7 @@ extension InstanceRunner {
             } catch {
                 if !(error is EngineSilence) { state.withLock { $0.tending.answered = .now } }
                 logger.log(
-                    level: isSecondary ? .info : .debug, "look after the engine",
+                    level: isSecondary ? .info : .debug, "cannot monitor the engine",
                     metadata: ["instance": "\(role.id)", "error": "\(error)"])
                 link?.close()
                 link = nil
@@ -171,7 +171,7 @@ extension InstanceRunner {
         for statement in engine.statements(after: state.withLock { $0.tending.overrides }) {
             do { try link.execute(statement) } catch let error as EngineError {
                 logger.warning(
-                    "the engine refuses a setting", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                    "the engine rejected a setting", metadata: ["instance": "\(role.id)", "error": "\(error)"])
             }
         }
         state.withLock { $0.tending.overrides = engine.settings.overrides }
@@ -213,7 +213,7 @@ extension InstanceRunner {
     /// a second.
     private func lead(_ link: any EngineLink) throws -> Bool {
         let promotion = try link.lead()
-        if promotion == .needsRestart { restartEngine("it is restarted: this is the primary cluster now") }
+        if promotion == .needsRestart { restartEngine("restarting: this is now the primary cluster") }
         return promotion == .done
     }
 
@@ -335,7 +335,7 @@ extension InstanceRunner {
         if reason == nil, let deafSince, now - deafSince > Self.deafPatience,
             let source = engine.settings.replication?.source, Ports.isListening(source.port, host: source.host)
         {
-            reason = "it gets no stream from \(source.host), which listens"
+            reason = "no replication stream from \(source.host), although it is listening"
             state.withLock { $0.tending.deafSince = nil }
         }
         if let reason { mountAnew(process, reason) }
@@ -350,11 +350,11 @@ extension InstanceRunner {
             let place = found.position.map { "\($0)" } ?? divergence
             guard place != tending.divergedAt else { return fillAnew(process, divergence) }
             logger.notice(
-                "a secondary cluster is restarted", metadata: ["instance": "\(role.id)", "reason": "\(divergence)"])
+                "restarting a secondary cluster", metadata: ["instance": "\(role.id)", "reason": "\(divergence)"])
             state.withLock { $0.tending.divergedAt = place }
-            restartEngine("it is restarted: \(divergence)")
+            restartEngine("restarting: \(divergence)")
         } else if let dead = found.dead {
-            restartEngine("it is restarted: \(dead)")
+            restartEngine("restarting: \(dead)")
         } else if tending.moved.duration(to: .now) > Self.deafPatience,
             let said = tellingLine(of: engine.logFile, from: tending.logBytes),
             Self.hopeless.contains(where: said.contains), let source = engine.settings.replication?.source,
@@ -367,20 +367,20 @@ extension InstanceRunner {
 
     private func fillAnew(_ process: ChildProcess, _ said: String) {
         logger.notice(
-            "a secondary cluster cannot follow any more", metadata: ["instance": "\(role.id)", "reason": "\(said)"])
+            "a secondary cluster can no longer replicate", metadata: ["instance": "\(role.id)", "reason": "\(said)"])
         state.withLock { state in
             state.isIncomplete = true
             state.tending.isRestarting = true
-            state.reason = "it is filled anew: \(said)"
+            state.reason = "rebuilding from the primary cluster: \(said)"
         }
         process.signal(SIGKILL)
     }
 
     private func mountAnew(_ process: ChildProcess, _ reason: String) {
-        logger.notice("the reader is mounted anew", metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
+        logger.notice("remounting the reader", metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
         state.withLock { state in
             state.tending.isRestarting = true
-            state.reason = "it is mounted anew: \(reason)"
+            state.reason = "remounting: \(reason)"
         }
         process.signal(SIGKILL)
     }
@@ -422,7 +422,7 @@ extension InstanceRunner {
         guard let (mark, created, driver) = found else { return }
         Thread.detachNewThread { [self] in
             do { try driver.moveReadPoint(to: LSN(mark.vdl), createdBelow: created) } catch {
-                logger.info("move the read point", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                logger.info("cannot move the read point", metadata: ["instance": "\(role.id)", "error": "\(error)"])
             }
             state.withLock { $0.tending.isMoving = false }
         }
@@ -461,7 +461,7 @@ extension InstanceRunner {
     /// The number of sessions other than the region's own.
     func countUsers() throws -> Int {
         guard let replication = engine.settings.replication else {
-            throw RegionError("MySQL's server does not say who uses it", remedy: "use MariaDB or PostgreSQL")
+            throw RegionError("cannot count the sessions of a MySQL server", remedy: "use MariaDB or PostgreSQL")
         }
         let link = try engine.openLink(timeoutMilliseconds: Self.linkMilliseconds)
         defer { link.close() }

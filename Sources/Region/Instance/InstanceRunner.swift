@@ -112,7 +112,7 @@ package final class InstanceRunner: Sendable {
 
     package func start() {
         if responder == nil, role.part != .mount {
-            logger.warning("there is no port to check IAM tokens at", metadata: ["instance": "\(role.id)"])
+            logger.warning("cannot open a port to verify IAM tokens", metadata: ["instance": "\(role.id)"])
         }
         responder?.start { [weak self] user, password in self?.admits(user, password) ?? false }
         Thread.detachNewThread { [self] in
@@ -251,9 +251,9 @@ package final class InstanceRunner: Sendable {
         guard let process = state.withLock({ $0.enginePid == nil ? nil : $0.process }) else { return }
         if let reason = engine.restartReason(from: old) {
             logger.notice(
-                "the engine is restarted for its part in the cluster",
+                "restarting the engine for its role in the cluster",
                 metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
-            return restartEngine("it is restarted: \(reason)")
+            return restartEngine("restarting: \(reason)")
         }
         try engine.prepare()
         try engine.writeGuestList()
@@ -322,12 +322,12 @@ package final class InstanceRunner: Sendable {
         guard !isStopping else { return }
         let isMade = role.isCloned == true || Milestone.volumeMade.isReached(by: role)
         if role.localAt == nil, !state.withLock({ $0.created }), !isMade {
-            state.withLock { $0.progress = "making the volume on its six nodes" }
+            state.withLock { $0.progress = "creating the volume on its six nodes" }
             guard try driver.createVolume() else {
                 state.withLock { $0.isIncomplete = true }
                 throw RegionError(
-                    "\(role.volume) cannot be made on its six nodes",
-                    remedy: "a fresh volume takes its place by itself")
+                    "\(role.volume) cannot be created on its six nodes",
+                    remedy: "a new volume will replace it automatically")
             }
             try Milestone.volumeMade.reach(role)
         }
@@ -339,7 +339,7 @@ package final class InstanceRunner: Sendable {
         watch(driver)
         defer {
             if driver.isFenced {
-                lose("another writer has taken the volume")
+                lose("another writer has taken over the volume")
                 awaitVerdict(isFenced: true)
             }
         }
@@ -353,12 +353,13 @@ package final class InstanceRunner: Sendable {
             switch try runEngine(attachment) {
             case .wanted: return
             case .driverFailed(let reason):
-                throw RegionError("the volume's driver stopped: \(reason)", remedy: "it is attached again by itself")
+                throw RegionError("the volume's driver stopped: \(reason)", remedy: "the volume will be reattached")
             case .restart:
                 if role.part == .reader { return }
                 if state.withLock({ $0.isIncomplete }) {
                     throw RegionError(
-                        "it cannot follow the primary cluster any more", remedy: "it is filled anew by itself")
+                        "replication from the primary cluster cannot continue",
+                        remedy: "this cluster will be rebuilt automatically")
                 }
             case .loss: if role.part == .reader { return } else { awaitVerdict() }
             }
@@ -371,7 +372,7 @@ package final class InstanceRunner: Sendable {
                 try driver.reattachAfterEngineExit(keepingCache: isCacheNew || !isCacheSuspect)
             }
             isCacheNew = isCacheSuspect
-            logger.info("attached again", metadata: ["instance": "\(role.id)", "vdl": "\(attachment.vdl)"])
+            logger.info("reattached the volume", metadata: ["instance": "\(role.id)", "vdl": "\(attachment.vdl)"])
         }
     }
 
@@ -382,7 +383,7 @@ package final class InstanceRunner: Sendable {
                 throw RegionError("the volume \(role.volume) has no files at that LSN", remedy: "choose a newer one")
             }
             throw RegionError(
-                "the volume \(role.volume) is empty although it was filled",
+                "the volume \(role.volume) is empty although it was initialized",
                 remedy: "restore the storage nodes' directories")
         }
         if role.isCloned == true {
@@ -394,8 +395,8 @@ package final class InstanceRunner: Sendable {
         guard attachment.isEmpty else {
             state.withLock { $0.isIncomplete = true }
             throw RegionError(
-                "the creation of \(role.cluster) was interrupted", remedy: "it starts again on a fresh volume by itself"
-            )
+                "the creation of \(role.cluster) was interrupted",
+                remedy: "it will restart automatically on a new volume")
         }
         enter(.creating)
         // A failed creation is retried for as long as the cluster is wanted.
@@ -473,7 +474,7 @@ package final class InstanceRunner: Sendable {
             // Apply settings that changed after the configuration was written but before the engine was running.
             guard self.engine.settings != engine.settings else { return }
             do { try tellEngine(changesSince: engine.settings) } catch {
-                logger.error("an engine keeps old settings", metadata: ["instance": "\(role.id)", "error": "\(error)"])
+                logger.error("cannot apply new settings", metadata: ["instance": "\(role.id)", "error": "\(error)"])
             }
         }
         // The reason for the exit may be only in the activity file.
@@ -593,7 +594,7 @@ package final class InstanceRunner: Sendable {
     private func endIfStuck(_ process: ChildProcess) {
         guard let producer = driver?.deadProducer else { return }
         logger.warning(
-            "a process has died within a write: the engine starts again",
+            "a process died during a write: restarting the engine",
             metadata: ["instance": "\(role.id)", "pid": "\(producer)"])
         process.signal(SIGKILL)
         process.wait()
@@ -606,7 +607,7 @@ package final class InstanceRunner: Sendable {
             if process.poll() == nil { endIfStuck(process) }
             guard process.poll() == nil, let text = engine.weakness(timeoutMilliseconds: 1000) else { continue }
             logger.warning(
-                "durability was turned off in the running engine: it is shut down, and starts again with its own settings",
+                "durability was turned off in the running engine: restarting it with its configured settings",
                 metadata: ["instance": "\(role.id)", "found": "\(text)"])
             // A clean shutdown makes everything durable that was acknowledged until now.
             process.signal(engine.stopSignal)

@@ -18,11 +18,11 @@ extension TokenLogins {
             return allows(key, user) ? nil : "no policy allows its key rds-db:connect for \(resource)/\(user)"
         } catch {
             switch error {
-            case .malformed: return "the password is no token"
+            case .malformed: return "the password is not a token"
             case .misdirected: return "the token is for another user, address or region"
             case .expired: return "the token has expired"
-            case .unknownKey: return "the access key is not known, or not any more"
-            case .badSignature: return "the token has another key's signature"
+            case .unknownKey: return "the access key is unknown or no longer valid"
+            case .badSignature: return "the token was signed with a different key"
             }
         }
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import CBorealis  // It may be the module that the compiler takes `MSG_NOSIGNAL` from.
+internal import CBorealis  // The compiler may resolve `MSG_NOSIGNAL` from this module.
 internal import Engines
 internal import Foundation
 internal import Glibc

@@ -138,7 +138,7 @@ package final class MetadataCopies: Sendable {
         let used = storageRoles().map(directory.storage).first { access("\($0)/journal", F_OK) == 0 }
         guard let used else { return nil }
         throw RegionError(
-            "\(directory.metadata) is gone or empty, but \(used) holds volumes",
+            "\(directory.metadata) is missing or empty, but \(used) holds volumes",
             remedy: "restore it from a backup: the volumes' keys are in it; or choose another --data")
     }
 

@@ -51,13 +51,12 @@ package final class MetadataStore: Sendable {
         } catch {
             throw RegionError(
                 "cannot open the metadata \(path): \(error)",
-                remedy:
-                    "check its owner and the free space; if it is damaged, move it away: `up` then takes the newest copy"
-            )
+                remedy: "check its owner and the free space; "
+                    + "if it is damaged, move it away: `up` then restores the newest copy")
         }
         if try database.read({ try Self.migrator.hasBeenSuperseded($0) }) {
             throw RegionError(
-                "the metadata \(path) is of a newer borealis", remedy: "use the newer borealis that wrote it")
+                "the metadata \(path) was written by a newer borealis", remedy: "use the newer borealis that wrote it")
         }
     }
 
@@ -605,6 +604,6 @@ package final class MetadataStore: Sendable {
     }
 
     static func damaged(_ what: String) -> RegionError {
-        RegionError("the metadata names \(what), which cannot be", remedy: "restore it from a backup")
+        RegionError("the metadata has an invalid entry for \(what)", remedy: "restore it from a backup")
     }
 }

@@ -15,7 +15,7 @@ package struct MachineNetwork: Sendable {
     }
 
     private static let reserved: [(range: AddressRange, use: String)] = [
-        ("0.0.0.0/8", "no host's"), ("127.0.0.0/8", "this machine's own loopback addresses"),
+        ("0.0.0.0/8", "not host addresses"), ("127.0.0.0/8", "this machine's own loopback addresses"),
         ("224.0.0.0/3", "for multicast, or reserved"),
     ].compactMap { text, use in AddressRange(text).map { (range: $0, use: use) } }
 
@@ -23,7 +23,7 @@ package struct MachineNetwork: Sendable {
     /// larger range must contain no address in use.
     package func obstacle(to range: AddressRange) -> RegionError? {
         let remedy =
-            "give a range that nobody uses with --network, such as 192.168.1.224/28, or an address that this machine has"
+            "set --network to an unused range, such as 192.168.1.224/28, or to an address of this machine"
         guard range.isIPv4 else { return RegionError("\(range) is not IPv4", remedy: remedy) }
         if let reserved = Self.reserved.first(where: { $0.range.overlaps(range) }) {
             return RegionError("addresses of \(range) are \(reserved.use)", remedy: remedy)
@@ -31,11 +31,11 @@ package struct MachineNetwork: Sendable {
         let own = addresses.first { range.contains($0.address) }?.address
         guard range.count > 1 else {
             return own == nil
-                ? RegionError("\(range.address(at: 0)) is no address of this machine", remedy: remedy) : nil
+                ? RegionError("\(range.address(at: 0)) is not an address of this machine", remedy: remedy) : nil
         }
-        if let own { return RegionError("\(range) has this machine's own address \(own)", remedy: remedy) }
+        if let own { return RegionError("\(range) contains this machine's own address \(own)", remedy: remedy) }
         return gateways.first { range.contains($0) }.map { gateway in
-            RegionError("\(range) has the address of this machine's gateway, \(gateway)", remedy: remedy)
+            RegionError("\(range) contains the address of this machine's gateway, \(gateway)", remedy: remedy)
         }
     }
 

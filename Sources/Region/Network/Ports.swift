@@ -26,6 +26,6 @@ package enum Ports {
     /// A free port that is not among those taken already.
     package static func choose(except taken: Set<Int>) throws -> Int {
         if let port = LocalSocket.freePort(in: range, at: ["127.0.0.1"], except: taken) { return port }
-        throw RegionError("no port between 20000 and 29999 is free on loopback", remedy: "stop what uses them")
+        throw RegionError("no port between 20000 and 29999 is free on loopback", remedy: "free one of these ports")
     }
 }

@@ -122,8 +122,8 @@ extension RegionSetup {
         let known = try metadata.setting(Self.nameSetting) ?? (isUsed ? RegionDefaults.name : nil)
         if let known, let wanted = options.regionName, wanted != known {
             throw RegionError(
-                "this region is called \(known), which is fixed when it is made",
-                remedy: "leave --region-name out, or make another region with --data")
+                "this region is called \(known), which cannot be changed",
+                remedy: "omit --region-name, or create another region with --data")
         }
         try metadata.set(Self.nameSetting, to: known ?? options.regionName ?? RegionDefaults.name)
     }
@@ -156,8 +156,8 @@ extension RegionSetup {
         let remembered = known ?? (isUsed ? Self.sqlite : nil)
         if let remembered, let wanted = options.state, wanted != remembered {
             throw RegionError(
-                "this region keeps its control plane's state in \(remembered), which is fixed when it is made",
-                remedy: "leave --state out, or make another region with --data")
+                "this region keeps its control plane's state in \(remembered), which cannot be changed",
+                remedy: "omit --state, or create another region with --data")
         }
         let chosen = remembered ?? options.state ?? Self.sqlite
         try metadata.set(Self.stateSetting, to: chosen)

@@ -91,8 +91,8 @@ package struct RoleConfiguration: Codable, Sendable {
         let configuration: RoleConfiguration = try ConfigurationFile.load(path)
         guard configuration.format == format else {
             throw RegionError(
-                "the configuration \(path) has format \(configuration.format), this program knows \(format)",
-                remedy: "use the borealis it was written for")
+                "the configuration \(path) has format \(configuration.format), but this version supports \(format)",
+                remedy: "use the borealis version it was written for")
         }
         return configuration
     }
@@ -125,14 +125,14 @@ extension RoleConfiguration {
 
     package static func node(_ text: String) throws -> NodeID {
         guard let node = NodeID(text) else {
-            throw RegionError("`\(text)` is no storage node", remedy: "write a zone's letter and a number, such as a1")
+            throw RegionError("`\(text)` is not a storage node", remedy: "use a zone letter and a number, such as a1")
         }
         return node
     }
 
     package static func volume(_ text: String) throws -> VolumeID {
         guard let volume = VolumeID(text: text) else {
-            throw RegionError("`\(text)` is no volume", remedy: "write vol- and sixteen hexadecimal digits")
+            throw RegionError("`\(text)` is not a volume ID", remedy: "use vol- followed by 16 hexadecimal digits")
         }
         return volume
     }
@@ -151,6 +151,6 @@ extension DecodingError {
     }
 
     private static func place(_ context: Context) -> String {
-        context.codingPath.isEmpty ? "the top" : context.codingPath.map(\.stringValue).joined(separator: ".")
+        context.codingPath.isEmpty ? "the top level" : context.codingPath.map(\.stringValue).joined(separator: ".")
     }
 }

@@ -70,7 +70,7 @@ package final class RoleProcess: Sendable {
             try instance.killLeftovers(timeoutMilliseconds: leftoverMilliseconds)
         } failed: { instance, error in
             logger.warning(
-                "an instance waits for its old engine to die",
+                "an instance is waiting for its old engine to exit",
                 metadata: ["instance": "\(instance.role.id)", "error": "\(error)"])
         }
         try process.host?.start()
@@ -278,7 +278,7 @@ package final class RoleProcess: Sendable {
         }
     }
 
-    private static let unclear = RegionError("the request is not for this process", remedy: "ask the region's socket")
+    private static let unclear = RegionError("the request is not for this process", remedy: "use the region's socket")
 
     /// - Parameter isBrief: without storage nodes and drivers
     private func status(isBrief: Bool = false) -> ProcessStatus {
@@ -293,7 +293,7 @@ package final class RoleProcess: Sendable {
         case .partitionWriter:
             let id = try writer(of: fault.cluster).role.id
             networkFault(of: id).isCut.store(true, ordering: .releasing)
-            return "the driver of \(id) is cut off its storage nodes until `borealis fault heal`"
+            return "the driver of \(id) is cut off from its storage nodes until `borealis fault heal`"
         case .killInstance:
             release(fault.instance ?? "", 0)
             return nil
@@ -354,7 +354,7 @@ package final class RoleProcess: Sendable {
         guard order.action != .detachCache else {
             instance.dropCache()
             return
-                "the local cache of \(instance.role.id) is dropped; blocks come back from the storage nodes as they are touched"
+                "the local cache of \(instance.role.id) is dropped; blocks are fetched from storage nodes on demand"
         }
         let inspector = VolumeInspector(
             volume: try RoleConfiguration.volume(instance.role.volume), access: instance.access,

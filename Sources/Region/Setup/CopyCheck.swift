@@ -28,12 +28,12 @@ struct CopyCheck {
     }
 
     private func shared(backups: String?) throws -> (place: String, remedy: String)? {
-        let replace = "if it is to take that one's place, move that away"
+        let replace = "to replace the original, move the original away first"
         if let path = try metadata.nodes().compactMap(\.directory).first { return ("storage node in \(path)", replace) }
         if let state = try metadata.setting(RegionSetup.stateSetting), state != RegionSetup.sqlite {
             return ("state in \(state)", replace)
         }
         guard let address = try metadata.setting("backups"), backups ?? address == address else { return nil }
-        return ("backups in \(address)", "name a place for its own with --backups")
+        return ("backups in \(address)", "give the copy its own location with --backups")
     }
 }

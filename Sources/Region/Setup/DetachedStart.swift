@@ -11,7 +11,7 @@ package enum Executable {
         let link = (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""
         let path = link.hasSuffix(" (deleted)") ? String(link.dropLast(10)) : link
         guard access(path, X_OK) == 0 else {
-            throw RegionError("the program \(path) is gone", remedy: "build it again with `make build`")
+            throw RegionError("the program \(path) is missing", remedy: "build it again with `make build`")
         }
         return path
     }
@@ -65,7 +65,7 @@ package enum DetachedStart {
         }
         throw RegionError(
             "not available after \(timeoutSeconds) s: \(last)",
-            remedy: "it goes on trying: see `borealis status` and the logs in \(directory.path)/logs")
+            remedy: "startup continues: see `borealis status` and the logs in \(directory.path)/logs")
     }
 
     private static func failure(log: String, from offset: UInt64, exit: ChildProcess.Exit) -> any Error {

@@ -122,19 +122,19 @@ extension RegionSetup {
         }
         guard InstanceRecord.isName(record.id) else {
             throw RegionError(
-                "an instance cannot be called `\(record.id)`",
-                remedy: "take up to 63 lower-case letters, digits and hyphens, a letter first")
+                "invalid instance name `\(record.id)`",
+                remedy: "use up to 63 lower-case letters, digits and hyphens, starting with a letter")
         }
         try directory.checkSocketPaths(instance: record.id, port: cluster.port)
         let others = try metadata.instances().filter { $0.cluster == id }
         guard others.count < Self.instancesMax else {
-            throw RegionError("\(id) has \(others.count) instances, the most there can be", remedy: "remove one first")
+            throw RegionError("\(id) has \(others.count) instances, which is the maximum", remedy: "remove one first")
         }
         guard
             others.isEmpty || engines[cluster.engine].map({ cluster.engine.hasReaders(binaries: $0.binaries) }) ?? true
         else {
             throw RegionError(
-                "the server of \(id) is MySQL, which has no readers here",
+                "the server of \(id) is MySQL, for which readers are not supported",
                 remedy: "add readers to a MariaDB or PostgreSQL cluster")
         }
         if let zone, !RegionDefaults.zones.contains(zone) {

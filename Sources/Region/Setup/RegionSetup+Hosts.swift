@@ -29,17 +29,17 @@ extension RegionSetup {
         guard options.address != nil || !options.hosts.isEmpty else { return (known, hosts) }
         guard isNew ? options.layout != .compact : known != nil else {
             throw RegionError(
-                "all zones of this region are on this machine, which is fixed when it is made",
-                remedy: "leave --host and --address out, or make another region with --data")
+                "all zones of this region are on this machine, which cannot be changed",
+                remedy: "omit --host and --address, or create another region with --data")
         }
         guard let address = options.address ?? known else {
-            throw RegionError("the hosts do not know where this machine is", remedy: "name its address with --address")
+            throw RegionError("the hosts need this machine's address", remedy: "specify it with --address")
         }
         var hosts = hosts
         for host in options.hosts {
             guard isNew || hosts.contains(where: { $0.zone == host.zone }) else {
                 throw RegionError(
-                    "zone \(host.zone) is on this machine, and its data are", remedy: "leave --host \(host.zone) out")
+                    "zone \(host.zone) and its data are on this machine", remedy: "omit --host \(host.zone)")
             }
             hosts.removeAll { $0.zone == host.zone }
             hosts.append(host)

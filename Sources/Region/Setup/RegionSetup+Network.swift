@@ -21,7 +21,7 @@ extension RegionSetup {
         if [none, machines].contains(text) { return nil }
         guard let range = AddressRange(text) else {
             throw RegionError(
-                "`\(text)` is no range of addresses",
+                "`\(text)` is not an address range",
                 remedy: "write it as 192.168.1.224/28; or give an address of this machine, or none")
         }
         if let obstacle = MachineNetwork.read().obstacle(to: range) { throw obstacle }
@@ -147,7 +147,7 @@ extension RegionSetup {
         if let obstacle = MachineNetwork.read().obstacle(to: network) { return obstacle }
         guard !Ports.isFree(0, host: network.address(at: network.count / 2)) else { return nil }
         return RegionError(
-            "this machine does not take the addresses \(network) for its own",
+            "this machine has no local route for \(network)",
             remedy: "as root, run `ip route replace local \(network) dev lo`")
     }
 }

@@ -78,7 +78,7 @@ extension RegionSetup {
         }
         if let account = settings.engine.account, let obstacle = account.obstacle(on: path) {
             throw RegionError(
-                "the account \(account.name) cannot enter \(obstacle)", remedy: "choose another --directory")
+                "the account \(account.name) cannot access \(obstacle)", remedy: "choose another --directory")
         }
         try directory.make(path, mode: 0o711)
         var configuration = try base(role)

@@ -113,7 +113,7 @@ struct RegionSetup {
         }
         guard try LocalKeyring(path: directory.keyring, create: false).hasAll(of: old) else {
             throw RegionError(
-                "this region has another key ring already", remedy: "leave --keyring out, or make another region")
+                "this region already has a different key ring", remedy: "omit --keyring, or create another region")
         }
     }
 
@@ -187,7 +187,7 @@ struct RegionSetup {
             }
             guard kinds.contains(kind) else {
                 throw RegionError(
-                    "no \(kind.title) cluster is started here", remedy: "add --engine, or leave \(text) out")
+                    "no \(kind.title) cluster is started here", remedy: "add --engine, or omit \(text)")
             }
             let bare = prefixed == nil ? text : String(text.dropFirst(kind.rawValue.count + 1))
             settings[kind, default: []].append(isSet ? try kind.parseSetting(bare) : (kind.settingName(bare), nil))
@@ -214,8 +214,8 @@ struct RegionSetup {
         let wanted = options.layout ?? (options.hosts.isEmpty ? nil : .zones)
         if let known, let wanted, known != wanted, try !metadata.allNodes().isEmpty {
             throw RegionError(
-                "this region has the layout \(known.rawValue), which is fixed when it is made",
-                remedy: "leave --layout out, or make another region with --data")
+                "this region has the layout \(known.rawValue), which cannot be changed",
+                remedy: "omit --layout, or create another region with --data")
         }
         let layout = wanted ?? known ?? .compact
         try metadata.set("layout", to: layout.rawValue)
@@ -259,7 +259,7 @@ struct RegionSetup {
         } else {
             id = RegionDefaults.cluster + (isAlone && !known.contains { !$0.isManaged } ? "" : kind.clusterSuffix)
             guard !known.contains(where: { $0.id == id }) else {
-                throw RegionError("there is a cluster \(id) already", remedy: "leave it alone with --no-demo")
+                throw RegionError("the cluster \(id) already exists", remedy: "skip the demo cluster with --no-demo")
             }
             try directory.checkSocketPaths(instance: "\(id)-1", port: port(kind, isAlone) ?? kind.defaultPort)
             try createCluster(id, kind, port: port(kind, isAlone) ?? kind.defaultPort)
@@ -269,8 +269,8 @@ struct RegionSetup {
             guard value != nil || remembered[name] != nil else {
                 let names = remembered.keys.sorted().joined(separator: ", ")
                 throw RegionError(
-                    "no setting \(name) of \(id) is remembered",
-                    remedy: names.isEmpty ? "leave --unset \(name) out" : "there are: \(names)")
+                    "\(id) has no saved setting \(name)",
+                    remedy: names.isEmpty ? "omit --unset \(name)" : "saved settings: \(names)")
             }
             try metadata.setEngineSetting(name, to: value, cluster: id)
         }
@@ -282,12 +282,12 @@ struct RegionSetup {
         }
         guard let cluster = try metadata.clusters().first(where: { $0.id == id }),
             let volume = try metadata.volumes().first(where: { $0.id == cluster.volume })
-        else { throw RegionError("the metadata names a volume that is not in it", remedy: "restore it from a backup") }
+        else { throw RegionError("the metadata refers to an unknown volume", remedy: "restore it from a backup") }
         try directory.checkSocketPaths(instance: "\(id)-1", port: cluster.port)
         if let wanted = options.groupBytes, wanted != volume.groupBytes {
             throw RegionError(
-                "the volume of \(id) has protection groups of \(volume.groupBytes) bytes, which is fixed when it is made",
-                remedy: "leave --group-bytes out, or make another region with --data")
+                "the volume of \(id) has protection groups of \(volume.groupBytes) bytes, which cannot be changed",
+                remedy: "omit --group-bytes, or create another region with --data")
         }
     }
 
@@ -373,7 +373,7 @@ struct RegionSetup {
             let options = busy.map { $0.engine == .postgres ? "--port" : "--mariadb-port" }.joined(separator: " and ")
             throw RegionError(
                 "\(ports) \(busy.count == 1 ? "is" : "are") in use",
-                remedy: "stop what listens there, or choose another with \(options)")
+                remedy: "stop the process listening there, or choose another with \(options)")
         }
     }
 }

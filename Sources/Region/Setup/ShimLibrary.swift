@@ -31,7 +31,7 @@ package enum ShimLibrary {
             }
         }
         guard let found = candidates.first(where: { access($0, R_OK) == 0 }) else {
-            throw RegionError("cannot find \(name)", remedy: "run `make shim`, or name it with BOREALIS_SHIM")
+            throw RegionError("cannot find \(name)", remedy: "run `make shim`, or set BOREALIS_SHIM to its path")
         }
         return found
     }
@@ -56,7 +56,7 @@ package enum ShimLibrary {
         guard try ChildProcess.spawn(launch).wait() == .code(0) else { return }
         throw RegionError(
             "programs cannot load \(library)",
-            remedy: "its path must have no spaces or colons, and its disk not be mounted noexec")
+            remedy: "its path must have no spaces or colons, and its file system must not be mounted noexec")
     }
 
     /// Does nothing if the target is up to date. Running engines keep the old file.

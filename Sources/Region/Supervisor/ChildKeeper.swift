@@ -89,7 +89,7 @@ final class ChildKeeper: RoleKeeper {
         }
         process?.signal(SIGTERM)
         if !ended.wait(.seconds(timeoutSeconds)) {
-            logger.warning("the process does not stop: killed", metadata: ["process": "\(role)"])
+            logger.warning("killing a process that did not stop in time", metadata: ["process": "\(role)"])
             state.withLock { $0.process }?.signal(SIGKILL)
             _ = ended.wait(.seconds(5))
         }

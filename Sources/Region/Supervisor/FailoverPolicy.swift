@@ -77,7 +77,7 @@ package struct FailoverPolicy {
         case .seen(let status, let ago):
             if let lost = status.watch.lost { return lost }
             guard awakeMilliseconds > Self.silenceLimitMilliseconds else { return nil }
-            if ago > Self.silenceLimitMilliseconds { return "its process has said nothing for \(ago) ms" }
+            if ago > Self.silenceLimitMilliseconds { return "its process has not reported for \(ago) ms" }
             let sinceFailure = Self.waitsForNodes(status) ? 0 : status.watch.sinceFailureMilliseconds ?? 0
             if isFailing, sinceFailure + ago < Self.verdictLimitMilliseconds { return "it does not come up" }
             guard let silent = status.watch.silentMilliseconds, silent + ago > Self.silenceLimitMilliseconds else {
@@ -91,7 +91,7 @@ package struct FailoverPolicy {
     private func stall(_ status: InstanceStatus, _ silent: Int, processSilent: Int) -> String? {
         // A live instance reports twice a second, and probes its nodes well before the limit is reached.
         guard let answering = status.watch.answeringNodes else {
-            return processSilent > Self.silenceLimitMilliseconds / 2 ? "its process and its engine are silent" : nil
+            return processSilent > Self.silenceLimitMilliseconds / 2 ? "its process and engine are unresponsive" : nil
         }
         // While its log advances, the writer is neither frozen nor cut off, however slowly its nodes answer.
         let isStill = status.watch.stillMilliseconds.map { $0 + processSilent > Self.silenceLimitMilliseconds } ?? true

@@ -35,7 +35,7 @@ extension Supervisor {
     func goBack(_ order: ClusterOrder, emit: (AdminReply) -> Bool) throws -> BacktrackReport {
         let id = try clusterID(order.cluster)
         guard let wish = order.backtrack else {
-            throw RegionError("the order names no moment", remedy: "use the same borealis on both sides")
+            throw RegionError("the request has no target time", remedy: "use the same borealis version on both sides")
         }
         try awaitTurn(of: wish, in: id)
         defer { memory.withLock { $0.goingBack[id] = nil } }
@@ -46,8 +46,8 @@ extension Supervisor {
         let cluster = try cluster(id)
         if let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared {
             throw RegionError(
-                "\(id) is in a global cluster, and the copies in other regions would not go back with it",
-                remedy: "take it out of that first: `aws rds remove-from-global-cluster`")
+                "\(id) is in a global cluster, and the copies in other regions would not be backtracked with it",
+                remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
         }
         let (moment, span) = try destination(of: wish, for: cluster)
         guard try setup.metadata.instances().contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
@@ -55,7 +55,7 @@ extension Supervisor {
         }
         let content = try content(of: cluster, at: moment, span, emit: emit)
         defer { giveUp(content.volume) }
-        _ = emit(.progress("\(id) stops, and starts again as it was"))
+        _ = emit(.progress("restarting \(id) at the target time"))
         var exchange = VolumeExchange(
             cluster: cluster, volume: content.volume, origin: content.origin, id: wish.id, moment: moment)
         exchange.start = content.start
@@ -82,7 +82,7 @@ extension Supervisor {
             guard let other else { return }
             guard other == wish.id, !isEnding else {
                 throw RegionError(
-                    "\(cluster) is going back already", remedy: "wait until `borealis status` says available")
+                    "\(cluster) is already backtracking", remedy: "wait until `borealis status` says available")
             }
             usleep(50_000)
         }
@@ -93,18 +93,18 @@ extension Supervisor {
         let history = try setup.metadata.history(of: cluster)
         guard let time = wish.time else {
             guard let last = history.last(where: { $0.until != nil }), let end = last.until else {
-                throw RegionError("\(cluster.id) has not gone back yet", remedy: "say where to with --to")
+                throw RegionError("\(cluster.id) has not been backtracked", remedy: "specify a time with --to")
             }
             return (end, last)
         }
         let moment = UInt64((max(0, time) * 1_000_000).rounded())
         guard moment <= Date().microseconds else {
-            throw RegionError("that moment is in the future", remedy: "choose one that has passed")
+            throw RegionError("that time is in the future", remedy: "choose a time in the past")
         }
         guard let span = history.last(where: { $0.contains(moment) }) else {
             let since = history.first.map { Date(microseconds: $0.since).formatted(.iso8601) } ?? "now"
             throw RegionError(
-                "\(cluster.id) served nobody at that moment", remedy: "choose another one, after \(since)")
+                "\(cluster.id) was not in service at that time", remedy: "choose another time after \(since)")
         }
         return (moment, span)
     }
@@ -132,13 +132,13 @@ extension Supervisor {
                 return Content(volume: volume, start: start, nodes: nodes)
             } catch is MergedAway {}
         }
-        _ = emit(.progress("that moment is in the backups only: all of \(cluster.id) is copied from there"))
+        _ = emit(.progress("that time is only in the backups: restoring all of \(cluster.id) from them"))
         // The backup may be in a local directory, or in a bucket whose credentials only this machine has.
         let zone = try setup.metadata.instances().first { $0.id == cluster.writer }?.zone
         guard zone.flatMap(setup.host(ofZone:)) == nil else {
             throw RegionError(
                 "the writer is on another machine, which has no backups",
-                remedy: "fail over to an instance on this one, or make a new cluster with `borealis backup restore`")
+                remedy: "fail over to an instance on this one, or create a new cluster with `borealis backup restore`")
         }
         let wish = RestoreWish(source: "\(span.volume)", time: Double(moment) / 1_000_000)
         let origin = try waitingForObjectStore { try backups.origin(of: wish, durableEnd) }
@@ -201,7 +201,7 @@ extension Supervisor {
         }
         CrashPoint.pass("backtrack-decided")
         logger.notice(
-            "a cluster goes back",
+            "backtracking a cluster",
             metadata: ["cluster": "\(id)", "to": "\(Date(microseconds: exchange.moment).formatted(.iso8601))"])
         try startInstances(of: id)
     }
@@ -227,7 +227,7 @@ extension Supervisor {
         let limit = ContinuousClock.now + Self.stopLimit
         while !records.allSatisfy({ hasEnded($0.id) }) {
             guard ContinuousClock.now < limit, !isEnding else {
-                throw RegionError("the engines of \(cluster.id) do not stop", remedy: "see `borealis status`")
+                throw RegionError("the engines of \(cluster.id) did not stop", remedy: "see `borealis status`")
             }
             usleep(10_000)
         }

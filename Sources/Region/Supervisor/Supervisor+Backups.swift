@@ -23,7 +23,7 @@ extension Supervisor {
     func watchBackups() {
         while !isEnding {
             do { try backups.beginDue(durableEnds()) } catch {
-                logger.warning("cannot look after the backups", metadata: ["error": "\(error)"])
+                logger.warning("cannot schedule backups", metadata: ["error": "\(error)"])
             }
             sleep(Self.pauseSeconds)
         }
@@ -37,7 +37,7 @@ extension Supervisor {
             let seen = backups.leftovers.value
             let isInTheWay = backups.store.isInTheWay
             if isInTheWay, !wasInTheWay {
-                logger.warning("all but the newest backups go: the clusters need their room")
+                logger.warning("deleting all but the newest backups: the clusters need the disk space")
                 next = .now
             }
             if ContinuousClock.now >= next {
@@ -110,7 +110,7 @@ extension Supervisor {
         defer { storeRequests.subtract(1, ordering: .relaxed) }
         guard count <= Self.storeRequestsMax else {
             throw RegionError(
-                "\(backups.store.address) keeps \(Self.storeRequestsMax) requests waiting", remedy: "try again later")
+                "\(backups.store.address) has \(Self.storeRequestsMax) requests waiting", remedy: "try again later")
         }
         return try body()
     }

@@ -54,7 +54,7 @@ extension Supervisor {
             let volume = try setup.metadata.volumes().first(where: { $0.id == source.volume })
         else {
             throw RegionError(
-                "there is no cluster \(name)", remedy: "one that is gone may have backups: see `borealis backup list`")
+                "there is no cluster \(name)", remedy: "a deleted cluster may have backups: see `borealis backup list`")
         }
         try checkKeys([volume.dataKey.masterKey, masterKey])
         try awaken(name)
@@ -62,7 +62,7 @@ extension Supervisor {
         if let writer = source.writer { settle(writer) }
         let writer = instances().first { $0.cluster == name && $0.part == .writer && $0.phase == .available }
         guard source.state == .available, let end = writer?.driver?.vdl else {
-            throw RegionError("\(name) has no writer that is available", remedy: "wait for it, or start it")
+            throw RegionError("\(name) has no available writer", remedy: "wait for it, or start it")
         }
         let note = try backups.note(of: source)
         let (clone, nodes) = try share(volume, of: name, under: masterKey, emit: emit) { reader, _ in
@@ -84,7 +84,7 @@ extension Supervisor {
     ) throws -> (volume: VolumeRecord, nodes: [NodeID]) {
         var last = ""
         func tell(_ text: String) {
-            if text != last { _ = emit(.progress("the clone waits: \(text)")) }
+            if text != last { _ = emit(.progress("the clone is waiting: \(text)")) }
             last = text
         }
         let reader = try setup.reader(of: source.id)
@@ -116,7 +116,7 @@ extension Supervisor {
     /// Marks a clone for removal unless a cluster owns it.
     func giveUp(_ clone: VolumeRecord) {
         do { try setup.metadata.giveUp(clone.id) } catch {
-            logger.warning("a clone that nobody needs stays until the next start", metadata: ["error": "\(error)"])
+            logger.warning("cannot remove an unused clone until the next start", metadata: ["error": "\(error)"])
         }
     }
 
@@ -125,7 +125,7 @@ extension Supervisor {
         while let obstacle = reader.obstacle(toCloneOn: nodes) {
             guard ContinuousClock.now < limit else {
                 throw RegionError(
-                    "a new volume takes all six storage nodes: \(obstacle)",
+                    "a new volume needs all six storage nodes: \(obstacle)",
                     remedy: "bring them back, or see `borealis volume replace --help`; then try again")
             }
             tell(obstacle)

@@ -78,7 +78,7 @@ extension Supervisor {
 
     func named(_ text: String?) throws -> String {
         guard let text, !text.isEmpty else {
-            throw RegionError("the order names nothing", remedy: "use the same borealis on both sides")
+            throw RegionError("the request is missing a name", remedy: "use the same borealis version on both sides")
         }
         return text
     }
@@ -104,7 +104,10 @@ extension Supervisor {
         guard let engine = note.flatMap({ EngineKind(rawValue: $0.engine) }) ?? order.engine,
             let port = order.port ?? note?.port, let superuser = note?.superuser ?? order.superuser,
             let password = known ?? order.password
-        else { throw RegionError("the order for \(id) is not complete", remedy: "use the same borealis on both sides") }
+        else {
+            throw RegionError(
+                "the request for \(id) is incomplete", remedy: "use the same borealis version on both sides")
+        }
         guard setup.engines[engine] != nil else {
             throw RegionError("\(engine.title) is not installed", remedy: "run `apt-get install \(engine.package)`")
         }
@@ -149,7 +152,9 @@ extension Supervisor {
 
     private func setPassword(_ order: ClusterOrder) throws {
         let id = try named(order.cluster)
-        guard let password = order.password else { throw RegionError("the order has no password", remedy: "give one") }
+        guard let password = order.password else {
+            throw RegionError("the request has no password", remedy: "specify one")
+        }
         try setup.setPassword(password, of: id)
         try setup.saveRoles()
         try tellInstances(of: id)
@@ -230,7 +235,7 @@ extension Supervisor {
             try setup.metadata.instances().contains(where: { $0.cluster == cluster.id && $0.id != id && $0.isRunning })
         {
             var order = ClusterOrder(.failover, cluster: cluster.id)
-            order.reason = "\(id) is removed"
+            order.reason = "\(id) is being removed"
             _ = try failOver(order)
         }
         var stopped = record
@@ -306,7 +311,7 @@ extension Supervisor {
         request.adoption = adoption
         do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
             logger.info(
-                "a process does not take its settings", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
+                "cannot send settings to a process", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
             if !keeper.client.isListening { tell(adoption, onceListening: keeper, as: pid) }
         }
     }
@@ -336,7 +341,7 @@ extension Supervisor {
                 if let record { try adopt(record) }
             }
         } catch {
-            logger.error("an instance does not get its settings", metadata: ["error": "\(error)"])
+            logger.error("cannot send settings to an instance", metadata: ["error": "\(error)"])
         }
     }
 

@@ -43,10 +43,10 @@ extension Supervisor {
         // A requested failover does not wait until a reader is known to reach the storage nodes.
         guard let target = policy.candidate ?? policy.ranked.first else {
             throw RegionError(
-                order.instance.map { "\($0) does not accept connections" } ?? "\(id) has no reader that is available",
+                order.instance.map { "\($0) does not accept connections" } ?? "\(id) has no available reader",
                 remedy: "add one with `borealis instance add`, or wait until it is available")
         }
-        try failOver(cluster, to: target.id, reason: order.reason ?? "it was asked for", isPlanned: true)
+        try failOver(cluster, to: target.id, reason: order.reason ?? "it was requested", isPlanned: true)
         guard try !setup.metadata.clusters().contains(where: { $0.writer == writer }) else {
             throw RegionError("\(target.id) has just been stopped or removed", remedy: "fail over to another reader")
         }
@@ -94,7 +94,7 @@ extension Supervisor {
         do {
             guard let new = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
             try adopt(new, keyKnown: true)
-        } catch { logger.error("cannot tell the new writer", metadata: ["instance": "\(id)", "error": "\(error)"]) }
+        } catch { logger.error("cannot notify the new writer", metadata: ["instance": "\(id)", "error": "\(error)"]) }
     }
 
     /// Makes a writer's engine flush while it still serves, to shorten its shutdown or a recovery from its log. Best
@@ -104,7 +104,7 @@ extension Supervisor {
         request.instance = id
         do {
             _ = try client(ofInstance: id).send(request, timeoutSeconds: Self.orderSeconds)
-        } catch { logger.info("the writer does not settle", metadata: ["error": "\(error)"]) }
+        } catch { logger.info("cannot checkpoint the writer", metadata: ["error": "\(error)"]) }
     }
 
     /// A planned failover waits until the old engine is down, so that the new one has nothing to recover. An unplanned
@@ -156,7 +156,7 @@ extension Supervisor {
             return keeper.signal(SIGKILL)
         }
         do { try adopt(record, keyKnown: true) } catch {
-            logger.warning("an instance does not become a reader", metadata: ["error": "\(error)"])
+            logger.warning("cannot reconfigure an instance as a reader", metadata: ["error": "\(error)"])
         }
     }
 

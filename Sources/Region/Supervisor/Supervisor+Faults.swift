@@ -26,7 +26,7 @@ extension Supervisor {
             case .crashWriter, .partitionWriter: try tellWriter(fault)
             case .freezeWriter: try freezeWriter(fault)
             case .killInstance:
-                throw RegionError("this fault is not for users", remedy: "use kill-az or crash-writer")
+                throw RegionError("this fault is for internal use only", remedy: "use kill-az or crash-writer")
             }
         switch fault.kind {
         case .heal, .crashWriter, .corrupt, .startNode, .killInstance: break
@@ -64,7 +64,7 @@ extension Supervisor {
             }
             let nodes = try stopNodes(ofZone: zone)
             return "\((nodes + instances).joined(separator: ", ")) are stopped inside the storage process: "
-                + "with the layout compact, zones share it (use --layout zones for a zone that is a process)\(remark)"
+                + "in the compact layout, all zones share it (use --layout zones for one process per zone)\(remark)"
         }
     }
 
@@ -124,7 +124,7 @@ extension Supervisor {
         {
             try adopt(record, keyKnown: true)
         }
-        return "all zones, nodes and instances are started, disks and network are as they were"
+        return "all zones, nodes and instances are started; disks and network are back to normal"
     }
 
     private func slowDisk(_ fault: FaultOrder) throws -> String {
@@ -136,13 +136,14 @@ extension Supervisor {
         try tell(keeper, FaultOrder(.slowDisk, zone: zone, milliseconds: milliseconds))
         return setup.layout == .zones
             ? "each flush of zone \(zone) takes \(milliseconds) ms longer"
-            : "each flush takes \(milliseconds) ms longer, for all zones: with the layout compact they share one journal device"
+            : "each flush takes \(milliseconds) ms longer, for all zones: "
+                + "in the compact layout they share one journal device"
     }
 
     private func corrupt(_ fault: FaultOrder) throws -> String {
         let (node, keeper) = try checked(node: fault.node)
         guard let blocks = fault.blocks, blocks > 0 else {
-            throw RegionError("the number of blocks is out of range", remedy: "give --blocks a number from 1")
+            throw RegionError("the number of blocks is out of range", remedy: "set --blocks to 1 or more")
         }
         try tell(keeper, FaultOrder(.corrupt, node: node, blocks: blocks))
         return "bits are flipped in \(blocks) blocks of node \(node)"
@@ -151,7 +152,7 @@ extension Supervisor {
     private func partition(_ fault: FaultOrder) throws -> String {
         let zone = try checked(zone: fault.zone)
         try tell(try keeper(ofZone: zone), FaultOrder(.partition, zone: zone))
-        return "the nodes of zone \(zone) run, but hear and are heard by nobody until `borealis fault heal`"
+        return "the nodes of zone \(zone) are running, but cut off from the network until `borealis fault heal`"
     }
 
     private func tellWriter(_ fault: FaultOrder) throws -> String {
@@ -213,7 +214,7 @@ extension Supervisor {
         }
         guard client.isListening else {
             throw RegionError(
-                "the process \(keeper.role) does not listen: \(keeper.reason ?? "it is starting")",
+                "the process \(keeper.role) is not listening: \(keeper.reason ?? "it is starting")",
                 remedy: "try again when `borealis status` shows it running")
         }
         _ = try client.send(AdminRequest(.fault, fault: fault), timeoutSeconds: 30)

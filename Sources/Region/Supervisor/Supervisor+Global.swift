@@ -21,17 +21,17 @@ extension Supervisor {
     func globalSource(of id: String) throws -> GlobalSource {
         guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }),
             let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer })
-        else { throw RegionError("the cluster \(id) has no writer", remedy: "make an instance of it") }
+        else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance to it") }
         // A cluster that is still replicating has another region's accounts.
         if let part = try setup.globalPart(of: cluster), part.source != nil {
-            throw RegionError("the cluster \(id) is yet to be promoted", remedy: "ask again")
+            throw RegionError("the cluster \(id) has not been promoted yet", remedy: "try again")
         }
         let engine = try setup.instance(writer).engine
         guard let host = try setup.metadata.networkHosts()[EndpointRecord.id(.writer, of: id)],
             let replication = engine.replication
         else {
             throw RegionError(
-                "other machines do not reach the cluster \(id)", remedy: "start the region with `borealis up --network`"
+                "other machines cannot reach the cluster \(id)", remedy: "start the region with `borealis up --network`"
             )
         }
         return GlobalSource(
@@ -57,7 +57,7 @@ extension Supervisor {
         let wasAwaited = setup.awaited.remove(id)
         if let known, !part.isPrimary {
             if part.source != nil, known.lossTerm != part.lossTerm, cluster.state == .available {
-                logger.notice("a cluster is filled anew by its successor", metadata: ["cluster": "\(id)"])
+                logger.notice("rebuilding a cluster from the new primary", metadata: ["cluster": "\(id)"])
                 var first = part
                 first.lossTerm = known.lossTerm
                 try setup.save(first, of: id)
@@ -81,7 +81,7 @@ extension Supervisor {
     func repeatCopy(of cluster: ClusterRecord, after volume: String) throws {
         try ordering.withLock { _ in
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
-            logger.notice("a secondary cluster is filled anew", metadata: ["cluster": "\(cluster.id)"])
+            logger.notice("rebuilding a secondary cluster", metadata: ["cluster": "\(cluster.id)"])
             try setup.fillAnew(cluster)
             try tellMembers(of: cluster.id)
         }
@@ -99,9 +99,10 @@ extension Supervisor {
         let end = ContinuousClock.now + Self.peerPatience
         while !isEnding, !setup.awaited.isEmpty, ContinuousClock.now < end { usleep(100_000) }
         for id in setup.awaited.removeAll() where !isEnding {
-            logger.warning("a primary cluster starts without word from other regions", metadata: ["cluster": "\(id)"])
+            logger.warning(
+                "starting a primary cluster without confirmation from other regions", metadata: ["cluster": "\(id)"])
             do { try ordering.withLock { _ in try tellMembers(of: id) } } catch {
-                logger.error("a cluster is not started", metadata: ["cluster": "\(id)", "error": "\(error)"])
+                logger.error("cannot start a cluster", metadata: ["cluster": "\(id)", "error": "\(error)"])
             }
         }
     }

@@ -24,7 +24,7 @@ extension Supervisor {
             while !isEnding {
                 var said = SupervisorWord()
                 do { try host.tell { said.isLast ? nil : nextWord(to: host, after: &said) } } catch {
-                    logger.debug("a host does not listen", metadata: ["error": "\(error)"])
+                    logger.debug("cannot send a heartbeat to a host", metadata: ["error": "\(error)"])
                 }
                 usleep(UInt32(Self.newsMilliseconds) * 1000)
             }
@@ -95,9 +95,9 @@ extension Supervisor {
             }
             if term.number > own.number {
                 makeWay(for: Superseded(term: term))
-                throw RegionError("it makes way", remedy: "ask again in a moment")
+                throw RegionError("the old supervisor is stepping down", remedy: "try again in a moment")
             }
-            var reply = AdminReply(ok: false, error: "\(address) has the region")
+            var reply = AdminReply(ok: false, error: "\(address) is the region's supervisor")
             reply.term = own
             return reply
         }
@@ -118,7 +118,7 @@ extension Supervisor {
             }
             if let report = host.report {
                 do { try end(report, on: host) } catch {
-                    logger.info("a host keeps what is not wanted", metadata: ["error": "\(error)"])
+                    logger.info("cannot remove obsolete instances from a host", metadata: ["error": "\(error)"])
                 }
             }
             host.news.wait(seen: seen, milliseconds: Self.lookMilliseconds)

@@ -16,7 +16,7 @@ extension Supervisor {
             do {
                 for key in try setup.keyring.rotateDue() {
                     logger.notice(
-                        "a master key was rotated: save the key ring again",
+                        "a master key was rotated: back up the key ring again",
                         metadata: ["key": "\(key)", "file": "\(directory.keyring)"])
                 }
                 // Also finishes a rotation that was interrupted at this point.
@@ -37,7 +37,7 @@ extension Supervisor {
         case .rotate:
             // The new version exists, and reporting a failure would make the caller rotate again. `watchKeys` retries.
             do { try rewrapKeys() } catch {
-                logger.error("cannot seal anew what older master keys have sealed", metadata: ["error": "\(error)"])
+                logger.error("cannot re-encrypt secrets with the new master key", metadata: ["error": "\(error)"])
             }
         case .change:
             // Key state determines which instances may start. An unlocked instance is found missing and then started.
@@ -56,7 +56,7 @@ extension Supervisor {
             let gone = try expired.subtracting(backups.masterKeysInUse())
             guard !gone.isEmpty else { return }
             try setup.keyring.remove(gone)
-            logger.notice("master keys are gone for good", metadata: ["keys": "\(gone.sorted())"])
-        } catch { logger.warning("master keys that were to go stay for now", metadata: ["error": "\(error)"]) }
+            logger.notice("permanently deleted master keys", metadata: ["keys": "\(gone.sorted())"])
+        } catch { logger.warning("cannot delete expired master keys yet", metadata: ["error": "\(error)"]) }
     }
 }

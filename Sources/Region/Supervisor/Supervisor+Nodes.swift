@@ -41,14 +41,14 @@ extension Supervisor {
         switch nodes.first(where: { $0.id == old })?.state {
         case .leaving, .retired, nil: break
         case .joining:
-            throw RegionError("the replacement of \(old) was called off", remedy: "see `borealis volume stat`")
+            throw RegionError("the replacement of \(old) was cancelled", remedy: "see `borealis volume stat`")
         case .member:
             throw RegionError(
-                "the replacement of \(old) goes on without this command", remedy: "see `borealis volume stat`"
+                "the replacement of \(old) continues in the background", remedy: "see `borealis volume stat`"
             )
         }
         return (
-            "\(new) has taken the place of \(old) in every protection group; \(old) is fenced for good and removed",
+            "\(new) has replaced \(old) in every protection group; \(old) is permanently fenced and removed",
             "\(new)"
         )
     }
@@ -63,25 +63,25 @@ extension Supervisor {
     private func beginReplacing(_ node: NodeID, directory: String?) throws -> (old: NodeID, new: NodeID) {
         let known = try setup.metadata.allNodes()
         guard var old = known.first(where: { $0.id == node }), [.member, .joining].contains(old.state) else {
-            throw RegionError("\(node) has been replaced just now", remedy: "see `borealis status`")
+            throw RegionError("\(node) has just been replaced", remedy: "see `borealis status`")
         }
         if let joining = known.first(where: { $0.state == .joining }), joining.id != node, let last = joining.replaces {
             guard known.replaced.contains(node) else {
                 throw RegionError(
-                    "\(joining.id) is still taking the place of \(last)",
-                    remedy: "wait for it, or call it off with --undo; if its own disk is lost, replace \(joining.id)")
+                    "\(joining.id) is still replacing \(last)",
+                    remedy: "wait for it, or cancel it with --undo; if its own disk is lost, replace \(joining.id)")
             }
             return (last, joining.id)
         }
         let number = known.filter { $0.id.zone == old.id.zone }.map { UInt8($0.id.value & 0xff) }.max() ?? 0
         guard number < UInt8.max else {
-            throw RegionError("zone \(old.id.zoneName) has no name left for a node", remedy: "make a new region")
+            throw RegionError("zone \(old.id.zoneName) has run out of node names", remedy: "create a new region")
         }
         if let directory {
             // An empty directory may belong to a node that lost its disk. Its files are deleted when that node leaves.
             if let owner = known.first(where: { $0.state != .retired && $0.host == old.host && $0.has(directory) }) {
                 throw RegionError(
-                    "\(directory) is the directory of \(owner.id)", remedy: "give another one, or one in it")
+                    "\(directory) is the directory of \(owner.id)", remedy: "choose another one or a subdirectory")
             }
             try machine(ofRole: old.role).makeNodeDirectory(directory)
         }
@@ -90,7 +90,7 @@ extension Supervisor {
             state: .joining, replaces: old.id, directory: directory)
         old.state = .member
         try setup.metadata.save([old, new])
-        logger.notice("node replacement begins", metadata: ["old": "\(old.id)", "new": "\(new.id)"])
+        logger.notice("node replacement started", metadata: ["old": "\(old.id)", "new": "\(new.id)"])
         return (old.id, new.id)
     }
 
@@ -109,11 +109,11 @@ extension Supervisor {
                 throw RegionError(
                     "only three copies of \(last.volume) are left, and \(node) cannot be the fourth",
                     remedy: last.empty.first.map { "replace \($0) first" }
-                        ?? "start a zone that has no copy any more with an empty directory, and replace its nodes first"
+                        ?? "start a zone that has lost its copies with an empty directory, and replace its nodes first"
                 )
             }
             let trouble = "only three copies of \(own.volume) are left"
-            guard !isEnding, emit(.progress("\(trouble): \(node) is filled under its old name")) else {
+            guard !isEnding, emit(.progress("\(trouble): rebuilding \(node) under its old name")) else {
                 throw RegionError(trouble, remedy: "run `borealis volume replace \(node)` again")
             }
             reader.reinstate(node, in: groups)
@@ -126,14 +126,14 @@ extension Supervisor {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else {
             throw RegionError(
-                "no replacement of \(order.node) is under way", remedy: "a node that has left cannot come back")
+                "no replacement of \(order.node) is under way", remedy: "a completed replacement cannot be undone")
         }
         guard "\(old)" == order.node, try setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: true) else {
             throw RegionError(
-                "\(order.node) cannot have its place back",
-                remedy: "only the replacement of \(old) by \(new.id) can be called off")
+                "\(order.node) cannot be reinstated",
+                remedy: "only the replacement of \(old) by \(new.id) can be cancelled")
         }
-        logger.notice("node replacement called off", metadata: ["old": "\(old)", "new": "\(new.id)"])
+        logger.notice("node replacement cancelled", metadata: ["old": "\(old)", "new": "\(new.id)"])
         return (new.id, old)
     }
 
@@ -151,7 +151,7 @@ extension Supervisor {
                 if !isBusy { endStandIns() }
                 try removeLeaving()
             } catch {
-                logger.error("cannot look after the storage nodes", metadata: ["error": "\(error)"])
+                logger.error("cannot monitor the storage nodes", metadata: ["error": "\(error)"])
             }
             nodeOrders.wait(seen: seen, milliseconds: isBusy ? Self.busyMilliseconds : Self.quietMilliseconds)
         }
@@ -261,9 +261,9 @@ extension Supervisor {
     private func progress(of new: NodeRecord, replacing old: NodeID) -> String {
         let waiting = (try? pending(new.id, instances())) ?? []
         let trouble = replacementTrouble.withLock { $0 }.map { "; \($0)" } ?? ""
-        guard !waiting.isEmpty else { return "\(new.id) takes the place of \(old)\(trouble)" }
+        guard !waiting.isEmpty else { return "\(new.id) is replacing \(old)\(trouble)" }
         let more = waiting.count > 4 ? " and \(waiting.count - 4) more" : ""
         return
-            "\(new.id) takes the place of \(old): waiting for \(waiting.prefix(4).joined(separator: ", "))\(more)\(trouble)"
+            "\(new.id) is replacing \(old): waiting for \(waiting.prefix(4).joined(separator: ", "))\(more)\(trouble)"
     }
 }

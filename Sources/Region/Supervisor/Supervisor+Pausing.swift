@@ -88,7 +88,7 @@ extension Supervisor {
                 isPaused = try ordering.withLock { _ in try decidePause(of: cluster, records) }
             }
         } catch {
-            logger.info("a cluster is not paused", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
+            logger.info("cannot pause a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
         }
         let isCalledOff = !isPaused
         memory.withLock { memory in
@@ -127,7 +127,7 @@ extension Supervisor {
         guard try setup.metadata.instances().filter({ $0.cluster == cluster.id }) == records,
             try setup.metadata.setPaused(true, cluster: cluster.id)
         else { return false }
-        logger.notice("a cluster that nobody uses is paused", metadata: ["cluster": "\(cluster.id)"])
+        logger.notice("pausing an idle cluster", metadata: ["cluster": "\(cluster.id)"])
         try setup.saveRoles()
         for record in records where record.isRunning { try release(record.id) }
         return true
@@ -143,7 +143,7 @@ extension Supervisor {
         // The pause may still be sending stop orders to the instances.
         while memory.withLock({ $0.pausing.contains(id) }), !isEnding { usleep(5_000) }
         guard try setup.metadata.setPaused(false, cluster: id) else { return false }
-        logger.notice("a paused cluster is resumed", metadata: ["cluster": "\(id)"])
+        logger.notice("resuming a paused cluster", metadata: ["cluster": "\(id)"])
         try startInstances(of: id)
         return true
     }
@@ -192,7 +192,7 @@ extension Supervisor {
         }
         memory.withLock { _ = $0.resuming.remove(record.id) }
         do { try adopt(record, keyKnown: true) } catch {
-            logger.error("an instance is not resumed", metadata: ["instance": "\(record.id)", "error": "\(error)"])
+            logger.error("cannot resume an instance", metadata: ["instance": "\(record.id)", "error": "\(error)"])
         }
     }
 }

@@ -52,7 +52,7 @@ extension Supervisor {
         guard var whole = try JSONSerialization.jsonObject(with: order.configuration) as? [String: Any],
             var group = (whole["groups"] as? [[String: Any]])?.first,
             var listeners = group["listeners"] as? [[String: Any]]
-        else { throw RegionError("the order has no settings", remedy: "use the same borealis on both sides") }
+        else { throw RegionError("the request has no settings", remedy: "use the same borealis version on both sides") }
         let others = try networkListeners(of: order, listeners)
         listeners += others
         let hosts = order.hosts + others.compactMap { $0["host"] as? String }

@@ -34,12 +34,12 @@ extension Supervisor {
         }
         let lacking = ((try? setup.metadata.networkAddresses()) ?? []).filter { $0.host == nil }.map { address in
             """
-            \(address.owner) is reached from this machine only: \(range) has no address left for port \(address.port) \
-            (give a larger range with `borealis up --network`)
+            \(address.owner) is reachable from this machine only: \(range) has no address left for port \
+            \(address.port) (give a larger range with `borealis up --network`)
             """
         }
         let silent = endpointReports.compactMap { endpoint in
-            endpoint.networkReason.map { "\(endpoint.id) is reached from this machine only: \($0)" }
+            endpoint.networkReason.map { "\(endpoint.id) is reachable from this machine only: \($0)" }
         }
         return StatusReport.Network(range: range, troubles: lacking + silent)
     }
@@ -140,7 +140,7 @@ extension Supervisor {
         guard let writer else {
             guard let id = record.writer else { return nil }
             if setup.awaited.contains(record.id) {
-                return "other regions are asked whether it still is the primary cluster"
+                return "checking with other regions whether it is still the primary cluster"
             }
             if heard(of: id) != nil { return "the process of \(id) does not answer" }
             // Only the writer's process: others may have exited long ago and be running again.
@@ -161,7 +161,7 @@ extension Supervisor {
                 hasData && record.state == .member && detail?.state == "up" && detail?.segments.isEmpty == true
             let remedy =
                 if records.replaced.contains(record.id), let new = records.first(where: { $0.state == .joining })?.id {
-                    "\(new) is taking its place; if that one's disk is lost too, run `borealis volume replace \(new)`"
+                    "\(new) is replacing it; if the new node's disk is lost too, run `borealis volume replace \(new)`"
                 } else {
                     "run `borealis volume replace \(record.id)`"
                 }

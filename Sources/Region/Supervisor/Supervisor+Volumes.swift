@@ -30,7 +30,7 @@ extension Supervisor {
                     // The deletion of an expired master key may have been waiting for this volume.
                     if !setup.keyring.expired.isEmpty { backups.leftovers.signal() }
                     logger.notice(
-                        "no node has anything of a removed volume any more", metadata: ["volume": "\(volume)"])
+                        "a removed volume has been erased from all nodes", metadata: ["volume": "\(volume)"])
                 }
             } catch {
                 logger.error("cannot remove a volume", metadata: ["error": "\(error)"])
@@ -53,7 +53,7 @@ extension Supervisor {
         var isGone = true
         for keeper in keepers where keeper.hostsNodes {
             do {
-                guard keeper.pid != nil else { throw RegionError("it is down", remedy: "it is asked when it is back") }
+                guard keeper.pid != nil else { throw RegionError("it is down", remedy: "will retry when it is up") }
                 _ = try keeper.client.send(request, timeoutSeconds: Self.removalSeconds)
             } catch {
                 isGone = false

@@ -141,7 +141,7 @@ extension Supervisor {
                 let instances = try setup.metadata.instances()
                 try eachCluster { cluster in try look(at: cluster, instances.filter { $0.cluster == cluster.id }) }
             } catch {
-                logger.error("cannot look after the clusters", metadata: ["error": "\(error)"])
+                logger.error("cannot monitor the clusters", metadata: ["error": "\(error)"])
             }
             clusterNews.wait(seen: seen, milliseconds: Self.lookMilliseconds)
         }
@@ -150,7 +150,7 @@ extension Supervisor {
     /// An error in one cluster does not skip the remaining ones.
     func eachCluster(_ body: (ClusterRecord) throws -> Void) throws {
         try setup.clusters().attemptEach(body) { cluster, error in
-            logger.error("cannot look after a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
+            logger.error("cannot monitor a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
         }
     }
 
@@ -164,7 +164,7 @@ extension Supervisor {
         }
         let mayStart = setup.keyObstacle(to: cluster) == nil
         for record in records where mayStart && isMissed(record) {
-            logger.notice("an instance is missed by its process", metadata: ["instance": "\(record.id)"])
+            logger.notice("an instance is missing from its process", metadata: ["instance": "\(record.id)"])
             Thread.detachNewThread { [self] in try? adopt(record, keyKnown: true) }
         }
         guard records.count > 1 else { return }
@@ -247,7 +247,7 @@ extension Supervisor {
         let writer = try setup.metadata.clusters().first { $0.id == cluster }?.writer
         guard let writer, let (status, ago) = heard(of: writer), status.part == .writer,
             ago < .milliseconds(FailoverPolicy.silenceLimitMilliseconds)
-        else { throw RegionError("\(cluster) has no writer that runs", remedy: "see `borealis status`") }
+        else { throw RegionError("\(cluster) has no running writer", remedy: "see `borealis status`") }
         return writer
     }
 

@@ -90,7 +90,7 @@ package final class Supervisor: Sendable {
         if options.takesOver, directory.isOfHost {
             try TakeOver.run(in: directory, logger: logger)
         } else if options.takesOver, !directory.hasMetadata {
-            throw RegionError("\(directory.path) is not that of a host", remedy: "name its directory with --data")
+            throw RegionError("\(directory.path) is not a host's data directory", remedy: "specify one with --data")
         }
         // Check before changing or starting anything: this machine's metadata may be stale.
         if directory.hasMetadata {
@@ -102,7 +102,7 @@ package final class Supervisor: Sendable {
         setup = try RegionSetup(
             options, directory: directory, executable: executable, environment: environment, logger: logger)
         if let copy = setup.restoredFrom {
-            logger.warning("the metadata were gone and are restored from a copy", metadata: ["copy": "\(copy)"])
+            logger.warning("restored the missing metadata from a copy", metadata: ["copy": "\(copy)"])
         }
         let store = BackupStore(try setup.backupAddress(), in: directory, environment: environment)
         backups = Backups(setup, store, logger: logger)
@@ -199,8 +199,10 @@ package final class Supervisor: Sendable {
         try setup.saveCopies()
         if !HugePages.offer() {
             logger.notice(
-                "engines get no huge pages, with which they would be faster (allow some: `sysctl vm.nr_overcommit_hugepages=N` as root, 2 MiB each)"
-            )
+                """
+                no huge pages are available to speed up the engines \
+                (as root, run `sysctl vm.nr_overcommit_hugepages=N`; each is 2 MiB)
+                """)
         }
         for host in hosts.values {
             host.start { [self] error in makeWay(for: error) }
@@ -239,7 +241,7 @@ package final class Supervisor: Sendable {
         let seconds = setup.layout == .compact ? Self.instanceStopSeconds : Self.storageStopSeconds
         keepers.filter(\.hostsNodes).forEachAtOnce { $0.stop(timeoutSeconds: seconds) }
         do { try setup.closeNetwork() } catch {
-            logger.error("the network's addresses stay this machine's", metadata: ["error": "\(error)"])
+            logger.error("cannot release the network's addresses", metadata: ["error": "\(error)"])
         }
         server.withLock { $0 }?.stop()
     }
@@ -285,7 +287,7 @@ package final class Supervisor: Sendable {
                     }
                 }
             } catch {
-                logger.error("cannot look after a cluster's creation", metadata: ["error": "\(error)"])
+                logger.error("cannot monitor a cluster's creation", metadata: ["error": "\(error)"])
             }
             usleep(500_000)
         }
@@ -306,7 +308,7 @@ package final class Supervisor: Sendable {
     /// Gives a cluster a fresh volume in place of one that is neither empty nor filled.
     private func repeatCreation(of cluster: ClusterRecord, after volume: String) throws {
         if "\(cluster.volume)" == volume {
-            logger.notice("a creation starts again on a fresh volume", metadata: ["cluster": "\(cluster.id)"])
+            logger.notice("restarting cluster creation on a new volume", metadata: ["cluster": "\(cluster.id)"])
             try setup.replaceIncompleteVolume(of: cluster.id)
             try setup.saveRoles()
         }
@@ -331,14 +333,14 @@ package final class Supervisor: Sendable {
             order.cluster = cluster
             reply.note = try client(forWriterOf: cluster)
                 .send(AdminRequest(.volume, volume: order), timeoutSeconds: 3600) {
-                    guard emit($0) else { throw RegionError("nobody listens any more", remedy: "ask again") }
+                    guard emit($0) else { throw RegionError("the client has disconnected", remedy: "try again") }
                 }.note
         case .rotateKeys:
             let version = try setup.keyring.rotate()
             try rewrapKeys()
             reply.note = """
-                the region's master key has version \(version) now; all that was sealed under older ones is sealed under it, which \
-                older copies of the key ring do not open: save \(directory.keyring) again
+                the region's master key is now at version \(version); all secrets were re-encrypted with it, so \
+                older copies of the key ring cannot decrypt them: back up \(directory.keyring) again
                 """
         case .keys:
             guard let order = request.keys else { throw Self.unclear }
@@ -355,8 +357,8 @@ package final class Supervisor: Sendable {
                 let content = try prepare(order, emit: emit)
                 defer { if let clone = content?.clone { giveUp(clone.volume) } }
                 // Preparation may have taken an hour. A cluster created after its removal order would never be removed.
-                guard content == nil || emit(.progress("the data are there")) else {
-                    throw RegionError("nobody waits for the cluster any more", remedy: "ask for it again")
+                guard content == nil || emit(.progress("the data is ready")) else {
+                    throw RegionError("the client has disconnected", remedy: "request the cluster again")
                 }
                 reply.host = try ordering.withLock { _ in try perform(order, content) }
             }
@@ -410,7 +412,7 @@ package final class Supervisor: Sendable {
     }
 
     private static let unclear = RegionError(
-        "the request lacks what it is about", remedy: "use the same borealis on both sides")
+        "the request is incomplete or unsupported", remedy: "use the same borealis version on both sides")
 
     /// The cluster a request is about.
     func clusterID(_ named: String?) throws -> String {

@@ -54,7 +54,7 @@ package final class FileLock: Sendable {
                 // Other errors, as from a failing disk, do not mean that the file is gone.
                 if FileIdentity(path).map({ $0 != held }) ?? (errno == ENOENT) {
                     logger.critical(
-                        "the data directory was removed or moved: the region ends", metadata: ["lock": "\(path)"])
+                        "the data directory was removed or moved: stopping the region", metadata: ["lock": "\(path)"])
                     _exit(1)
                 }
                 usleep(200_000)

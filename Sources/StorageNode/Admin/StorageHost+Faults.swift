@@ -27,7 +27,7 @@ extension StorageHost {
     package func inject(_ fault: StorageFault) throws {
         switch fault {
         case .killNode(let node):
-            guard nodes.contains(node) else { throw CallFailure("\(node) is not here") }
+            guard nodes.contains(node) else { throw CallFailure("\(node) is not hosted by this process") }
             state.withLock { state in
                 state.down.insert(node)
                 forget(node, in: &state)
@@ -80,6 +80,6 @@ extension StorageHost {
             byte ^= 0x10
             pwrite(fd, &byte, 1, offset)
         }
-        logger.warning("corrupted on request", metadata: ["node": "\(node)", "blocks": "\(blocks)"])
+        logger.warning("corrupted layers for fault injection", metadata: ["node": "\(node)", "blocks": "\(blocks)"])
     }
 }

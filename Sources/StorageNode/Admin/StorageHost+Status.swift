@@ -113,9 +113,9 @@ extension StorageHost {
             } else if let failure = state.deviceFailure ?? state.failed[node] {
                 (failure.isFull ? "full" : "failed", advice(failure, node))
             } else if state.starting.contains(node) {
-                ("down", "reads its journal")
+                ("down", "replaying its journal")
             } else if state.isolated.contains(node) {
-                ("up", "cut off by a fault; `borealis fault heal` connects it")
+                ("up", "cut off by a fault; `borealis fault heal` reconnects it")
             } else {
                 ("up", nil)
             }
@@ -126,8 +126,8 @@ extension StorageHost {
 
     private static func advice(_ failure: StorageFailure, _ node: NodeID) -> String {
         failure.isFull
-            ? "\(failure) (make room; it goes on by itself)"
-            : "\(failure) (it is tried again; if the disk is lost, run `borealis volume replace \(node)`)"
+            ? "\(failure) (free some disk space; the node resumes automatically)"
+            : "\(failure) (retrying; if the disk is lost, run `borealis volume replace \(node)`)"
     }
 
     /// For tests: whether no segment gossips any more.

@@ -51,7 +51,7 @@ extension StorageHost {
             let path = volumeDirectory(volume, of: node)
             removeTree(path)
             guard !exists(path) else {
-                throw StorageFailure("remove what \(node) has of \(volume)", path: path, errno: ENOTEMPTY)
+                throw StorageFailure("remove \(node)'s copy of \(volume)", path: path, errno: ENOTEMPTY)
             }
         }
     }

@@ -27,7 +27,7 @@ final class SpareFiles: Sendable {
     func take(as path: String) throws(StorageFailure) {
         if state.withLock({ $0.isEmpty }) { try prepare() }
         guard let spare = state.withLock({ $0.popLast() }) else {
-            throw StorageFailure("make a journal file", path: path, errno: ENOSPC)
+            throw StorageFailure("create a journal file", path: path, errno: ENOSPC)
         }
         guard rename(spare, path) == 0 else { throw StorageFailure("rename a journal file", path: path, errno: errno) }
     }

@@ -24,7 +24,7 @@ extension StorageHost {
                 try repeatIdleParts()
                 try carryOver(&carried)
             } catch {
-                logger.error("repeat old entries at the journal's end", metadata: ["error": "\(error)"])
+                logger.error("cannot copy old entries to the end of the journal", metadata: ["error": "\(error)"])
             }
             device.withLock { device in
                 let (out, released) = state.withLock { state in
@@ -64,7 +64,7 @@ extension StorageHost {
         guard repeatAtEnd(remains.filter { !isRemoved($0.key.volume) }.flatMap(\.value.entries)) else { return }
         for absentee in due { carried[absentee] = last + 1 }
         logger.notice(
-            "what absentees have in the journal is repeated at its end", metadata: ["of": "\(due)"])
+            "copied journal entries of offline nodes or locked volumes forward", metadata: ["of": "\(due)"])
     }
 
     // MARK: - Idle groups

@@ -138,7 +138,7 @@ package final class GroupTail: Sendable {
             }
             for header in parts where isCurrent {
                 guard let plain = open(header) else {
-                    throw CallFailure("the part of \(volume) \(group) that ends at \(header.end) does not open")
+                    throw CallFailure("cannot decrypt the part of \(volume) \(group) that ends at \(header.end)")
                 }
                 isCurrent = state.withLock { state in
                     // Another reader may have started over from a lower floor.

@@ -21,7 +21,7 @@ extension StorageHost {
     /// - Throws: if the segment is not durable; the caller may retry
     func clone(_ source: SegmentID, layeredTo end: LSN, at lsn: LSN, to volume: VolumeID, under tenure: Tenure) throws {
         let id = SegmentID(volume: volume, group: source.group, node: source.node)
-        guard state.withLock({ $0.hears(id.node) && $0.replays(id) }) else { throw CallFailure("it is out") }
+        guard state.withLock({ $0.hears(id.node) && $0.replays(id) }) else { throw CallFailure("node is offline") }
         // Pretend that every group has a part ending at `lsn`, so that the source's part ends are not needed.
         let ends = tenure.groups.filter { $0.group != .namespace }.map { GroupEnd(group: $0.group, end: lsn) }
         let floor = Floor(lsn: lsn, previous: lsn, ends: ends)
@@ -40,7 +40,7 @@ extension StorageHost {
         let isMade = state.withLock { state in
             state.segments[id].map { $0.machine.floor.lsn >= lsn && $0.machine.isMember } ?? false
         }
-        guard isMade else { throw CallFailure("it did not take the clone in") }
+        guard isMade else { throw CallFailure("the node did not persist the clone's segment") }
     }
 
     /// Waits until the machines' queued records are on disk, or the device fails.
@@ -53,11 +53,11 @@ extension StorageHost {
     /// The segment, once all up to the group's last part is in its layers.
     private func layeredSegment(_ id: SegmentID, to end: LSN) throws(CallFailure) -> HostedSegment {
         for _ in 0..<Self.cutsMax {
-            guard let segment = settledSegment(id) else { throw CallFailure("\(id) is not there, or being copied") }
+            guard let segment = settledSegment(id) else { throw CallFailure("\(id) is missing or being copied") }
             if segment.layers.previousEnd >= end { return segment }
             cutLayers(GroupKey(volume: id.volume, group: id.group))
         }
-        throw CallFailure("\(id) has not got layers up to \(end)")
+        throw CallFailure("\(id) does not have layers up to \(end)")
     }
 
     private func makeClone(_ id: SegmentID, of layers: LayerStore, with floor: Floor) throws {

@@ -121,7 +121,7 @@ extension StorageHost {
             let id = SegmentID(volume: key.volume, group: key.group, node: node)
             guard let segment = settledSegment(id) else { continue }
             do { if try cutLayer(id, segment, &draft) { worked = true } } catch {
-                logger.error("cut a layer", metadata: ["segment": "\(id)", "error": "\(error)"])
+                logger.error("cannot cut a layer", metadata: ["segment": "\(id)", "error": "\(error)"])
                 noteTrouble(id, segment.layers, error)
             }
         }

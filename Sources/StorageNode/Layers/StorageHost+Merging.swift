@@ -82,7 +82,7 @@ extension StorageHost {
                 horizon: readPoints(of: id).horizon, pins: self.readPoints(of: id).pins, isWriterBusy: isWriterBusy,
                 with: peers.compactMap { settledSegment($0)?.layers })
         } catch {
-            logger.error("merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])
+            logger.error("cannot merge layers", metadata: ["segment": "\(id)", "error": "\(error)"])
             noteTrouble(id, layers, error)
             return nil
         }

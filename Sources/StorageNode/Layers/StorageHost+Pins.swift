@@ -28,7 +28,7 @@ extension StorageHost {
             // The lease is host-wide. Even if this node cannot serve the LSN, other nodes or its other groups may.
             let lease = Int64(seconds) * 1_000_000_000
             guard state.pins.hold(lsn, of: volume, by: holder, from: now, for: lease) else {
-                throw CallFailure("too many mounts; end some of them")
+                throw CallFailure("too many mounts; stop some of them")
             }
             guard state.isReady(node) else { throw CallFailure("\(node) is down") }
             return state.segments.values.filter { $0.id.volume == volume && $0.id.node == node }
@@ -37,7 +37,7 @@ extension StorageHost {
         // Outside the lock, so that commits do not wait: every mount asks three times a minute, possibly for thousands
         // of groups.
         for segment in segments where !segment.layers.isReadable(at: lsn) {
-            throw CallFailure("\(segment.id) has collected versions that \(lsn) needs")
+            throw CallFailure("\(segment.id) has garbage-collected versions that \(lsn) needs")
         }
     }
 

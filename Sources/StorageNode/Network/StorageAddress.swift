@@ -96,7 +96,7 @@ struct StorageAddress {
         let code = getaddrinfo(host, "\(port)", &hints, &found)
         defer { if let found { freeaddrinfo(found) } }
         guard code == 0, let first = found?.pointee, let address = first.ai_addr else {
-            throw CallFailure("no address for \(host): \(String(cString: gai_strerror(code)))")
+            throw CallFailure("cannot resolve \(host): \(String(cString: gai_strerror(code)))")
         }
         return body(first.ai_family, address, first.ai_addrlen)
     }

@@ -144,7 +144,7 @@ package final class StorageClient: Sendable {
             state.link = nil
             return calls
         }
-        for call in calls { call.end(.failure(CallFailure("the connection to \(address.nodes) broke"))) }
+        for call in calls { call.end(.failure(CallFailure("lost the connection to \(address.nodes)"))) }
         onConnect(false)
     }
 

@@ -81,7 +81,7 @@ final class StorageServer: Sendable {
     private func serve(_ descriptor: CInt) {
         let isWanted = { self.state.withLock { !$0.isStopping } }
         guard let socket = SecureSocket(descriptor, context, isServer: true, isWanted: isWanted) else {
-            return host.logger.debug("a connection without a certificate that is good here")
+            return host.logger.debug("rejected a connection that presented no trusted certificate")
         }
         let link = Link(socket)
         let number = state.withLock { state -> Int? in

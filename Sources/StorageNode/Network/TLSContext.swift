@@ -4,7 +4,7 @@ internal import COpenSSL
 internal import Glibc
 
 /// What all TLS connections of one process share: its certificate, and the authority that it trusts.
-package final class TLSContext: @unchecked Sendable {  // Not changed after `init`; libssl counts its connections.
+package final class TLSContext: @unchecked Sendable {  // Immutable after `init`; libssl counts references.
     private let pointer: OpaquePointer
 
     /// Nil for plain connections.
@@ -23,7 +23,7 @@ package final class TLSContext: @unchecked Sendable {  // Not changed after `ini
             throw Self.failure("use the key \(key)")
         }
         guard SSL_CTX_load_verify_locations(pointer, authority, nil) == 1 else {
-            throw Self.failure("use the authority \(authority)")
+            throw Self.failure("use the CA certificate \(authority)")
         }
         // Host names are not verified: a process may move between addresses.
         SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nil)

@@ -46,7 +46,7 @@ extension StorageHost {
             try copySegment(id, segment, from: node)
             logger.notice("segment copied", metadata: ["segment": "\(id)", "from": "\(node)"])
         } catch {
-            logger.error("copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
+            logger.error("cannot copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
             try? endCopy(of: id, segment, patience: 1)
             state.withLock { _ in segment.isCopying = false }
@@ -134,7 +134,7 @@ extension StorageHost {
         startThread("copy") { [self] in
             for segment in segments {
                 do { try endCopy(of: segment.id, segment) } catch {
-                    logger.error("catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
+                    logger.error("segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
                     state.withLock { _ in segment.isCopying = false }
                     noteTrouble(segment.id, segment.layers, error)
                 }
@@ -150,7 +150,7 @@ extension StorageHost {
             state.exports[copy]?.used = bx_monotonic_ns()
             return state.exports[copy]
         }
-        guard let export else { throw CallFailure("copy \(copy) has ended") }
+        guard let export else { throw CallFailure("segment copy \(copy) has expired") }
         return try blaming(export.id, export.layers) {
             try export.content.read(layer: layer, offset: offset, count: Int(min(count, 8 << 20)))
         }
@@ -201,6 +201,6 @@ extension StorageHost {
             export.description.encode(into: &answer)
             return answer
         }
-        throw CallFailure("\(id) has not got layers up to \(atLeast)")
+        throw CallFailure("\(id) does not have layers up to \(atLeast)")
     }
 }

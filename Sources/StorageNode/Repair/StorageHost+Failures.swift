@@ -64,7 +64,7 @@ extension StorageHost {
     func takeOut(_ node: NodeID, _ failure: StorageFailure, in state: inout State) {
         forget(node, in: &state)
         state.failed[node] = failure
-        logger.critical("a node's disk fails; the node is out", metadata: ["node": "\(node)", "error": "\(failure)"])
+        logger.critical("disk failed; the node is offline", metadata: ["node": "\(node)", "error": "\(failure)"])
     }
 
     /// Brings back nodes whose disks work again. Runs on its own thread, because such a disk may hang and a node must
@@ -86,9 +86,9 @@ extension StorageHost {
                 try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
                 // Its segments may have failed to open.
                 guard state.withLock({ $0.isReady(node) }) else { continue }
-                logger.notice("the node's disk works again", metadata: ["node": "\(node)"])
+                logger.notice("the node's disk has recovered", metadata: ["node": "\(node)"])
             } catch {
-                logger.error("bring a node back", metadata: ["node": "\(node)", "error": "\(error)"])
+                logger.error("cannot bring the node back online", metadata: ["node": "\(node)", "error": "\(error)"])
             }
         }
     }
@@ -133,7 +133,7 @@ extension StorageHost {
     /// Takes a segment whose layers are damaged out of service and has it copied from a peer.
     func noteDamage(_ id: SegmentID, _ error: LayerStoreError) {
         guard case .damaged = error else { return }
-        logger.error("damaged layer; it is copied from a peer", metadata: ["segment": "\(id)", "error": "\(error)"])
+        logger.error("damaged layer; repairing from a peer", metadata: ["segment": "\(id)", "error": "\(error)"])
         let peer = state.withLock { state -> NodeID? in
             // A segment already queued for a copy keeps its place. For a replaying node, the error may concern its
             // previous layers.

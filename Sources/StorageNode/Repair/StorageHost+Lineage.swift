@@ -78,7 +78,7 @@ extension StorageHost {
     }
 
     private func takeOutRolledBackNodes() -> Set<NodeID> {
-        logger.critical("the directory is an older copy; its nodes are out", metadata: ["nodes": "\(nodes)"])
+        logger.critical("the directory is an older copy; its nodes are offline", metadata: ["nodes": "\(nodes)"])
         return state.withLock { state in
             for node in state.nodes where state.rolledBack.insert(node).inserted { forget(node, in: &state) }
             return state.rolledBack
@@ -91,7 +91,7 @@ extension StorageHost {
             var changed = file
             change(&changed)
             do { if changed != file { try changed.write(to: lineagePath) } } catch {
-                logger.warning("save the lineage", metadata: ["error": "\(error)"])
+                logger.warning("cannot save the lineage", metadata: ["error": "\(error)"])
                 return false
             }
             file = changed

@@ -42,7 +42,7 @@ extension StorageHost {
                 if audited.duration(to: .now) >= period {
                     audited = .now
                     do { _ = try audit { _ in true } } catch {
-                        logger.error("scrub the journal", metadata: ["error": "\(error)"])
+                        logger.error("cannot scrub the journal", metadata: ["error": "\(error)"])
                     }
                 }
                 rest(milliseconds: pause)
@@ -63,7 +63,7 @@ extension StorageHost {
 
     func answerScrub(_ id: SegmentID, from position: ScrubPosition) throws(CallFailure) -> ByteBuffer {
         guard let report = scrub(id, from: position) else {
-            throw CallFailure("\(id) is out, or being copied from a peer")
+            throw CallFailure("\(id) is offline or being copied from a peer")
         }
         guard !report.isIncomplete else { throw CallFailure("\(id) lacks descriptors or memory to read its layers") }
         var answer = ByteBuffer()
@@ -136,7 +136,7 @@ extension StorageHost {
 
     private func save(_ id: SegmentID, _ lacking: Set<LSN>) {
         logger.error(
-            "parts in the journal are damaged; they go into layers",
+            "parts in the journal are damaged; writing them from memory to layers",
             metadata: ["segment": "\(id)", "parts": "\(lacking.count)"])
         state.withLock { $0.damaged[id.node, default: 0] += 1 }
         let key = GroupKey(volume: id.volume, group: id.group)

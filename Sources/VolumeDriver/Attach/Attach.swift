@@ -125,16 +125,16 @@ extension VolumeDriver {
     func kept(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) -> Attachment? {
         do {
             let attachment = try remount(namespace, inDoubt: inDoubt, note: note)
-            logger.info("the local cache is kept", metadata: ["vdl": "\(attachment.vdl)"])
+            logger.info("reusing the local cache", metadata: ["vdl": "\(attachment.vdl)"])
             return attachment
         } catch {
-            logger.notice("the local cache is not kept", metadata: ["reason": "\(error)"])
+            logger.notice("cannot reuse the local cache", metadata: ["reason": "\(error)"])
             return nil
         }
     }
 
     private func attachLocal(at lsn: LSN?, progress: (String) -> Void) throws -> Attachment {
-        progress("asking the storage nodes what they have")
+        progress("querying the storage nodes")
         let vdl = try survey(for: lsn).vdl
         let at = lsn ?? vdl
         guard at <= vdl else { throw DriverError("LSN \(at) is beyond the volume's durable LSN \(vdl)") }

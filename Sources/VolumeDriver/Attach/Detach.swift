@@ -30,7 +30,7 @@ extension VolumeDriver {
                 return attachment
             }
         }
-        logger.notice("the cache is made anew")
+        logger.notice("rebuilding the local cache")
         // The drained ring no longer shows what is in doubt, so a detach must not conclude from it that the cache is
         // sound.
         core.withLock { $0.ring = nil }

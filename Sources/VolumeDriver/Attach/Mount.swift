@@ -84,7 +84,7 @@ extension VolumeDriver {
         }
         guard bx_next_data(fd, 0) == start, bx_next_hole(fd, Int64(start)) == start + off_t(block.count) else {
             throw DriverError(
-                "the file system of \(root) has no holes of 4 KiB, which the local cache needs; ext4, XFS and btrfs have"
+                "the file system of \(root) lacks the 4 KiB holes that the local cache needs; use ext4, XFS or btrfs"
             )
         }
     }
@@ -103,7 +103,7 @@ extension VolumeDriver {
                 let path = "\(root)/\(item.path)"
                 guard lstat(path, &info) == 0 else { throw DriverError("the cache lacks \(item.path)") }
                 if let note, UInt64(info.st_size) != namespace.size(of: id) || info.st_ctim.nanoseconds > note.written {
-                    throw DriverError("the cache has another \(item.path)")
+                    throw DriverError("the cached copy of \(item.path) has changed")
                 }
                 let isWhole = note?.sparse.contains(id.value) ?? false
                 let hadHoles = old?.hasHoles(inode: UInt64(info.st_ino)) ?? (!isWhole && hasHole(path))
@@ -144,7 +144,7 @@ extension VolumeDriver {
         let to = (doubt.offset + doubt.length + block - 1) / block * block
         let fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW)
         guard fd >= 0, bx_punch_hole(fd, Int64(from), Int64(to - from)) == 0 else {
-            throw DriverError("cannot drop doubtful blocks of \(path): \(String(cString: strerror(errno)))")
+            throw DriverError("cannot drop in-doubt blocks of \(path): \(String(cString: strerror(errno)))")
         }
         // A write that was cut short may not have grown the file yet.
         if let size = core.withLock({ $0.builder?.namespace.size(of: doubt.file) }) { ftruncate(fd, off_t(size)) }
@@ -213,7 +213,7 @@ extension VolumeDriver {
                 let relative = directory.isEmpty ? name : "\(directory)/\(name)"
                 let path = "\(root)/\(relative)"
                 var info = stat()
-                guard lstat(path, &info) == 0 else { throw failed("look at", path) }
+                guard lstat(path, &info) == 0 else { throw failed("stat", path) }
                 let kind = info.st_mode & S_IFMT
                 if usesTrash, kind == S_IFREG, info.st_nlink == 1, info.st_blocks > 0 {
                     filled += 1
@@ -266,7 +266,7 @@ extension VolumeDriver {
     private func own(_ path: String, mode: UInt32) throws(DriverError) {
         guard chown(path, uid_t(bitPattern: configuration.owner.uid), gid_t(bitPattern: configuration.owner.gid)) == 0,
             chmod(path, mode_t(mode & 0o7777)) == 0
-        else { throw failed("own", path) }
+        else { throw failed("set the owner and mode of", path) }
     }
 
     private func failed(_ action: String, _ path: String) -> DriverError {

@@ -41,7 +41,7 @@ extension VolumeDriver {
         guard let due else { return }
         startThread("lease") { [self] in
             let (_, failures) = send(due, seconds: StorageHost.pinLeaseSeconds, to: transport.nodes)
-            if !failures.isEmpty { logger.info("renew the pin", metadata: ["failures": "\(failures)"]) }
+            if !failures.isEmpty { logger.info("cannot renew some pins", metadata: ["failures": "\(failures)"]) }
         }
     }
 

@@ -48,14 +48,14 @@ extension VolumeDriver {
             var lastTick = bx_monotonic_ns()
             claiming: while true {
                 if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
-                guard goesOn() else { throw DriverError("the recovery is given up") }
+                guard goesOn() else { throw DriverError("the recovery was abandoned") }
                 transport.send(pending.compactMap { order($0, of: epoch, payloads) })
                 for action in pending {
                     switch action {
                     case .send, .pull, .push: break
                     case .release(_, let header): payloads[header] = nil
                     case .blocked(let obstacle):
-                        progress("waiting: \(obstacle) is on no node that has answered")
+                        progress("waiting for log records that no responding node has: \(obstacle)")
                     case .ready(let recovered): return recovered
                     case .lost where held != .none:
                         core.withLock { $0.isOutbid = true }

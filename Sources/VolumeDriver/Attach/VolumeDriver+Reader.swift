@@ -17,7 +17,7 @@ extension VolumeDriver {
             core.pin = nil
             guard core.phase != .failed else { return }
             core.phase = .failed
-            core.failure = core.failure ?? "it is stopped"
+            core.failure = core.failure ?? "shutdown was requested"
             core.ring?.fail()
         }
         changes.signal()

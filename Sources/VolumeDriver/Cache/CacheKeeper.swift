@@ -33,7 +33,7 @@ extension VolumeDriver {
             let now = bx_monotonic_ns()
             if now >= diskDue {
                 if let path = fileWithLostWrites(ring) {
-                    fail("the disk of the local cache has lost what was written to \(path)")
+                    fail("the disk of the local cache has lost writes to \(path)")
                 }
                 // With very many files the check takes a second. Spend at most a twentieth of the time on it.
                 let end = bx_monotonic_ns()

@@ -46,7 +46,7 @@ extension VolumeDriver {
 
         let limit = eviction.budget.limit(used: used, on: disk)
         if limit != configuration.cacheBytesMax, !exchange(&eviction.hasReportedDisk, with: true) {
-            logger.notice("the disk is nearly full: the local cache gives up blocks", metadata: ["path": "\(root)"])
+            logger.notice("the disk is nearly full: evicting from the local cache", metadata: ["path": "\(root)"])
         }
         let intakeMax = counters.intake + Int64(eviction.budget.ceiling(over: limit)) - Int64(used)
         core.withLock { $0.intakeMax.sweep = intakeMax }

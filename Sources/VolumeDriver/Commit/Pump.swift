@@ -134,7 +134,7 @@ extension VolumeDriver {
             case .committed(let entry):
                 if !core.builder!.add(entry, size: ring.size(of: entry)), !ring.isFailed {
                     // As after a write that could not be undone, the engine stops and restarts from the log.
-                    logger.error("the ring has an entry that no shim writes: the engine gets EIO")
+                    logger.error("the ring has a malformed entry: the engine gets EIO")
                     ring.fail()
                 }
                 ring.advance(past: entry)
@@ -201,13 +201,13 @@ extension VolumeDriver {
     func tick() {
         // The engine cannot be told through the ring any more. It is killed when its driver fails.
         if core.withLock({ $0.phase == .attached && $0.ring?.isLost == true }) {
-            fail("the engine's ring has lost its memory, as when somebody with the rights of its account truncates it")
+            fail("the engine's ring has lost its memory; a process under the engine's account may have truncated it")
         }
         // Programs that the engine starts can no longer open the ring, and PostgreSQL's own shared memory is usually
         // gone too.
         if core.withLock({ $0.phase == .attached ? $0.ring : nil })?.isRemoved == true {
             fail(
-                "the engine's ring was removed from /dev/shm, as systemd does at a log-out without `loginctl enable-linger`"
+                "the engine's ring was removed from /dev/shm, as systemd does at logout; run `loginctl enable-linger`"
             )
         }
         let actions = core.withLock { core -> [WriterAction] in

@@ -41,7 +41,7 @@ extension VolumeDriver {
             if isPrefetching { keeperBell.signal() }
         } catch {
             logger.error(
-                "fetch blocks", metadata: ["file": "\(fetch.file)", "offset": "\(fetch.offset)", "error": "\(error)"])
+                "fetch failed", metadata: ["file": "\(fetch.file)", "offset": "\(fetch.offset)", "error": "\(error)"])
             ring.finishFetch(fetch.slot, error: EIO)
         }
     }

@@ -128,7 +128,7 @@ extension VolumeDriver {
         let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(limit - offset), alignment: 16)
         defer { buffer.deallocate() }
         do { try read(file, offset: offset, into: buffer, patience: 0) } catch {
-            logger.debug("prefetch", metadata: ["file": "\(file)", "error": "\(error)"])
+            logger.debug("prefetch failed", metadata: ["file": "\(file)", "error": "\(error)"])
             return nil
         }
         // The cache may have been rebuilt in the meantime.

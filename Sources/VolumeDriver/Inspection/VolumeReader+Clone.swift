@@ -10,7 +10,7 @@ package import VolumeModel
 
 /// The storage nodes can no longer reconstruct the volume at the requested point.
 package struct MergedAway: Error, CustomStringConvertible {
-    package let description = "the storage nodes have merged that moment away"
+    package let description = "the storage nodes no longer retain that point in time"
     package init() {}
 }
 

@@ -18,7 +18,7 @@ package struct VolumeTail: Sendable {
     /// What a node has answered to `ServiceCall.tail`.
     init(_ node: NodeID, _ answer: ByteBuffer) throws {
         var answer = answer
-        guard let tail = Floor(readingFrom: &answer) else { throw DriverError("\(node) answered no tail") }
+        guard let tail = Floor(readingFrom: &answer) else { throw DriverError("\(node) sent a malformed log tail") }
         lsn = tail.lsn
         ends = Dictionary(tail.ends.map { ($0.group, $0.end) }, uniquingKeysWith: { max($0, $1) })
         ends[.namespace] = tail.previous
@@ -44,7 +44,7 @@ extension VolumeReader {
     /// Retries `tail()` until it reaches an LSN that the caller knows to be durable. Connecting takes a moment, and the
     /// storage nodes learn the durable LSN shortly after the writer.
     package func tail(reaching lsn: LSN) throws -> VolumeTail {
-        var trouble = DriverError("they do not have it up to \(lsn) yet")
+        var trouble = DriverError("the storage nodes do not have the log up to \(lsn) yet")
         for _ in 0..<100 {
             do {
                 let found = try tail()
@@ -60,7 +60,7 @@ extension VolumeReader {
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> [TimelinePoint] {
             let timeline = try TimelinePoint.decode(answer)
             guard timeline.contains(where: { $0.lsn >= lsn }) else {
-                throw DriverError("\(node) knows no time after \(lsn)")
+                throw DriverError("\(node) has no timestamp after \(lsn)")
             }
             return timeline
         }
@@ -82,7 +82,7 @@ extension VolumeReader {
             else { continue }
             return (tail, times)
         }
-        throw DriverError("no storage node that answers has the log up to \(tail.lsn)")
+        throw DriverError("no responding storage node has the log up to \(tail.lsn)")
     }
 
     /// Starts copying a group's layers from the first node that is complete up to `lsn`, which cuts a layer if
@@ -99,7 +99,7 @@ extension VolumeReader {
                 var answer = try transport.call(
                     .layers(volume: volume, group: group, node: node, atLeast: lsn), node: node)
                 guard let number: UInt64 = answer.readLittle(), Floor(readingFrom: &answer) != nil else {
-                    throw DriverError("a malformed answer")
+                    throw DriverError("malformed response")
                 }
                 return SegmentCopy(
                     description: try SegmentDescription(decoding: &answer), node: node, number: number,
@@ -109,7 +109,7 @@ extension VolumeReader {
                 if ContinuousClock.now - asked >= PendingCall.limit { _ = self.silent.withLock { $0.insert(node) } }
             }
         }
-        throw DriverError("no storage node gives the layers of \(group): \(failures.joined(separator: "; "))")
+        throw DriverError("no storage node can supply the layers of \(group): \(failures.joined(separator: "; "))")
     }
 }
 

@@ -93,7 +93,7 @@ package final class VolumeReader: Sendable {
                 complete: complete), node: node)
         var digests: [UInt32] = []
         while let value: UInt32 = body.readLittle() { digests.append(value) }
-        guard digests.count == count else { throw DriverError("\(node) answered \(digests.count) of \(count) blocks") }
+        guard digests.count == count else { throw DriverError("\(node) returned \(digests.count) of \(count) blocks") }
         return digests
     }
 

@@ -86,7 +86,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
             fchown(fd, uid_t(bitPattern: owner.uid), gid_t(bitPattern: owner.gid)) == 0,
             let mapped = bx_map_shared(fd, bytes)
         else {
-            let failure = Self.failed("make", path)
+            let failure = Self.failed("allocate", path)
             close(fd)
             unlink(path)
             throw failure
@@ -164,7 +164,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
 
     private static func failed(_ action: String, _ path: String) -> DriverError {
         let error = errno
-        let remedy = error == ENOSPC ? "; free some of /dev/shm, or make it larger (a container's: --shm-size)" : ""
+        let remedy = error == ENOSPC ? "; free space in /dev/shm or enlarge it (--shm-size for a container)" : ""
         return DriverError("\(action) the engine's ring \(path): \(String(cString: strerror(error)))\(remedy)")
     }
 
@@ -204,7 +204,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
             slot = (slot + 1) & (fileSlots - 1)
         }
         throw DriverError(
-            "the volume has too many files: the table of \(fileSlots) has no room for one more"
+            "the volume has too many files: the file table (\(fileSlots) slots) is full"
                 + (fileSlots < Self.fileSlotsMax ? "; make /dev/shm larger" : ""))
     }
 
@@ -213,7 +213,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         guard tablePages.insert(page).inserted else { return }
         let at = base.distance(to: UnsafeMutableRawPointer(files)) + page * Self.pageBytes
         guard bx_preallocate(descriptor, Int64(at), Int64(Self.pageBytes)) == 0 else {
-            throw Self.failed("enter a file in", path)
+            throw Self.failed("register a file in", path)
         }
     }
 }

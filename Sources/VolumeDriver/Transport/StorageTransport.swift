@@ -77,12 +77,12 @@ extension StorageTransport {
     func ends(of volume: VolumeID, at lsn: LSN, from nodes: [NodeID]) throws -> [GroupID: LSN] {
         func tail(_ node: NodeID, _ answer: ByteBuffer) throws -> VolumeTail {
             let tail = try VolumeTail(node, answer)
-            guard tail.lsn >= lsn else { throw DriverError("\(node) has not got the log up to \(lsn)") }
+            guard tail.lsn >= lsn else { throw DriverError("\(node) does not have the log up to \(lsn)") }
             return tail
         }
         let found = answers(from: nodes, to: { .tail(volume: volume, node: $0) }, read: tail)
         guard let tail = found.good.first else {
-            throw DriverError("no storage node that answers has the log up to \(lsn)")
+            throw DriverError("no responding storage node has the log up to \(lsn)")
         }
         return tail.ends
     }
@@ -93,7 +93,7 @@ extension StorageTransport {
             from: nodes, to: { .namespace(volume: volume, node: $0, at: lsn, complete: complete) },
             read: { _, answer in try Namespace(decoding: answer) })
         guard let namespace = found.good.first else {
-            throw DriverError("no node can tell the namespace at \(lsn): \(found.failures.joined(separator: "; "))")
+            throw DriverError("no node can supply the namespace at \(lsn): \(found.failures.joined(separator: "; "))")
         }
         return namespace
     }

@@ -82,7 +82,7 @@ def test_the_first_reader_turns_the_binlog_on_by_an_announced_restart(loaded):
     assert cluster["writer"]["id"] == before["writer"]["id"]
     assert cluster["writer"]["restarts"] == before["writer"]["restarts"] + 1
     said = "".join(log.read_text() for log in (region.directory / "logs").glob("*.log"))
-    assert "its binlog is turned on, which readers need" in said
+    assert "readers need the binlog to be enabled" in said
 
 
 def test_a_reader_can_be_read_and_not_written(loaded):

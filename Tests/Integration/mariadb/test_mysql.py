@@ -89,7 +89,7 @@ def test_a_moment_can_be_opened(region):
 
 def test_readers_are_refused(region):
     result = region.command("instance", "add", "--cluster", "demo", check=False)
-    assert result.returncode != 0 and "MySQL, which has no readers here" in result.stderr, result.stderr
+    assert result.returncode != 0 and "MySQL, for which readers are not supported" in result.stderr, result.stderr
 
 
 def test_the_other_server_is_refused(region, make_maria):
