@@ -141,6 +141,8 @@ extension StorageHost {
         while !isStopping.load(ordering: .acquiring) {
             Thread.sleep(forTimeInterval: 0.1)
             ticks += 1
+            // The layer thread cannot do this while it waits for a merge or a disk, which is when it matters most.
+            noteBytesHeld()
             // Not on every tick: creating a journal file on a full disk is wasted work.
             if ticks % 10 == 0 {
                 retryDevice()

@@ -87,6 +87,36 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `appends wait when a cut hangs and memory is full`() throws {
+        let (isCutting, mayGoOn) = (Latch(), Latch())
+        @Sendable func hang(_ step: StoreStep) {
+            guard step == .layerCreated, F.isOnThread("layers") else { return }
+            isCutting.open()
+            _ = mayGoOn.wait(.seconds(60))
+        }
+        try F.run(tailBytesMax: 16 << 10, onLayerStep: hang) { fixture in
+            defer { mayGoOn.open() }
+            fixture.install([F.a1], on: F.a1)
+            let first = try fixture.append(1, after: .zero, to: [F.a1])
+            try #require(isCutting.wait(.seconds(30)))
+            let (appended, mayStop, hasStopped) = (DispatchSemaphore(value: 0), Latch(), Latch())
+            Thread.detachNewThread {
+                var end = first
+                while !mayStop.wait(.milliseconds(1)), let next = try? fixture.append(after: end, to: [F.a1]) {
+                    end = next
+                    appended.signal()
+                }
+                hasStopped.open()
+            }
+            let unbounded = 1 << 20
+            while fixture.host.bytesHeld < unbounded, appended.wait(timeout: .now() + 1) == .success {}
+            #expect(fixture.host.bytesHeld < unbounded)
+            mayStop.open()
+            mayGoOn.open()
+            #expect(hasStopped.wait(.seconds(30)))
+        }
+    }
+
     @Test func `where memory is short, the longest tail becomes a layer and short ones do not`() throws {
         try F.run(layerBytes: 1 << 20, tailBytesMax: 16 << 10) { fixture in
             let (short, long) = ((1...10).map(fixture.about(group:)), fixture.about(group: 11))

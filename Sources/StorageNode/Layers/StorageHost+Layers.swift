@@ -73,7 +73,7 @@ extension StorageHost {
 
     /// Publishes the byte count that appenders use for back-pressure.
     @discardableResult
-    private func noteBytesHeld() -> Int {
+    func noteBytesHeld() -> Int {
         let bytes = bytesHeld
         tailBytes.store(bytes, ordering: .relaxed)
         return bytes
