@@ -505,13 +505,14 @@ package final class StorageHost: Sendable {
     }
 
     /// Writes a checkpoint of a node's segments, which the files started while it was out lack.
-    func repeatCheckpoint(of node: NodeID, _ device: inout Device) {
+    func repeatCheckpoint(of node: NodeID, _ device: inout Device) throws(StorageFailure) {
         let entries = state.withLock { state in
             checkpoint(of: state.segments.keys.filter { $0.node == node }.sorted(), in: state)
         }
-        // A device that fails starts a new file with all segments when it works again.
-        guard device.failure == nil, !entries.isEmpty else { return }
-        _ = write(entries, to: &device)
+        guard !entries.isEmpty else { return }
+        if device.failure == nil { _ = write(entries, to: &device) }
+        // The node must stay out, or the only files that hold its state could be recycled.
+        if let failure = device.failure { throw failure }
     }
 
     /// After a device failure, starts a new file, since the old one's tail is unknown, and retries the queued entries.

@@ -172,7 +172,8 @@ import VolumeModel
         }
     }
 
-    @Test func `a node whose list of layers is gone keeps the layers, and comes back with the list`() throws {
+    @Test(arguments: [false, true])
+    func `a node without a valid manifest keeps its layers, and rejoins once it is restored`(isDamaged: Bool) throws {
         try Self.withHost(layerBytes: 1) { host, directory in
             let connection = host.connect { _ in }
             var ends = [LSN.zero]
@@ -188,12 +189,13 @@ import VolumeModel
             let segment = "\(directory)/a1/\(Self.volume)/\(GroupID.namespace)"
             let (list, aside) = ("\(segment)/MANIFEST", "\(directory)/aside")
             try files.moveItem(atPath: list, toPath: aside)
+            if isDamaged { try Data(repeating: 7, count: 200).write(to: URL(fileURLWithPath: list)) }
             let layers = try files.contentsOfDirectory(atPath: segment).sorted()
             #expect(!layers.isEmpty)
             try host.inject(.startNode(Self.a1))
             #expect(host.status()[0].state == "failed")
             #expect(try files.contentsOfDirectory(atPath: segment).sorted() == layers)
-            try files.moveItem(atPath: aside, toPath: list)
+            #expect(rename(aside, list) == 0)
             try wait { host.status()[0].state == "up" && host.status()[0].segments.first?.layered == layered }
         }
     }

@@ -25,7 +25,6 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
     }
 
     var isLoss: Bool { errno == ENOENT }
-    var isDamage: Bool { errno == EBADMSG }
     package var isFull: Bool { errno == ENOSPC || errno == EDQUOT }
 
     package var description: String { "\(action): \(path): \(String(cString: strerror(errno)))" }

@@ -96,9 +96,10 @@ extension StorageHost {
     /// Whether the node's directory holds what it should, and has room for some layers.
     private func isUsable(_ node: NodeID) -> Bool {
         let directory = nodeDirectory(node)
-        if let failure = state.withLock({ $0.failed[node] }) {
-            if failure.isDamage { return false }
-            if failure.isLoss, access("\(failure.path)/\(LayerStore.manifestName)", R_OK) != 0 { return false }
+        if let failure = state.withLock({ $0.failed[node] }), failure.isLoss,
+            access("\(failure.path)/\(LayerStore.manifestName)", R_OK) != 0
+        {
+            return false
         }
         do { try makeDirectory(directory) } catch { return false }
         let path = "\(directory)/probe"

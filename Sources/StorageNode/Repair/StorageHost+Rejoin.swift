@@ -62,7 +62,7 @@ extension StorageHost {
             state.withLock { state in
                 for id in state.segments.keys.sorted() where id.node == node { noteLayers(of: id, in: &state) }
             }
-            repeatCheckpoint(of: node, &device)
+            try repeatCheckpoint(of: node, &device)
         }
     }
 }

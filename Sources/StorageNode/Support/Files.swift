@@ -3,15 +3,16 @@
 internal import Glibc
 internal import NIOCore
 
-/// Small POSIX helpers; each reports errno rather than throwing where a caller wants to go on.
+// Small POSIX helpers; each reports errno rather than throwing where a caller wants to go on.
 
+/// Creates a directory and its missing parents, durably.
 func makeDirectory(_ path: String) throws(StorageFailure) {
-    var built = path.hasPrefix("/") ? "/" : ""
+    var parent = path.hasPrefix("/") ? "/" : "./"
     for part in path.split(separator: "/") {
-        built += built.isEmpty || built.hasSuffix("/") ? part : "/" + part
-        guard mkdir(built, 0o700) == 0 || errno == EEXIST else {
-            throw StorageFailure("create directory", path: built, errno: errno)
-        }
+        let child = parent + part
+        let error = mkdir(child, 0o700) == 0 ? syncDirectory(parent) : errno
+        guard error == 0 || error == EEXIST else { throw StorageFailure("create directory", path: child, errno: error) }
+        parent = child + "/"
     }
 }
 
