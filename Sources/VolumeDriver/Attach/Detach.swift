@@ -67,8 +67,8 @@ extension VolumeDriver {
                 ring.advance(past: entry)
             }
         }
+        // `consumed` stays: these entries are in no batch yet, so the next acknowledgement must not cover them.
         ring.release()
-        core.consumed = ring.head
         // Checked last, because the ring may have been lost while it was being read.
         return isSound && !ring.isLost ? inDoubt : nil
     }

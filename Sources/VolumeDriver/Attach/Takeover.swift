@@ -46,6 +46,7 @@ extension VolumeDriver {
             var payloads: [BatchHeader: ByteBuffer] = [:]
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
+            var awaited = "a write quorum"
             claiming: while true {
                 if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
                 guard goesOn() else { throw DriverError("the recovery was abandoned") }
@@ -55,7 +56,8 @@ extension VolumeDriver {
                     case .send, .pull, .push: break
                     case .release(_, let header): payloads[header] = nil
                     case .blocked(let obstacle):
-                        progress("waiting for log records that no responding node has: \(obstacle)")
+                        awaited = "log records that no responding node has: \(obstacle)"
+                        progress("waiting for \(awaited)")
                     case .ready(let recovered): return recovered
                     case .lost where held != .none:
                         core.withLock { $0.isOutbid = true }
@@ -84,7 +86,7 @@ extension VolumeDriver {
                 if now - lastProgress > 3_000_000_000 {
                     lastProgress = now
                     let away = core.withLock { core in transport.nodes.filter { !core.reachable.contains($0) } }
-                    progress("waiting for a write quorum" + (away.isEmpty ? "" : "; unreachable: \(away)"))
+                    progress("waiting for \(awaited)" + (away.isEmpty ? "" : "; unreachable: \(away)"))
                 }
             }
         }
