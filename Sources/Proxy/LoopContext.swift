@@ -138,10 +138,10 @@ final class LoopContext {
         client.cancelRequested()
     }
 
-    /// Handles a KILL of one of this loop's MySQL clients, issued by `user`.
-    func kill(_ number: UInt32, user: String, admins: [String], queryOnly: Bool) -> KillOutcome {
+    /// Handles a KILL of one of this loop's MySQL clients, issued by `user` of `group`.
+    func kill(_ number: UInt32, user: String, of group: GroupShared, admins: [String], queryOnly: Bool) -> KillOutcome {
         guard let client = clients[number] as? MySQLClientConnection else { return .unknown }
-        guard client.user == user || admins.contains(user) else { return .forbidden }
+        guard client.user == user && client.group.shared === group || admins.contains(user) else { return .forbidden }
         metrics.cancelRequests += 1
         client.cancelRequested()
         if !queryOnly { client.close() }

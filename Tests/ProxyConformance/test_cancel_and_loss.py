@@ -196,7 +196,8 @@ def test_a_target_whose_name_has_two_addresses(cluster):
         cluster.reconfigure(text)
 
 
-def test_a_waiting_query_can_be_cancelled(cluster):
+@pytest.mark.parametrize("padding", [0, 256 << 10], ids=["short", "beyond the read-ahead"])
+def test_a_waiting_query_can_be_cancelled(cluster, padding):
     holders = [cluster.connect(autocommit=False) for _ in range(4)]
     for h in holders:
         h.execute("SELECT 1")
@@ -204,7 +205,7 @@ def test_a_waiting_query_can_be_cancelled(cluster):
     threading.Timer(0.7, waiter.cancel).start()
     began = time.time()
     with pytest.raises(psycopg.errors.QueryCanceled):
-        waiter.execute("SELECT 1")
+        waiter.execute("SELECT 1" + " " * padding)
     assert time.time() - began < 6
     for h in holders:
         h.rollback()

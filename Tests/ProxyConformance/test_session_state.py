@@ -121,10 +121,11 @@ def test_set_role_is_replayed(cluster):
     assert c.execute("SELECT current_user").fetchone()[0] == "postgres"
 
 
-def test_settings_are_not_replayed_under_another_clients_role(cluster):
+@pytest.mark.parametrize("identity", ["ROLE", "SESSION AUTHORIZATION"])
+def test_settings_are_not_replayed_under_another_clients_role(cluster, identity):
     a, b = (cluster.connect(user="postgres", password="pw", dbname="app") for _ in range(2))
-    a.execute("SET log_statement = 'ddl'; SET ROLE app")
-    b.execute("SET ROLE app")
+    a.execute(f"SET log_statement = 'ddl'; SET {identity} app")
+    b.execute(f"SET {identity} app")
     for _ in range(3):
         assert a.execute("SELECT current_user, current_setting('log_statement')").fetchone() == ("app", "ddl")
         assert b.execute("SELECT current_user, current_setting('log_statement')").fetchone() == ("app", "none")
@@ -146,6 +147,22 @@ def test_settings_keep_the_bytes_of_the_clients_encoding(cluster, statement):
         for _ in range(3):
             churn(cluster)
             assert c.execute("SHOW app.tenant").fetchone()[0] == "é"
+
+
+def test_a_session_user_set_by_a_function_stays_with_its_client(cluster):
+    a, b = (cluster.connect(user="postgres", password="pw", dbname="app") for _ in range(2))
+    a.execute("SELECT set_config('session_authorization', 'app', false)")
+    for _ in range(3):
+        assert [c.execute("SELECT session_user").fetchone()[0] for c in (b, a)] == ["postgres", "app"]
+
+
+def test_parse_refuses_the_name_of_an_sql_prepare(cluster):
+    with cluster.connect() as c:
+        c.execute("PREPARE taken AS SELECT 7")
+        c.execute("BEGIN; SAVEPOINT s")
+        assert c.pgconn.prepare(b"taken", b"SELECT 8").error_field(psycopg.pq.DiagnosticField.SQLSTATE) == b"42P05"
+        c.execute("ROLLBACK TO s")
+        assert c.execute("EXECUTE taken", prepare=False).fetchone()[0] == 7
 
 
 def test_a_replay_that_fails_is_tried_again(cluster):

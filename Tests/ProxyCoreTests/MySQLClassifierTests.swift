@@ -32,7 +32,7 @@ import Testing
     @Test(arguments: [
         "COMMIT AND CHAIN", "SET autocommit=0, sql_mode=''", "COMMIT; SELECT 1", "SET autocommit=@x",
         "SET GLOBAL autocommit=0",
-        "SET NAMES utf8, @a = 1", "KILL 1 + 1", "ROLLBACK TO s",
+        "SET NAMES utf8, @a = 1", "KILL 1 + 1", "KILL QUERY ID 17", "ROLLBACK TO s",
     ])
     func `but not these`(text: String) {
         #expect(effects(text).shortcut == nil)

@@ -41,7 +41,7 @@ final class ClientRouter: Sendable {
 
     /// Routes a KILL from a MySQL client logged in as `user`; completes on `eventLoop`.
     func kill(
-        _ number: UInt32, user: String, queryOnly: Bool, on eventLoop: any EventLoop
+        _ number: UInt32, user: String, of group: GroupShared, queryOnly: Bool, on eventLoop: any EventLoop
     ) -> EventLoopFuture<KillOutcome> {
         let (own, peers, admins) = configuration.withLockedValue { ($0.proxyID, $0.peers, $0.adminUsers) }
         let proxy = Int(number >> 23)
@@ -49,8 +49,10 @@ final class ClientRouter: Sendable {
             return eventLoop.makeSucceededFuture(peers[proxy].map { .elsewhere($0) } ?? .unknown)
         }
         let loop = loop(of: number)
-        return loop.eventLoop.submit { loop.value.kill(number, user: user, admins: admins, queryOnly: queryOnly) }
-            .hop(to: eventLoop)
+        return loop.eventLoop.submit {
+            loop.value.kill(number, user: user, of: group, admins: admins, queryOnly: queryOnly)
+        }
+        .hop(to: eventLoop)
     }
 }
 

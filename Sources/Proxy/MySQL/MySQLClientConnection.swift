@@ -540,9 +540,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         guard let target = UInt32(exactly: id) else { return passKill() }
         stage = .busy
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
-        listener.router.kill(target, user: user, queryOnly: queryOnly, on: loop.eventLoop).whenComplete { result in
-            bound.value.killed((try? result.get()) ?? .unknown, queryOnly: queryOnly, id: target)
-        }
+        listener.router.kill(target, user: user, of: group.shared, queryOnly: queryOnly, on: loop.eventLoop)
+            .whenComplete { result in
+                bound.value.killed((try? result.get()) ?? .unknown, queryOnly: queryOnly, id: target)
+            }
     }
 
     private func killed(_ outcome: KillOutcome, queryOnly: Bool, id: UInt32) {

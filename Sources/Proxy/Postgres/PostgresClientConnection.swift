@@ -486,6 +486,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         lender?.cancelRequest(self)
         isWaiting = false
         if let bytes = out.take() { write(bytes, flush: true) }
+        resumeReads()
         drive()
     }
 

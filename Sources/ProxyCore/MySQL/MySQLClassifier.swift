@@ -263,7 +263,8 @@ public struct MySQLClassifier: Sendable {
     private func kill(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         var queryOnly = false
         var token = scanner.next()
-        while token == .word {
+        // KILL QUERY ID names a server's query, not a client.
+        while token == .word, !scanner.isWord("id") {
             if scanner.isWord("query") { queryOnly = true }
             token = scanner.next()
         }

@@ -98,6 +98,8 @@ extension PostgresClientSession {
         switch name {
         // Reported since PostgreSQL 14 and 18, respectively.
         case "default_transaction_read_only", "search_path": backend.reported[name] != nil
+        // Setting it also resets `role`, which is not reported.
+        case "session_authorization": false
         default: PostgresClientSession.isSettable(name)
         }
     }
@@ -147,7 +149,7 @@ extension PostgresClientSession {
     private static func isSettable(_ name: String) -> Bool {
         switch name.lowercased() {
         case "application_name", "client_encoding", "datestyle", "intervalstyle", "timezone",
-            "standard_conforming_strings", "default_transaction_read_only", "search_path":
+            "standard_conforming_strings", "default_transaction_read_only", "search_path", "session_authorization":
             true
         default: false
         }

@@ -232,7 +232,13 @@ extension PostgresClientSession {
     ) {
         ensure(existing, &turn, backend)
         turn.cut(to: limit)
-        turn.out.write { existing.writePreparation(to: &$0) }
+        turn.out.write {
+            $0.writePostgresMessage(FrontendMessage.parse) {
+                $0.writePostgresString(existing.serverName)
+                $0.writePostgresString("")
+                $0.writeInteger(UInt16(0))
+            }
+        }
         let detail = ExpectationDetail()
         var error = ByteBuffer()
         let text = String(decoding: name, as: UTF8.self)

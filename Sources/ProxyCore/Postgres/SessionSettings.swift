@@ -64,7 +64,7 @@ public final class SessionSettings: Sendable, Equatable {
 
     /// SQL that brings a connection with `applied` to these settings; empty when there is nothing to do.
     ///
-    /// `role` is set last and reset first, as it may remove the privilege to set the other parameters.
+    /// The session user and role are set last and reset first, as they may lack the privilege to set the others.
     public func script(from applied: SessionSettings) -> String {
         var statements: [String] = []
         func order(_ name: String) -> Int { name == "role" ? 2 : name == "session_authorization" ? 1 : 0 }
@@ -72,7 +72,7 @@ public final class SessionSettings: Sendable, Equatable {
             names.sorted { (order($0), $0) < (order($1), $1) }
         }
         if self == applied { return "" }
-        let gone = sorted(applied.values.keys.filter { values[$0] == nil || $0 == "role" })
+        let gone = sorted(applied.values.keys.filter { values[$0] == nil || order($0) > 0 })
         for name in gone.reversed() {
             if name == "session_authorization" {
                 statements.append("RESET SESSION AUTHORIZATION")
@@ -81,7 +81,7 @@ public final class SessionSettings: Sendable, Equatable {
             }
         }
         for name in sorted(values.keys) {
-            guard let wanted = values[name], wanted != applied.values[name] || name == "role" else { continue }
+            guard let wanted = values[name], wanted != applied.values[name] || order(name) > 0 else { continue }
             switch wanted {
             case .text(let text): statements.append("SET \(text)")
             case .value(let value):
