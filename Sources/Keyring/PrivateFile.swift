@@ -32,6 +32,31 @@ package enum PrivateFile {
         guard fsync(directory) == 0 else { throw failure("make \(path) durable") }
     }
 
+    /// The file's content, or nil if it does not exist. An unreadable file throws, so that it is not overwritten as new.
+    package static func read(_ path: String) throws -> Data? {
+        let fd = open(path, O_RDONLY | O_CLOEXEC)
+        if fd < 0, errno == ENOENT { return nil }
+        guard fd >= 0 else { throw failure("read \(path)") }
+        return try FileHandle(fileDescriptor: fd, closeOnDealloc: true).readToEnd() ?? Data()
+    }
+
+    /// Runs a read-modify-write of `path` under a lock that excludes other processes.
+    package static func withLock<Result>(_ path: String, _ body: () throws -> Result) throws -> Result {
+        let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        guard lock >= 0 else { throw failure("lock \(path)") }
+        defer { close(lock) }
+        guard flock(lock, LOCK_EX) == 0 else { throw failure("lock \(path)") }
+        return try body()
+    }
+
+    /// Makes the names in a directory durable.
+    package static func syncDirectory(_ path: String) throws {
+        let fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard fd >= 0 else { throw failure("open \(path)") }
+        defer { close(fd) }
+        guard fsync(fd) == 0 else { throw failure("make \(path) durable") }
+    }
+
     private static func writeAll(_ bytes: UnsafeRawBufferPointer, to fd: Int32, path: String) throws {
         var rest = bytes
         while let base = rest.baseAddress, !rest.isEmpty {

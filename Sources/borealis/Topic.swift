@@ -3,6 +3,7 @@
 internal import ArgumentParser
 internal import ControlPlane
 internal import Foundation
+internal import Keyring
 internal import Region
 
 /// Manages the SNS topic receivers that the region's operator configures.
@@ -61,9 +62,11 @@ struct Topic: ParsableCommand {
             }
             let file = ca.map(DataDirectory.resolve)
             guard let topic = Topics.Topic(arn: arn, url: url, authority: file) else { return }
-            var topics = try Topics.load(directory.topics)
-            topics.set(topic)
-            try ConfigurationFile.save(topics, to: directory.topics)
+            try PrivateFile.withLock(directory.topics) {
+                var topics = try Topics.load(directory.topics)
+                topics.set(topic)
+                try ConfigurationFile.save(topics, to: directory.topics)
+            }
         }
     }
 
@@ -76,11 +79,13 @@ struct Topic: ParsableCommand {
 
         func run() throws {
             let directory = try region.readableDirectory()
-            var topics = try Topics.load(directory.topics)
-            guard topics.remove(arn) else {
-                throw RegionError("there is no topic \(arn)", remedy: "see `borealis topic list`")
+            try PrivateFile.withLock(directory.topics) {
+                var topics = try Topics.load(directory.topics)
+                guard topics.remove(arn) else {
+                    throw RegionError("there is no topic \(arn)", remedy: "see `borealis topic list`")
+                }
+                try ConfigurationFile.save(topics, to: directory.topics)
             }
-            try ConfigurationFile.save(topics, to: directory.topics)
         }
     }
 }

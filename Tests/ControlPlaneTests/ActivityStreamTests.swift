@@ -136,6 +136,14 @@ import Testing
         try store.append([(key: "db-I", data: Data("new".utf8))], to: "s")
         let rest = try store.read("s", from: 0, count: 100).records
         #expect(rest.count < 9 && store.range(of: "s").lowerBound > found[0].number)
+
+        // An idle stream's records expire too, and its numbers continue.
+        store = open()
+        let kept = store.range(of: "s")
+        store.expire(now: Date(timeIntervalSinceNow: 23 * 3600))
+        #expect(store.range(of: "s") == kept)
+        store.expire(now: Date(timeIntervalSinceNow: 25 * 3600))
+        #expect(store.range(of: "s") == kept.upperBound..<kept.upperBound)
         store.keep([])
         #expect(store.range(of: "s") == 0..<0)
     }

@@ -35,6 +35,9 @@ actor ActivityDelivery {
     /// Runs until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
+            group.addTask { [store] in
+                while (try? await Task.sleep(for: .seconds(600))) != nil { try? await Blocking.run { store.expire() } }
+            }
             while !Task.isCancelled {
                 let seen = keeper.version
                 let clusters = keeper.state.clusters.values.filter { $0.activity != nil }

@@ -36,6 +36,8 @@ package final class StreamStore: Sendable {
         var bytes: Int
         var changed: Date
         var end: Int { start + bytes }
+
+        func isExpired(now: Date) -> Bool { now.timeIntervalSince(changed) > Double(StreamStore.hoursKept) * 3600 }
     }
 
     static let hoursKept = 24
@@ -99,21 +101,27 @@ package final class StreamStore: Sendable {
         let path = "\(folder)/\(start)"
         // An empty last file is reused.
         guard last?.path != path else { return path }
+        if last == nil { try PrivateFile.syncDirectory(directory) }
         try PrivateFile.write(Data(), to: path)
-        if last == nil {
-            // The folder's own name has to be durable too.
-            let parent = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-            fsync(parent)
-            close(parent)
-        }
         return path
     }
 
+    /// Removes expired records, including those of streams that receive no new ones.
+    package func expire(now: Date = Date()) {
+        current.withLock { _ in
+            for stream in streams {
+                guard let last = parts(of: stream).last, last.isExpired(now: now) else { continue }
+                // An empty successor keeps the sequence number. If it cannot be created, the next call tries again.
+                _ = try? begin(stream, after: last)
+            }
+            removeOldest(now: now)
+        }
+    }
+
     /// Removes files whose newest record is too old, and those for which there is no room.
-    private func removeOldest() {
-        let oldest = Date(timeIntervalSinceNow: -Double(Self.hoursKept) * 3600)
+    private func removeOldest(now: Date = Date()) {
         var files = streams.flatMap { parts(of: $0).dropLast() }.sorted { $0.changed < $1.changed }
-        while let file = files.first, file.changed < oldest {
+        while let file = files.first, file.isExpired(now: now) {
             unlink(file.path)
             files.removeFirst()
         }

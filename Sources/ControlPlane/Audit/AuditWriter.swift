@@ -3,6 +3,7 @@
 internal import AWSProtocol
 internal import Foundation
 internal import Glibc
+internal import Keyring
 
 /// Appends records to a trail, starting a new file each day and whenever the current one is full.
 package struct AuditWriter: Sendable {
@@ -55,7 +56,7 @@ package struct AuditWriter: Sendable {
             lines.append(10)
         }
         try write(lines, to: end.file, at: end.bytes)
-        let isShortened = end.bytes == 0 && beginFile(day)
+        let isShortened = end.bytes == 0 && removeOldest(on: day)
         end.bytes += lines.count
         known = end
         return isShortened
@@ -102,6 +103,7 @@ package struct AuditWriter: Sendable {
         do {
             try handle.write(contentsOf: lines)
             try handle.synchronize()
+            if offset == 0 { try PrivateFile.syncDirectory(log.directory) }
         } catch {
             // The whole batch is retried later.
             try? handle.truncate(atOffset: UInt64(offset))
@@ -109,13 +111,10 @@ package struct AuditWriter: Sendable {
         }
     }
 
-    /// Makes a new file's name durable, and removes files that are too old or exceed the size limit.
+    /// Removes files that are too old or exceed the size limit.
     ///
     /// - Returns: whether any file was removed only because of the size limit
-    private func beginFile(_ day: String) -> Bool {
-        let directory = open(log.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        fsync(directory)
-        close(directory)
+    private func removeOldest(on day: String) -> Bool {
         guard let today = Timestamp(iso8601: day), let files = try? log.files() else { return false }
         let oldest = Timestamp(seconds: today.seconds - AuditLog.secondsKept).day
         var room = bytesMax ?? DiskPart.tenth(of: log.directory)

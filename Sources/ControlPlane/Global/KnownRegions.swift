@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
-internal import Glibc
 internal import Keyring
 internal import PostgresWire
 
@@ -41,7 +40,7 @@ package struct KnownRegions: Codable, Sendable, Equatable {
     package init() {}
 
     package static func load(_ path: String) throws -> KnownRegions {
-        guard let data = FileManager.default.contents(atPath: path) else { return KnownRegions() }
+        guard let data = try PrivateFile.read(path) else { return KnownRegions() }
         do { return try JSONDecoder().decode(KnownRegions.self, from: data) } catch {
             throw ControlError("\(path) is damaged", remedy: "remove it, and invite the regions again")
         }
@@ -50,17 +49,13 @@ package struct KnownRegions: Codable, Sendable, Equatable {
     /// Changes the file under an exclusive lock.
     @discardableResult
     package static func change<Result>(_ path: String, _ body: (inout KnownRegions) throws -> Result) throws -> Result {
-        let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-        defer { if lock >= 0 { close(lock) } }
-        guard lock >= 0, flock(lock, LOCK_EX) == 0 else {
-            throw ControlError(
-                "cannot lock \(path): \(String(cString: strerror(errno)))", remedy: "check its directory")
+        try PrivateFile.withLock(path) {
+            var known = try load(path)
+            let before = known
+            let result = try body(&known)
+            if known != before { try PrivateFile.write(try JSONEncoder().encode(known), to: path) }
+            return result
         }
-        var known = try load(path)
-        let before = known
-        let result = try body(&known)
-        if known != before { try PrivateFile.write(try JSONEncoder().encode(known), to: path) }
-        return result
     }
 
     /// Creates an invitation for another region. Anyone who holds it can impersonate that region.

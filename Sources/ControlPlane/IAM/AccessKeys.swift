@@ -2,6 +2,7 @@
 
 internal import AWSProtocol
 package import Foundation
+internal import Keyring
 
 /// What a client needs to reach the region: kept in a file that only its owner can read.
 package struct AccessKeys: Codable, Sendable, Equatable {
@@ -44,7 +45,7 @@ package struct AccessKeys: Codable, Sendable, Equatable {
     }
 
     package static func load(_ path: String) throws -> AccessKeys? {
-        guard let data = FileManager.default.contents(atPath: path) else { return nil }
+        guard let data = try PrivateFile.read(path) else { return nil }
         do { return try JSONDecoder().decode(AccessKeys.self, from: data) } catch {
             throw ControlError(
                 "\(path) is damaged", remedy: "restore it from a backup, or remove it to generate new keys")

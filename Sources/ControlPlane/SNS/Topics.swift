@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
+internal import Keyring
 
 /// Routes that the operator configures for SNS topics, in addition to their subscribers. Each topic can have one HTTP
 /// address, which needs no confirmation.
@@ -50,7 +51,7 @@ package struct Topics: Codable, Sendable, Equatable {
 
     /// Returns no routes if the file does not exist.
     package static func load(_ path: String) throws -> Topics {
-        guard let data = FileManager.default.contents(atPath: path) else { return Topics() }
+        guard let data = try PrivateFile.read(path) else { return Topics() }
         do { return try JSONDecoder().decode(Topics.self, from: data) } catch {
             throw ControlError("\(path) is damaged", remedy: "correct it, or remove it and set the topics again")
         }
