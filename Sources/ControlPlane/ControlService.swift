@@ -75,7 +75,7 @@ package struct ControlService: Sendable {
                 KMSService(account: account, keys: plane), CloudTrailService(trail: audit),
                 CloudWatchService(keeper: keeper, account: account, store: metrics),
                 EC2Service(keeper: keeper, account: account, addresses: network?.range, ports: ports),
-                KinesisService(keeper: keeper, account: account, store: streams),
+                KinesisService(keeper: keeper, account: account, store: streams, box: secrets),
                 SNSService(keeper: keeper, account: account, box: secrets, led: topics),
                 ConfigService(keeper: keeper, plane: plane, trail: audit, account: account),
                 InsightsService(keeper: keeper, account: account, recorder: load),

@@ -167,4 +167,5 @@ def test_what_is_refused(api, postgres, key):
     refused(start, "KMSKeyNotAccessibleFault", ResourceArn=arn, Mode="async", KmsKeyId="alias/aws/rds")
     refused(api.rds.modify_activity_stream, "InvalidParameterCombination", ResourceArn=arn, AuditPolicyState="locked")
     refused(kinesis.describe_stream, "ResourceNotFoundException", StreamName="nobody")
-    refused(kinesis.get_records, "InvalidArgumentException", ShardIterator="x")
+    for forged in "x", base64.b64encode(b"nobody 0 9999999999").decode():
+        refused(kinesis.get_records, "InvalidArgumentException", ShardIterator=forged)

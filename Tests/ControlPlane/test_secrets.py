@@ -27,8 +27,8 @@ def test_a_secret_from_its_making_to_its_end(api):
     assert secrets.get_secret_value(SecretId=name)["SecretString"] == "two"
     assert secrets.get_secret_value(SecretId=name, VersionStage="AWSPREVIOUS")["SecretString"] == "one"
     assert secrets.get_secret_value(SecretId=name, VersionId=made["VersionId"])["SecretString"] == "one"
-    secrets.update_secret(SecretId=name, Description="the second", SecretBinary=b"\x00\xff")
-    assert secrets.get_secret_value(SecretId=name)["SecretBinary"] == b"\x00\xff"
+    secrets.update_secret(SecretId=name, Description="the second", SecretBinary=b"\x00\xff" * 32768)
+    assert secrets.get_secret_value(SecretId=name)["SecretBinary"] == b"\x00\xff" * 32768
     described = secrets.describe_secret(SecretId=name)
     assert described["Description"] == "the second" and described["Tags"] == [{"Key": "team", "Value": "web"}]
     assert sorted(s for stages in described["VersionIdsToStages"].values() for s in stages) == ["AWSCURRENT", "AWSPREVIOUS"]

@@ -15,6 +15,7 @@ struct KinesisService: AWSService {
     let keeper: StateKeeper
     let account: Account
     let store: StreamStore
+    let box: SecretBox
 
     func perform(_ operation: String, _ input: Input, caller: SignatureV4.Signer) async throws -> AWSValue {
         switch operation {
@@ -41,7 +42,7 @@ struct KinesisService: AWSService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         guard operation != "ListStreams" else { return [] }
         // A request with a shard iterator need not name the stream.
-        let name = input.string("ShardIterator").flatMap { Iterator($0)?.stream } ?? streamName(input) ?? "*"
+        let name = input.string("ShardIterator").flatMap { Iterator($0, box)?.stream } ?? streamName(input) ?? "*"
         return [CallResource(arn: arn(name), tags: keeper.state.cluster(ofStream: name)?.tags ?? [])]
     }
 
@@ -110,8 +111,11 @@ struct KinesisService: AWSService {
 
     // MARK: - Records
 
-    /// A read position in a stream, and its expiry time.
+    /// A read position in a stream, and its expiry time. It is sealed, because the audit trail records only the call
+    /// that issues the first iterator.
     private struct Iterator {
+        private static let context = "shard iterator"
+
         var stream: String
         var number: Int
         var end: Int64
@@ -123,14 +127,16 @@ struct KinesisService: AWSService {
         }
 
         /// Parses the format of `text`.
-        init?(_ text: String) {
-            let parts =
-                Data(base64Encoded: text).map { String(decoding: $0, as: UTF8.self).split(separator: " ") } ?? []
+        init?(_ text: String, _ box: SecretBox) {
+            let plain = Data(base64Encoded: text).flatMap { try? box.open($0, context: Self.context) }
+            let parts = plain?.split(separator: " ") ?? []
             guard parts.count == 3, let number = Int(parts[1]), let end = Int64(parts[2]) else { return nil }
             (stream, self.number, self.end) = (String(parts[0]), number, end)
         }
 
-        var text: String { Data("\(stream) \(number) \(end)".utf8).base64EncodedString() }
+        func text(_ box: SecretBox) throws -> String {
+            try box.seal("\(stream) \(number) \(end)", context: Self.context).base64EncodedString()
+        }
     }
 
     private func iterator(_ input: Input) async throws -> AWSValue {
@@ -160,11 +166,11 @@ struct KinesisService: AWSService {
             number = isAfter ? try await Blocking.run { try store.read(name, from: given, count: 1).next } : given
         default: throw fault("InvalidArgumentException", "The ShardIteratorType is not valid.")
         }
-        return ["ShardIterator": .string(Iterator(stream: name, number: number).text)]
+        return ["ShardIterator": .string(try Iterator(stream: name, number: number).text(box))]
     }
 
     private func records(_ input: Input) async throws -> AWSValue {
-        guard let place = Iterator(input.string("ShardIterator") ?? "") else {
+        guard let place = Iterator(input.string("ShardIterator") ?? "", box) else {
             throw fault("InvalidArgumentException", "The ShardIterator was not issued by this region.")
         }
         let name = try cluster(ofStream: place.stream).streamName
@@ -185,7 +191,7 @@ struct KinesisService: AWSService {
                         "ApproximateArrivalTimestamp": .timestamp(record.time), "Data": .blob(Array(record.data)),
                     ]
                 }),
-            "NextShardIterator": .string(Iterator(stream: name, number: page.next).text),
+            "NextShardIterator": .string(try Iterator(stream: name, number: page.next).text(box)),
             "MillisBehindLatest": .integer(page.lag),
         ]
     }

@@ -259,7 +259,9 @@ extension RDSService {
                     "\(target.cluster) is already the primary cluster of \(global.name).")
             }
             guard state.clusters[target.cluster]?.status == .available,
-                !state.members(of: target.cluster).isEmpty
+                state.members(of: target.cluster).contains(where: {
+                    ![.deleting, .incompatibleParameters].contains($0.status)
+                })
             else {
                 throw fault(
                     "InvalidDBClusterStateFault", "DB cluster \(target.cluster) has no available instance.")

@@ -96,6 +96,7 @@ extension EC2Service {
         if made == nil, let named = input.string("GroupName").flatMap(state.defaultVPCGroup(named:)) {
             ids.append(named.id)
         }
+        if made == .group, !input.has("VpcId") { ids.append(VPCRecord.defaultID) }
         let tags = state.ec2Tags
         let new = made.map { [CallResource(arn: account.ec2ARN("\($0.rawValue)/*"))] } ?? []
         return new + ids.map { CallResource(arn: arn(of: $0), tags: tags[$0] ?? []) }

@@ -129,7 +129,8 @@ extension Reconciler {
         switch family {
         case .mysql: "verify-full"
         case .postgres:
-            members.compactMap(\.applied).allSatisfy { $0.settings["ssl"] == "1" } ? "verify-full" : "prefer"
+            members.compactMap(\.applied).allSatisfy { ["1", "on", "true"].contains($0.settings["ssl"]?.lowercased()) }
+                ? "verify-full" : "prefer"
         }
     }
 

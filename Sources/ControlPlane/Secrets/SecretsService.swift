@@ -167,7 +167,7 @@ struct SecretsService: HandlerService {
         guard binary == nil || !input.has("SecretString") else {
             throw fault("InvalidParameterException", "Specify SecretString or SecretBinary, not both.")
         }
-        guard (1...Self.bytesMax).contains(text.utf8.count) else {
+        guard (1...Self.bytesMax).contains(binary?.count ?? text.utf8.count) else {
             throw fault("InvalidParameterException", "A secret value must be between 1 and \(Self.bytesMax) bytes.")
         }
         return SecretRecord.Version(

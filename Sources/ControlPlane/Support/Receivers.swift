@@ -20,6 +20,8 @@ struct Receivers {
             pauses[id] = nil
             return
         }
+        // Receivers that were deleted while failing are not tried again.
+        pauses = pauses.filter { $0.value.end + Self.pauseMax * 10 > .now }
         let length = pauses[id].map { min($0.length * 2, Self.pauseMax) } ?? Self.pauseMin
         pauses[id] = (length: length, end: .now + length)
     }
