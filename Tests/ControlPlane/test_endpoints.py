@@ -69,6 +69,11 @@ def test_a_custom_endpoint_lives(api, postgres):
     assert api.cluster(postgres)["CustomEndpoints"] == [found["Endpoint"]]
     assert ask(found["Endpoint"], "SELECT 1") == 1
 
+    def is_certified():
+        with contextlib.suppress(psycopg.OperationalError):
+            return ask(found["Endpoint"], "SELECT 1", sslmode="verify-full", sslrootcert=api.region.directory / "tls/authority.pem")
+    until("the engine's certificate names the endpoint", is_certified, 30)
+
     # A change keeps the address. Where nobody is, a client waits and is not led anywhere else.
     rds.modify_db_cluster_endpoint(
         DBClusterEndpointIdentifier=name, EndpointType="READER", ExcludedMembers=[f"{postgres}-1"])

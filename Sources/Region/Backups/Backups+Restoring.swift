@@ -30,7 +30,7 @@ extension Backups {
             // For a live cluster, the stored note would be as stale as the newest backup.
             let note = try live.map(note(of:)) ?? catalog.note(of: volume)
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
-        let time = wish.time.map { UInt64((max(0, $0) * 1_000_000).rounded()) }
+        let time = wish.time.map { UInt64(exactly: (max(0, $0) * 1_000_000).rounded()) ?? .max }
         guard time ?? 0 <= Self.now else {
             throw RegionError("that time is in the future", remedy: "choose a time in the past")
         }

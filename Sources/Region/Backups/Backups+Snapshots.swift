@@ -83,15 +83,21 @@ extension Backups {
         try listing.withLock { _ in
             // The snapshot may have been deleted by now.
             guard state.withLock({ $0.wishes[name]?.number == wish.number }) else { return }
-            let other = try catalog.snapshot(name)
-            if let other, other.volume != snapshot.volume {
-                throw RegionError("another region has created a snapshot named \(name)", remedy: "choose another name")
-            }
-            if other == nil { try catalog.save(snapshot) }
-            state.withLock { state in
-                state.snapshots?[name] = other ?? snapshot
-                state.wishes[name] = nil
-            }
+            try save(snapshot)
+        }
+    }
+
+    /// Idempotent. The caller holds `listing`.
+    private func save(_ snapshot: Snapshot) throws {
+        let name = snapshot.name
+        let other = try catalog.snapshot(name)
+        if let other, other.volume != snapshot.volume {
+            throw RegionError("another region has created a snapshot named \(name)", remedy: "choose another name")
+        }
+        if other == nil { try catalog.save(snapshot) }
+        state.withLock { state in
+            state.snapshots?[name] = other ?? snapshot
+            state.wishes[name] = nil
         }
     }
 
@@ -118,13 +124,7 @@ extension Backups {
             copy.cluster.dataKey = try setup.keyring.rewrap(
                 copy.cluster.dataKey, context: VolumeKeys.context(volume), under: masterKey)
         }
-        let snapshot = copy
-        try listing.withLock { _ in
-            // Another region that shares the object store may have a snapshot of that name.
-            let other = try catalog.snapshot(name)
-            if other == nil { try catalog.save(snapshot) }
-            state.withLock { $0.snapshots?[name] = other ?? snapshot }
-        }
+        try listing.withLock { [copy] _ in try save(copy) }
     }
 
     func removeSnapshot(_ name: String) throws {

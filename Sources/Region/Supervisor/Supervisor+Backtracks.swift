@@ -97,7 +97,7 @@ extension Supervisor {
             }
             return (end, last)
         }
-        let moment = UInt64((max(0, time) * 1_000_000).rounded())
+        let moment = UInt64(exactly: (max(0, time) * 1_000_000).rounded()) ?? .max
         guard moment <= Date().microseconds else {
             throw RegionError("that time is in the future", remedy: "choose a time in the past")
         }

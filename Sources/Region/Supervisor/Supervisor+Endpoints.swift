@@ -109,9 +109,8 @@ extension Supervisor {
         }
     }
 
-    /// An IAM token names the address that it is valid for, so instances must know their addresses.
+    /// Instances need their cluster's addresses for their certificates, and to check IAM tokens.
     private func tellAddresses(of cluster: ClusterRecord) throws {
-        guard cluster.logins != nil else { return }
         try setup.saveRoles()
         try tellInstances(of: cluster.id)
     }

@@ -191,7 +191,11 @@ extension Supervisor {
             usleep(10_000)
         }
         memory.withLock { _ = $0.resuming.remove(record.id) }
-        do { try adopt(record, keyKnown: true) } catch {
+        do {
+            // The instance may have been changed, stopped or removed during the wait.
+            let current = try setup.metadata.instances().first { $0.id == record.id && $0.isRunning }
+            if let current { try adopt(current, keyKnown: true) }
+        } catch {
             logger.error("cannot resume an instance", metadata: ["instance": "\(record.id)", "error": "\(error)"])
         }
     }
