@@ -112,6 +112,9 @@ extension Instance {
             guard let cluster = try target.region.status().clusters.first(where: hasIt) else {
                 throw RegionError("there is no instance \(id)", remedy: "see `borealis status`")
             }
+            if let named = target.cluster, named != cluster.id {
+                throw RegionError("\(id) belongs to \(cluster.id), not to \(named)", remedy: "see `borealis status`")
+            }
             guard cluster.instances?.count ?? 0 > 1 else {
                 throw RegionError(
                     "\(id) is the only instance of \(cluster.id)",

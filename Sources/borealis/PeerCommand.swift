@@ -88,6 +88,14 @@ struct PeerCommand: ParsableCommand {
                     remedy: "start it with `borealis up --network RANGE`")
             }
             try KnownRegions.change(region.directory.peers) { known in
+                // A stale invitation must not replace a key that works.
+                if let old = known.peers.first(where: { $0.region == peer.region }), old.hasAnswered == true,
+                    old.key != peer.key
+                {
+                    throw RegionError(
+                        "\(peer.region) is already a peer",
+                        remedy: "to replace its key, first run `borealis peer remove \(peer.region)`")
+                }
                 known.peers.removeAll { $0.region == peer.region }
                 known.peers.append(peer)
             }

@@ -38,6 +38,8 @@ enum Terminal {
     /// Prints columns as wide as they need to be; states are coloured.
     static func table(_ header: [String], _ rows: [[String]]) {
         guard !rows.isEmpty else { return }
+        // Cells can hold text chosen by database clients.
+        let rows = rows.map { $0.map(printable) }
         let widths = header.indices.map { column in ([header] + rows).map { $0[column].count }.max() ?? 0 }
         for (index, row) in ([header] + rows).enumerated() {
             let cells = zip(row, widths).map { text, width in

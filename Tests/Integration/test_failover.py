@@ -107,6 +107,7 @@ def test_a_reader_is_added_under_load_and_removed(region, capsys):
     cluster = wait_all(region, 3)
     assert [(i["az"], i["tier"]) for i in cluster["readers"] if i["id"] == "extra"] == [("c", 0)]
     wait_equal(region)
+    assert "belongs to demo" in region.command("instance", "remove", "extra", "--cluster", "other", check=False).stderr
     region.command("instance", "remove", "extra")
     assert len(instances(region.cluster())) == 2
     # What its process was told held the master password.
