@@ -39,7 +39,7 @@ struct RegionOptions: ParsableArguments {
 }
 
 /// Options that select the engine binaries on this machine and the account that runs them.
-struct EnginePrograms: ParsableArguments {
+struct EnginePrograms: UpSection {
     @Option(
         help: ArgumentHelp(
             """
