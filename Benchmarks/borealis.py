@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Borealis: a region of its own for each system, driven through the `borealis` program."""
+"""Runs each Borealis system in its own region, through the `borealis` command."""
 
 import json
 import os
@@ -35,7 +35,7 @@ class BorealisServer(Server):
             done = subprocess.run(
                 arguments, capture_output=True, text=True, env=self.environment, timeout=seconds_max, stdin=subprocess.DEVNULL)
         except subprocess.TimeoutExpired:
-            raise BrokenRun(f"`borealis {' '.join(words)}` did not end within {seconds_max} s") from None
+            raise BrokenRun(f"`borealis {' '.join(words)}` did not finish within {seconds_max} s") from None
         if done.returncode != 0:
             text = done.stderr.strip().splitlines() or ["no message"]
             raise BrokenRun(f"`borealis {' '.join(words)}` failed: {text[-1]}")
@@ -46,7 +46,7 @@ class BorealisServer(Server):
         self.start(settings)
 
     def start(self, settings, cache_bytes=0):
-        """`cache_bytes` caps the local cache; 0: no cap."""
+        """`cache_bytes` caps the local cache; 0 means no cap."""
         words = ["up", "--detach", "--json", "--engine", self.engine, "--layout", self.layout, "--port", str(self.port),
                  "--backup-days", "0", "--cache-bytes", str(cache_bytes)]
         for name, value in {**settings, **self.fixed}.items():
@@ -65,7 +65,7 @@ class BorealisServer(Server):
         self._supervisor = 0
 
     def _recorded_supervisor(self):
-        """The one that a start began and that we were interrupted in waiting for."""
+        """The supervisor's pid from the lock file, in case `start` was interrupted."""
         try:
             return int((self.directory / "lock").read_text().strip() or 0)
         except (OSError, ValueError):
@@ -101,7 +101,7 @@ class BorealisServer(Server):
         return partial(CLIENTS[self.engine], self.endpoint())
 
     def roles(self):
-        """By role of `status`; the engine's processes are "engine", whoever their parent is."""
+        """Pids by their role in `borealis status`. The engine and its descendants have the role "engine"."""
         report = self.status()
         table = processes.parents()
         engine = (report["clusters"][0].get("writer") or {}).get("pid") if report["clusters"] else None
@@ -125,13 +125,13 @@ class BorealisServer(Server):
         return self.cluster()["writer"].get("pid") or 0
 
     def crash(self):
-        """The engine's first process alone; its orphans and the restart are the product's business."""
+        """Kills only the engine's main process. Borealis must clean up the orphans and restart it."""
         pid = self.engine_pid()
         os.kill(pid, signal.SIGKILL)
         return time.monotonic()
 
     def forget_pages(self):
-        """Takes the storage files out of the kernel's page cache, as far as an ordinary process may."""
+        """Evicts the storage files from the kernel's page cache, as far as an unprivileged process can."""
         os.sync()
         for path in (self.directory / "storage").rglob("*"):
             if path.is_file():
@@ -143,7 +143,7 @@ class BorealisServer(Server):
                     pass
 
     def stored_bytes(self):
-        """Bytes of the storage processes' files, all copies."""
+        """Disk usage of the storage files, across all copies."""
         total = 0
         for path in (self.directory / "storage").rglob("*"):
             try:
@@ -159,5 +159,5 @@ def locate(program, shim):
     program = program or os.environ.get("BOREALIS") or root / ".build/release/borealis"
     shim = shim or os.environ.get("BOREALIS_SHIM")
     if not shutil.which(str(program)):
-        raise BrokenRun(f"there is no program {program} (run `make build`, or name it with --borealis)")
+        raise BrokenRun(f"cannot find {program} (run `make build`, or give its path with --borealis)")
     return program, shim

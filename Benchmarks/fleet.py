@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The systems of a run, their servers and the directory they live in; each engine has a fleet of its own."""
+"""A run's systems, their servers and their work directory. Each engine has its own subclass."""
 
 import argparse
 import os
@@ -13,22 +13,22 @@ MARKER = ".borealis-bench"
 
 
 def count(text):
-    """An argument's type: a whole number above 0."""
+    """An argparse type for positive integers."""
     if not text.isdigit() or int(text) < 1:
-        raise argparse.ArgumentTypeError(f"`{text}` is not a whole number above 0")
+        raise argparse.ArgumentTypeError(f"`{text}` is not a positive integer")
     return int(text)
 
 
 class Fleet:
-    #: The parts of a run and the kinds of load it knows; name -> label of its systems; those that run read-only loads.
+    #: The parts of a run, the workload kinds, system labels by name, and the systems that run read-only workloads.
     parts, kinds, labels, select = (), (), {}, ()
-    #: Options that --tiny changes, beside those of every engine.
+    #: Engine-specific option values for --tiny.
     tiny = {}
     ports = 8
 
     @staticmethod
     def add_arguments(add):
-        """Options of this engine alone."""
+        """Adds engine-specific options."""
 
     def __init__(self, options):
         self.options, self.work = options, Path(options.work).resolve()
@@ -40,15 +40,18 @@ class Fleet:
         raise NotImplementedError
 
     def settings(self):
-        """What all servers are started with."""
+        """The engine settings shared by all servers."""
         raise NotImplementedError
 
     def description(self):
-        """How much data they hold, in words."""
+        """The size of the data set, for progress messages."""
         raise NotImplementedError
 
     def create(self):
-        """All servers, with the same tables. Copies take the files of stock; a region loads its own. Returns load times."""
+        """Creates all servers with the same tables, and returns the load times.
+
+        Variants of stock copy its files. Each region loads its own data.
+        """
         seconds, settings = {}, self.settings()
         stock = self.servers["stock"]
         say(f"creating stock, {self.description()}")
@@ -71,9 +74,9 @@ class Fleet:
         return {server.name: self.workload.digest(server) for server in {one.name: one for one in servers}.values()}
 
     def prepare_directory(self):
-        """Takes the work directory: a new or empty one, or one of an earlier run, which is removed."""
+        """Prepares the work directory. It must be new, empty, or left by an earlier run, whose files are deleted."""
         if self.work.exists() and any(self.work.iterdir()) and not (self.work / MARKER).exists():
-            raise BrokenRun(f"{self.work} holds other files (give --work a new directory)")
+            raise BrokenRun(f"{self.work} contains unrelated files (give --work a new directory)")
         for port in range(self.options.port, self.options.port + self.ports):
             with socket.socket() as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -88,7 +91,7 @@ class Fleet:
         (self.work / MARKER).touch()
 
     def everything(self):
-        """All that may run."""
+        """Every server that may be running."""
         return list(self.servers.values())
 
     def only(self, names):

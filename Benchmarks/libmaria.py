@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The few calls of MariaDB's client library that we need, by ctypes: it is always there where the client is.
+"""Minimal ctypes bindings for MariaDB's client library, which is installed with the client.
 
-Blocking, but ctypes lets other threads run meanwhile. One thread uses one connection.
+Calls block, but release the GIL. Use one connection per thread.
 """
 
 import ctypes
@@ -37,7 +37,7 @@ def _library():
 
 
 class Connection:
-    """`endpoint` has host, port, user and password; statements commit by themselves."""
+    """`endpoint` has host, port, user and password; autocommit is on."""
 
     def __init__(self, endpoint, connect_timeout=10, read_timeout=120):
         library = _library()

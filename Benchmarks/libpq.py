@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The few calls of libpq that we need, by ctypes: PostgreSQL's client library is always there where pgbench is.
+"""Minimal ctypes bindings for libpq, which is installed with pgbench.
 
-Blocking, but ctypes lets other threads run meanwhile. One thread uses one connection.
+Calls block, but release the GIL. Use one connection per thread.
 """
 
 import ctypes
@@ -54,7 +54,7 @@ class Connection:
         return _lib.PQerrorMessage(self._connection).decode(errors="replace").strip()
 
     def rows(self, sql):
-        """The rows as lists of strings; several statements in one text are one transaction."""
+        """Returns the rows as lists of strings. Multiple statements in `sql` run as one transaction."""
         result = _lib.PQexec(self._connection, sql.encode())
         try:
             if _lib.PQresultStatus(result) not in (_COMMAND, _TUPLES):

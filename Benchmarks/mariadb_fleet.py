@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The MariaDB systems of a run: which servers they need, the settings all of them share, the parts they run."""
+"""The MariaDB systems of a run: their servers, shared settings and parts."""
 
 import math
 
@@ -14,7 +14,7 @@ from systems import System
 BINLOG = {"log_bin": "binlog", "server_id": 1, "binlog_format": "ROW"}
 DURABLE = BINLOG | {"sync_binlog": 1, "innodb_flush_log_at_trx_commit": 1, "innodb_doublewrite": 1}
 LOST = {"innodb_flush_log_at_trx_commit": 0, "innodb_doublewrite": 0, "innodb_flush_method": "nosync"}
-ROW_BYTES = 240  # of a sysbench table with its index, in InnoDB's pages
+ROW_BYTES = 240  # InnoDB space per sysbench row, including the index
 REGIONS = {
     "compact": ("compact", "off"), "compact-binlog": ("compact", "on"),
     "zones": ("zones", "off"), "zones-binlog": ("zones", "on"),
@@ -22,16 +22,17 @@ REGIONS = {
 
 
 class MariaFleet(Fleet):
-    """Two parts: `main` (sysbench's OLTP loads at each client count, data within the buffer pool) and `crash` (SIGKILL of the
-    engine under oltp_write_only to the next commit)."""
+    """Two parts: `main` (sysbench's OLTP workloads at each client count, with data that fits in the buffer pool) and
+    `crash` (time from SIGKILL of the engine under oltp_write_only to the next commit).
+    """
 
     parts = ("main", "crash")
     kinds = Sysbench.kinds
     labels = {
         "stock": "stock with its binlog, sync_binlog=1, innodb_flush_log_at_trx_commit=1, doublewrite on",
         "semi-sync": "the same with one semi-synchronous replica, AFTER_SYNC",
-        "ceiling": "stock that syncs nothing, no binlog",
-        "ceiling-binlog": "stock that syncs nothing, with the binlog",
+        "ceiling": "stock with all syncs disabled, no binlog",
+        "ceiling-binlog": "stock with all syncs disabled, with the binlog",
         "compact": "Borealis, six copies in one process, no binlog (its default)",
         "compact-binlog": "the same with the binlog",
         "zones": "Borealis, six copies in three processes, no binlog",
@@ -44,8 +45,8 @@ class MariaFleet(Fleet):
 
     @staticmethod
     def add_arguments(add):
-        add("--tables", type=count, default=4, help="sysbench's tables in each of two databases (4)")
-        add("--rows", type=count, default=50000, help="rows in each of them (50000)")
+        add("--tables", type=count, default=4, help="sysbench tables in each of two databases (4)")
+        add("--rows", type=count, default=50000, help="rows per table (50000)")
 
     def __init__(self, options):
         super().__init__(options)
@@ -68,7 +69,7 @@ class MariaFleet(Fleet):
         self.systems = [System(name, label, self.servers[name]) for name, label in self.labels.items() if name in wanted]
 
     def settings(self):
-        """The same for all: twice the data in the buffer pool, and a log that needs no checkpoint within a slice."""
+        """Shared settings: a buffer pool of twice the data size, and a log that needs no checkpoint in a slice."""
         data = 2 * self.options.tables * self.options.rows * ROW_BYTES
         return {
             "innodb_buffer_pool_size": f"{max(64, math.ceil(data * 2 / 2**20))}M", "innodb_log_file_size": "1G",
@@ -84,4 +85,4 @@ class MariaFleet(Fleet):
         results["digests"] = self.digests(self.servers.values())
 
     def description(self):
-        return f"{self.options.tables} tables of {self.options.rows} rows, twice"
+        return f"{self.options.tables} tables of {self.options.rows} rows in each of two databases"

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is asked of MariaDB on Borealis, beside what was measured."""
+"""Compares the results with the performance targets for MariaDB on Borealis."""
 
 from ratios import Slices, median, spread
 from requirements import limit_row, ratio_row
 
-# load, clients, without the binlog: (must, aim), with it: (must, aim)
+# workload, clients, (must, aim) without the binlog, (must, aim) with it
 WRITES = [
     ("oltp_update_index", 1, (1.3, 2.5), (1.0, 1.5)), ("oltp_update_index", 16, (1.3, 2.5), (1.0, 1.5)),
     ("oltp_write_only", 16, (1.2, 1.6), (0.95, 1.3)),

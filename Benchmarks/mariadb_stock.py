@@ -14,16 +14,16 @@ from progress import BrokenRun
 from stock import START_SECONDS_MAX, ServerProcess, as_account
 from systems import QueryError, Server
 
-ACCOUNT = "mysql"  # what servers run under when we are root
+ACCOUNT = "mysql"  # runs the servers if the benchmark runs as root
 USER, PASSWORD = "bench", "bench"
 
 
 def _program(name):
-    """A program of the server, where Debian or $BOREALIS_MARIADB_BIN has it."""
+    """Finds a MariaDB executable in $BOREALIS_MARIADB_BIN or Debian's locations."""
     named = os.environ.get("BOREALIS_MARIADB_BIN", "")
     found = shutil.which(name, path=":".join([named, f"{named}/../bin", "/usr/sbin", "/usr/bin", "/usr/local/bin"]))
     if not found:
-        raise BrokenRun(f"there is no program {name} (run `make setup`)")
+        raise BrokenRun(f"cannot find {name} (run `make setup`)")
     return found
 
 
@@ -56,7 +56,7 @@ class Mariadbd(ServerProcess):
             raise BrokenRun(f"mariadb-install-db failed: {(done.stderr or done.stdout).strip()[-300:]}")
 
     def copy_from(self, other):
-        """Takes the files of a server that was stopped cleanly."""
+        """Copies the files of a server that was stopped cleanly."""
         self.make_directory()
         subprocess.run(["cp", "-a", "--reflink=auto", other.data, self.data], check=True)
 
@@ -69,7 +69,7 @@ class Mariadbd(ServerProcess):
         options = {
             **self.settings, **self.fixed, "datadir": self.data, "port": self.port, "bind_address": "127.0.0.1",
             "socket": self.directory / "socket", "pid_file": self.directory / "pid", "skip_name_resolve": 1,
-            # As borealis has it: strings cost the same.
+            # Match Borealis, so that string handling costs the same.
             "character_set_server": "utf8mb4",
         }
         words = [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
@@ -92,7 +92,7 @@ class Mariadbd(ServerProcess):
         self.end(signal.SIGTERM)
 
     def crash(self):
-        """SIGKILL, then what an ideal supervisor does: starts it again at once."""
+        """Sends SIGKILL, then restarts immediately, as an ideal supervisor would."""
         self.process.kill()
         killed = time.monotonic()
         self.process.wait()
@@ -108,16 +108,16 @@ class Mariadbd(ServerProcess):
 
 
 class StockMaria(Server):
-    """One server, and maybe a replica whose acknowledgement its commits wait for (rpl_semi_sync_master_wait_point=AFTER_SYNC).
+    """A primary with an optional semi-synchronous replica (rpl_semi_sync_master_wait_point=AFTER_SYNC).
 
-    The replica has no binlog of its own, which spares it half of its flushes, and applies with four threads.
+    The replica has four applier threads and no binlog, which halves its flushes.
     """
 
     def __init__(self, name, directory, port, fixed, source=None, has_replica=False):
         self.name, self.source, self.is_copy = name, source, source is not None
         self.replica = None
         if has_replica:
-            # Long enough that it never falls back to being asynchronous.
+            # The timeout is long enough to prevent a fallback to asynchronous replication.
             fixed = fixed | {
                 "rpl_semi_sync_master_enabled": 1, "rpl_semi_sync_master_wait_point": "AFTER_SYNC",
                 "rpl_semi_sync_master_timeout": 60000}
@@ -153,12 +153,12 @@ class StockMaria(Server):
             self.wait_for_replica()
 
     def wait_for_replica(self):
-        """Returns once the replica applied what the primary wrote."""
+        """Waits until the replica has applied all of the primary's transactions."""
         with self.primary.connect() as connection:
             position = connection.value("SELECT @@gtid_binlog_pos")
         with self.replica.connect() as connection:
             if connection.value(f"SELECT MASTER_GTID_WAIT('{position}', {START_SECONDS_MAX})") != "0":
-                raise BrokenRun(f"the replica of {self.name} does not follow; see {self.replica.directory}/error.log")
+                raise BrokenRun(f"the replica of {self.name} did not catch up; see {self.replica.directory}/error.log")
         deadline = time.monotonic() + START_SECONDS_MAX
         while self._status("Rpl_semi_sync_master_status") != "ON":
             if time.monotonic() > deadline:
@@ -170,7 +170,7 @@ class StockMaria(Server):
             return dict(connection.rows(f"SHOW GLOBAL STATUS LIKE '{name}'"))[name]
 
     def stop(self):
-        # The replica first: it connects again and again to a primary that is gone.
+        # Stop the replica first, or it would keep trying to reconnect.
         for server in [self.replica, self.primary]:
             if server:
                 server.stop()
@@ -185,7 +185,7 @@ class StockMaria(Server):
         if not self.replica:
             return []
         if int(self._status("Rpl_semi_sync_master_no_tx")):
-            raise BrokenRun(f"{self.name} acknowledged commits that its replica had not")
+            raise BrokenRun(f"{self.name} acknowledged commits without waiting for its replica")
         self.wait_for_replica()
         return [partial(libmaria.Connection, self.replica.endpoint())]
 

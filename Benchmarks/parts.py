@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts of a run, in their order: `main`, `larger`, `crash`, `capped`, `attach`. Each returns what it measured as plain values."""
+"""The parts of a run, in order: `main`, `larger`, `crash`, `capped`, `attach`. Each returns plain values."""
 
 import random
 import threading
@@ -12,8 +12,10 @@ from systems import QueryError
 
 
 def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, after_slice=None):
-    """`plan` lists (kind, clients, names of systems). Within a round, systems take turns at each step, so that the slices
-    which are compared lie seconds apart; the order turns from round to round, so that none always follows the same one."""
+    """Runs `plan`, a list of (kind, clients, system names), once per round.
+
+    The systems alternate at each step, so compared slices are close in time. Each round starts with the next system.
+    """
     done = []
     for number in range(rounds):
         for kind, clients, names in plan:
@@ -26,14 +28,14 @@ def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, aft
                 measured = run_slice(system, workload, kind, clients, seconds)
                 done.append({"round": number} | measured)
                 say(f"round {number + 1}/{rounds} {kind} {clients:>2} clients {system.name:<10} {measured['tps']:>8.0f} TPS, "
-                    f"p99 {measured['p99'] * 1000:.1f} ms, {measured['processors']['stolen']:.0%} of the processors stolen")
+                    f"p99 {measured['p99'] * 1000:.1f} ms, {measured['processors']['stolen']:.0%} CPU steal")
                 if after_slice:
                     after_slice(system)
     return done
 
 
 def main(systems, workload, options):
-    """Data within the engine's buffers. A checkpoint at the end, where there is such a thing, counts towards the bytes a transaction."""
+    """The data fits in the engine's buffers. Bytes per transaction include a final checkpoint, if supported."""
     servers = list({system.server.name: system.server for system in systems}.values())
     for server in servers:
         workload.settle(server, options)
@@ -58,9 +60,9 @@ def main(systems, workload, options):
 
 
 def larger(systems, workload, options):
-    """Data four times shared_buffers, a checkpoint every 30 s by the engine's own clock.
+    """The data is four times shared_buffers, and checkpoint_timeout is 30 s.
 
-    An idle PostgreSQL looks every 15 s whether a checkpoint is due, so one begins within the first 15 s of each slice.
+    An untimed CHECKPOINT follows each slice. The engine's checkpoint timer is not aligned with the slices.
     """
     names = [system.name for system in systems]
     for system in systems:
@@ -75,7 +77,7 @@ def larger(systems, workload, options):
 
 
 def capped(systems, workload, options):
-    """Borealis fetches what its local cache lacks from the storage nodes; stock has all of its data in the page cache."""
+    """Borealis fetches cache misses from the storage nodes. Stock has all of its data in the page cache."""
     plan = [(kind, options.larger_clients, [system.name for system in systems]) for kind in options.kinds]
     return {"slices": interleaved(systems, workload, plan, options.rounds, options.slice)}
 
@@ -84,7 +86,7 @@ def capped(systems, workload, options):
 
 
 class Prober(threading.Thread):
-    """One client that commits in a loop and connects again when it has to; it remembers when each commit came back."""
+    """A client that commits in a loop, reconnects as needed, and records when each commit was acknowledged."""
 
     def __init__(self, connect, table):
         super().__init__(daemon=True)
@@ -117,9 +119,10 @@ class Prober(threading.Thread):
 
 
 def crash(systems, workload, options):
-    """SIGKILL of the engine's first process under load, to the end of the first commit of a new connection.
+    """Measures the time from SIGKILL of the engine's main process, under load, to a new connection's first commit.
 
-    A session of the dead engine may finish what it has begun; only the new engine lets one connect."""
+    Old sessions do not count, because they can outlive the main process. Only the new engine accepts connections.
+    """
     results = []
     for number in range(options.crashes):
         for system in systems:
@@ -143,7 +146,7 @@ def _crash_once(system, workload, options):
         prober.start()
         time.sleep(options.crash_after)
         if not prober.commits:
-            raise BrokenRun(f"{server.name}: nothing commits under load")
+            raise BrokenRun(f"{server.name}: no transaction committed under load")
         killed = server.crash()
         deadline = killed + 120
         while not (prober.commits and prober.commits[-1][0] > killed):
@@ -159,7 +162,8 @@ def _crash_once(system, workload, options):
     with server.connector()() as connection:
         kept = int(connection.value(f"SELECT n FROM {table}"))
     if not len(prober.commits) <= kept <= prober.attempts:
-        raise BrokenRun(f"{server.name}: {len(prober.commits)} acknowledged commits of {prober.attempts}, but {kept} are there")
+        raise BrokenRun(
+            f"{server.name}: {len(prober.commits)} of {prober.attempts} commits were acknowledged, but {kept} survived")
     return first - killed
 
 
@@ -167,14 +171,14 @@ def _crash_once(system, workload, options):
 
 
 def attach(sized, options):
-    """`sized` lists (server, bytes of data). Cold: the cache is thrown away and the storage files leave the page cache."""
+    """Attaches each (server, data bytes) in `sized`, with no local cache and no storage files in the page cache."""
     results = []
     for number in range(options.attaches):
         for server, size in sized:
             one = _attach_once(server, options.scale_of[server.name])
             results.append({"round": number, "server": server.name, "dataBytes": size} | one)
             say(f"attach {number + 1}/{options.attaches} of {size / 1e9:.2f} GB: first query {one['seconds']:.2f} s after the old "
-                f"engine was gone, {one['secondsFromOrder']:.2f} s after the order")
+                f"engine exited, {one['secondsFromOrder']:.2f} s after the request")
     return {"attaches": results}
 
 
@@ -210,6 +214,6 @@ def _attach_once(server, scale):
     answered = time.monotonic()
     watcher.join(5)
     if not gone:
-        raise BrokenRun(f"{server.name}: detach-cache did not end the old engine")
+        raise BrokenRun(f"{server.name}: detach-cache did not stop the old engine")
     return {"seconds": answered - gone[0], "secondsFromOrder": answered - ordered, "fetchedBytes": server.counters()["fetchedBytes"]}
 

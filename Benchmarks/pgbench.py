@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""pgbench: TPC-B and select-only with prepared statements, latencies from its log of every transaction.
+"""Runs pgbench's TPC-B and select-only with prepared statements. Latencies come from its transaction log.
 
-The digest: TPC-B adds the same delta to an account, a teller, a branch and the history, so the four sums are equal on a
-server that lost and doubled nothing; and until an engine is killed, the history has exactly one row for each transaction
+The digest is a consistency check. TPC-B adds the same delta to an account, a teller, a branch and the history, so the
+four sums must be equal. Unless the engine was killed, the history must also have exactly one row for each transaction
 that pgbench counted.
 """
 
@@ -47,19 +47,19 @@ class PgbenchLoad(Load):
         return self._process.pid
 
     def wait_until_connected(self, server):
-        """pgbench starts its clock when its last client is connected; each client is a process of the engine."""
+        """pgbench starts its clock once all clients have connected. Each client has one backend process."""
         deadline = time.monotonic() + CONNECT_SECONDS_MAX
         while processes.clients(self._engine) < self._clients:
             if self._process.poll() is not None:
                 self._finish()
-                raise BrokenRun(f"pgbench ended before {self._clients} clients had connected to {server.name}")
+                raise BrokenRun(f"pgbench exited before {self._clients} clients had connected to {server.name}")
             if time.monotonic() > deadline:
                 self.abandon()
                 raise BrokenRun(f"{server.name}: {self._clients} clients did not connect within {CONNECT_SECONDS_MAX} s")
             time.sleep(0.01)
 
     def stop(self):
-        # pgbench's own alarm, a little early: it ends as it does when -T is over, and writes its logs out.
+        # Fire pgbench's alarm early. It flushes its logs and exits as if -T had expired.
         self._process.send_signal(signal.SIGALRM)
         return self._finish()
 
@@ -78,7 +78,7 @@ class PgbenchLoad(Load):
                 done.append((int(field[4]) + int(field[5]) / 1e6, int(field[2]) / 1e6))
         done.sort()
         if len(done) != int(processed.group(1)):
-            raise BrokenRun(f"pgbench logged {len(done)} transactions and counted {processed.group(1)} ({where})")
+            raise BrokenRun(f"pgbench logged {len(done)} transactions but counted {processed.group(1)} ({where})")
         if self._kind == "tpcb":
             self._workload.committed[self._system.server.name] += len(done)
         return done
@@ -94,7 +94,7 @@ class Pgbench(Workload):
     def __init__(self, program, work, scale, threads=2):
         self.program, self.work, self.scale, self.threads = str(program), work, scale, threads
         self.committed = {}  # server -> TPC-B transactions that pgbench counted
-        self.crashed = set()  # servers with transactions that nobody counted
+        self.crashed = set()  # servers that may have uncounted transactions
 
     def prepare(self, server):
         started = time.monotonic()
@@ -105,23 +105,23 @@ class Pgbench(Workload):
         return time.monotonic() - started
 
     def adopt(self, server):
-        """Starts the count for a server that has the tables, its own or copied."""
+        """Starts counting transactions for a server whose tables have been loaded or copied."""
         self.committed[server.name] = 0
 
     def settle(self, server, options):
-        """Checkpoint; then, for `settled`, one row lock in each page of the accounts.
+        """Runs a checkpoint. With `--full-pages settled`, then locks one row in each page of pgbench_accounts.
 
-        Stock PostgreSQL logs a page in full at its first change after a checkpoint. With five minutes between checkpoints
-        that cost fades after some seconds, but slices are so short that it would be all they show. The locks get it over
-        with before measuring: stock is seen as it is late in an interval, at its best.
+        Stock PostgreSQL logs a full page image at a page's first change after a checkpoint. With checkpoints five
+        minutes apart, that cost soon fades, but it would dominate a short slice. The locks incur it beforehand, so
+        stock is measured at its best, as if late in a checkpoint interval.
         """
         with server.connector()() as connection:
             connection.rows("CHECKPOINT")
             if options.full_pages == "settled":
-                # 61 rows fill a page when pgbench loads them; later ones are packed alike.
+                # pgbench loads 61 rows per page, and later pages are packed similarly.
                 connection.rows("SELECT count(*) FROM (SELECT FROM pgbench_accounts WHERE aid % 61 = 0 FOR UPDATE) AS locked")
                 if connection.value("SHOW full_page_writes") == "off":
-                    # Nothing is logged in full here; what the locks dirtied must not count as the load's.
+                    # No full pages are logged here. Flush the locked pages so they do not count towards the load.
                     connection.rows("CHECKPOINT")
 
     def checkpoint(self, server):
@@ -134,13 +134,16 @@ class Pgbench(Workload):
             connection.rows("VACUUM pgbench_tellers")
 
     def size(self, server):
-        """Bytes of the database."""
+        """The size of the database in bytes."""
         with server.connector()() as connection:
             return int(connection.value("SELECT pg_database_size(current_database())"))
 
     def fill(self, server, size):
-        """Adds a table until the database has so many bytes. Its rows are too short for PostgreSQL to compress, but the six
-        copies do, so that a volume of many gigabytes fits on a small disk."""
+        """Fills an extra table until the database reaches `size` bytes.
+
+        The rows are too short for PostgreSQL to compress, but the storage nodes compress them, so a large volume fits
+        on a small disk.
+        """
         with server.connector()() as connection:
             connection.rows("CREATE TABLE IF NOT EXISTS bench_filler (n bigint, t text)")
             before = told = self.size(server)
@@ -148,8 +151,8 @@ class Pgbench(Workload):
             while (now := self.size(server)) < size:
                 if now - told >= 1e9:
                     rate = (now - before) / (time.monotonic() - began)
-                    say(f"{server.name}: {now / 1e9:.1f} of {size / 1e9:.1f} GB, {rate / 1e6:.0f} MB a second")
-                    # The WAL of what was loaded need not lie around on a small disk either.
+                    say(f"{server.name}: {now / 1e9:.1f} of {size / 1e9:.1f} GB, {rate / 1e6:.0f} MB/s")
+                    # Release the WAL written so far, to save disk space.
                     connection.rows("CHECKPOINT")
                     told = now
                 connection.rows("INSERT INTO bench_filler SELECT n, repeat(md5(random()::text), 30) FROM generate_series(1, 100000) AS n")
@@ -169,7 +172,7 @@ class Pgbench(Workload):
         for follower in server.followers():
             theirs = self._sums(follower)
             if theirs != sums | {"historyRows": rows}:
-                raise BrokenRun(f"{server.name}: a standby differs: {theirs}, the primary {sums} and {rows} rows")
+                raise BrokenRun(f"{server.name}: a standby has {theirs}, but the primary has {sums} and {rows} rows")
         return {"sum": next(iter(sums.values())), "historyRows": rows, "counted": counted}
 
     @staticmethod

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Draws a result: bars of ratios to stock with their spread, and latencies. `plot.py RESULT.json OUT.png` uses matplotlib.
+"""Plots latencies and ratios to stock, with their ranges. `plot.py RESULT.json OUT.png` uses matplotlib.
 
-matplotlib lives in a virtual environment, `.build-venv` in the checkout's root, which is made when it is missing. Without
-network or pip the picture is an SVG that `svg.py` writes by hand from the same panels.
+matplotlib is installed on demand into `.build-venv` in the checkout's root. Without pip or a network, `svg.py` draws
+the same panels as SVG.
 """
 
 import json
@@ -20,12 +20,12 @@ COLOURS = {
     "ceiling-binlog": "#dbdb8d", "compact": "#1f77b4", "compact-binlog": "#aec7e8", "zones": "#2ca02c", "zones-binlog": "#98df8a",
 }
 TITLES = {"tpcb": "TPC-B", "select": "select-only"}
-# Whose latencies are drawn.
+# The workloads whose latencies are plotted.
 LATENCIES = ("tpcb", "oltp_update_index", "oltp_write_only")
 
 
 def panels(results):
-    """Each a dict of title, unit, groups (labels) and bars: system -> [(value, low, high) or None for each group]."""
+    """Dicts of title, unit, groups (labels) and bars: system -> [(value, low, high) or None for each group]."""
     order = results["systems"]
     found = []
     main = Slices(results.get("main", {}).get("slices", []))
@@ -93,7 +93,7 @@ def draw(results, target):
 
 
 def _python():
-    """The environment's Python with matplotlib in it, made if need be; None if that cannot be had."""
+    """Returns a Python with matplotlib, creating the virtual environment if needed, or None on failure."""
     python = VENV / "bin/python"
     try:
         if not python.exists():
@@ -107,7 +107,7 @@ def _python():
 
 
 def make(results, result_file, by_hand=False):
-    """Draws beside `result_file`; returns the picture's path."""
+    """Writes the plot next to `result_file` and returns its path."""
     target = Path(result_file).with_suffix(".png")
     python = None if by_hand else _python()
     if python:

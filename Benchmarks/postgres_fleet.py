@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The PostgreSQL systems of a run: which servers they need, the settings all of them share, the parts they run."""
+"""The PostgreSQL systems of a run: their servers, shared settings and parts."""
 
 import argparse
 import math
@@ -17,14 +17,15 @@ from systems import System
 DURABLE = {"fsync": "on", "full_page_writes": "on", "huge_pages": "off"}
 LOST = {"fsync": "off", "full_page_writes": "off", "huge_pages": "off"}
 HUGE = DURABLE | {"huge_pages": "try"}
-SCALE_BYTES = 17.2e6  # of pgbench's tables and indexes, for each unit of scale
+SCALE_BYTES = 17.2e6  # size of pgbench's tables and indexes per unit of scale
 CACHE_BYTES_MIN = 16 << 20
 
 
 class PostgresFleet(Fleet):
-    """Five parts: `main` (TPC-B and select-only at each client count), `larger` (data four times shared_buffers, checkpoints
-    every 30 s), `crash` (SIGKILL of the engine under load), `capped` (as `larger`, with a local cache of half the data, so
-    that reads go to the storage nodes) and `attach` (a cold cache to the first query)."""
+    """Five parts: `main` (TPC-B and select-only at each client count), `larger` (data four times shared_buffers,
+    checkpoints every 30 s), `crash` (SIGKILL of the engine under load), `capped` (like `larger`, but the local cache
+    holds half the data, so reads go to the storage nodes) and `attach` (time to the first query with a cold cache).
+    """
 
     parts = ("main", "larger", "crash", "capped", "attach")
     kinds = Pgbench.kinds
@@ -32,7 +33,7 @@ class PostgresFleet(Fleet):
         "stock": "stock, fsync and full_page_writes on",
         "sync-write": "stock with two standbys, ANY 1, synchronous_commit=remote_write",
         "sync-on": "the same with synchronous_commit=on",
-        "stock-huge": "stock with its buffers on huge pages, as Borealis has them",
+        "stock-huge": "stock with its buffers on huge pages, like Borealis",
         "ceiling": "stock, fsync and full_page_writes off",
         "compact": "Borealis, six copies in one process",
         "zones": "Borealis, six copies in three processes",
@@ -44,15 +45,17 @@ class PostgresFleet(Fleet):
     @staticmethod
     def add_arguments(add):
         add("--scale", type=count, default=64,
-            help="pgbench scale, 17 MB each (64); with fewer than there are clients, what is measured is who waits for a branch's row")
-        add("--larger-slice", type=count, default=25, metavar="SECONDS", help="length of a slice of larger (25)")
-        add("--larger-clients", type=count, default=16, metavar="N", help="clients of larger (16)")
-        add("--attaches", type=count, default=3, metavar="N", help="attaches of each size (3)")
+            help="pgbench scale, 17 MB per unit (64); below the client count, contention on branch rows dominates")
+        add("--larger-slice", type=count, default=25, metavar="SECONDS", help="slice length for `larger` (25)")
+        add("--larger-clients", type=count, default=16, metavar="N", help="clients for `larger` and `capped` (16)")
+        add("--attaches", type=count, default=3, metavar="N", help="attaches per volume size (3)")
         add("--attach-small-scale", type=count, default=2, metavar="SCALE", help="scale of the small volume to attach (2)")
-        add("--attach-gb", type=float, metavar="GB", help="fill the large volume to attach up to this first (no: it is that of compact)")
+        add("--attach-gb", type=float, metavar="GB",
+            help="grow the volume of `compact` to this size before attaching it (default: leave it as is)")
         add("--full-pages", choices=("settled", "fresh"), default="settled",
-            help="settled: touch each page after the checkpoint before main, so that stock has logged its full pages (default); fresh: do not")
-        add("--threads", type=count, default=2, help="pgbench's threads (2)")
+            help="settled: touch each page after the checkpoint before `main`, so that stock has already logged "
+                 "its full page images (default); fresh: skip this step")
+        add("--threads", type=count, default=2, help="pgbench threads (2)")
 
     def __init__(self, options):
         super().__init__(options)
@@ -69,7 +72,7 @@ class PostgresFleet(Fleet):
         for number, name in enumerate(layouts):
             self.servers[name] = self.region(name, number, name)
         if "stock-huge" in wanted:
-            # After the regions: the first one lets engines have huge pages.
+            # Start it after the regions, because the first region enables huge pages on the machine.
             self.servers["stock-huge"] = StockServer("stock-huge", self.work / "stock-huge", options.port + 8, HUGE, source=stock)
         self.small = self.region("small", 2, "compact") if "attach" in options.only else None
         self.workload = Pgbench(postgres_stock.binaries() / "pgbench", self.work, options.scale, options.threads)
@@ -84,7 +87,7 @@ class PostgresFleet(Fleet):
         return System(name, self.labels[name], server, {"synchronous_commit": level} if level else {})
 
     def settings(self, larger=False):
-        """The same for all. Part one keeps every checkpoint outside the slices; part two has one every 30 seconds."""
+        """Shared settings. `main` has no checkpoints during its slices; the other parts have one every 30 s."""
         data = self.options.scale * SCALE_BYTES
         buffers = max(16, math.ceil((data / 4 if larger else data * 1.2) / 1e6))
         return {
@@ -140,7 +143,7 @@ class PostgresFleet(Fleet):
     # -- the attach part's regions
 
     def attach_servers(self):
-        """A small region and the compact one of this run (or one made now): [(server, bytes of data)], and their scales."""
+        """Returns [(server, data bytes)] and the scales, for a new small region and for `compact` if it runs."""
         sized, scales = [], {}
         large = self.servers.get("compact")
         for server, scale in ((self.small, self.options.attach_small_scale), (large, self.options.scale)):

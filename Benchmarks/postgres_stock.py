@@ -15,7 +15,7 @@ from progress import BrokenRun
 from stock import START_SECONDS_MAX, ServerProcess, as_account
 from systems import QueryError, Server
 
-ACCOUNT = "postgres"  # what servers run under when we are root: PostgreSQL refuses root
+ACCOUNT = "postgres"  # runs the servers if the benchmark runs as root, which PostgreSQL refuses
 
 
 def binaries():
@@ -42,7 +42,7 @@ class Postmaster(ServerProcess):
         self._parent.mkdir(parents=True, exist_ok=True)
         if os.getuid() == 0:
             shutil.chown(self._parent, ACCOUNT, ACCOUNT)
-        # The same encoding and locale as borealis gives its clusters: sorting costs the same.
+        # Match Borealis's encoding and locale, so that sorting costs the same.
         command = [binaries() / "initdb", "-D", self.directory, "-U", "postgres", "--auth", "trust"]
         command += ["--encoding", "UTF8", "--locale", "C.UTF-8", "--no-instructions"]
         done = subprocess.run(command, capture_output=True, text=True, cwd="/", **as_account(ACCOUNT))
@@ -50,7 +50,7 @@ class Postmaster(ServerProcess):
             raise BrokenRun(f"initdb failed: {done.stderr.strip()[-300:]}")
 
     def copy_from(self, other):
-        """Takes the files of a postmaster that was stopped cleanly."""
+        """Copies the files of a postmaster that was stopped cleanly."""
         self._parent.mkdir(parents=True, exist_ok=True)
         subprocess.run(["cp", "-a", "--reflink=auto", other.directory, self.directory], check=True)
         if os.getuid() == 0:
@@ -92,7 +92,7 @@ class Postmaster(ServerProcess):
         self.end(signal.SIGINT)  # fast shutdown
 
     def crash(self):
-        """SIGKILL, then what an ideal supervisor does: ends the orphans at once and starts it again."""
+        """Sends SIGKILL, then acts as an ideal supervisor: kills the orphans and restarts immediately."""
         orphans = [pid for pid in processes.descendants([self.process.pid]) if pid != self.process.pid]
         self.process.kill()
         killed = time.monotonic()
@@ -107,7 +107,7 @@ class Postmaster(ServerProcess):
         self._launch()
         deadline = killed + START_SECONDS_MAX
         while not self._accepts():
-            # It gives up when it finds the old shared memory still in use.
+            # The postmaster exits if the old shared memory is still in use.
             if self.process.poll() is not None:
                 self._launch()
             if time.monotonic() > deadline:
@@ -127,14 +127,14 @@ class Postmaster(ServerProcess):
 
 
 class StockServer(Server):
-    """One postmaster, and `standbys` more that follow it synchronously."""
+    """A primary with `standbys` synchronous standbys."""
 
     def __init__(self, name, directory, port, fixed, standbys=0, source=None):
         self.name, self.source = name, source
         self.is_copy = source is not None
         names = [f"standby{number + 1}" for number in range(standbys)]
         if names:
-            # A standby that falls behind while others are measured must still find its log.
+            # Keep enough WAL for a standby that falls behind while other systems are measured.
             fixed = fixed | {"synchronous_standby_names": f"ANY 1 ({', '.join(names)})", "wal_keep_size": "4GB"}
         self.primary = Postmaster(Path(directory) / "primary", port, fixed)
         self.standbys = []
@@ -163,17 +163,17 @@ class StockServer(Server):
         self.wait_for_standbys()
 
     def wait_for_standbys(self):
-        """Returns once every standby replayed what the primary wrote."""
+        """Waits until every standby has replayed all of the primary's WAL."""
         deadline = time.monotonic() + START_SECONDS_MAX
         query = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn >= pg_current_wal_lsn()"
         with libpq.Connection(self.endpoint()) as connection:
             while self.standbys and int(connection.value(query)) < len(self.standbys):
                 if time.monotonic() > deadline:
-                    raise BrokenRun(f"the standbys of {self.name} do not follow")
+                    raise BrokenRun(f"the standbys of {self.name} did not catch up")
                 time.sleep(0.05)
 
     def stop(self):
-        # The primary first: it sends its last log while it shuts down.
+        # Stop the primary first, because it sends its remaining WAL during shutdown.
         for postmaster in [self.primary] + self.standbys:
             postmaster.stop()
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What processes used so far, read from /proc: processor time, context switches, memory; and the disk.
+"""Reads resource usage from /proc and /sys: CPU time, context switches, memory and disk writes.
 
-Counters are sampled twice and subtracted. CPU is the sum over a process's threads of `schedstat` (nanoseconds);
-`stat` would round each of 64 backends to 10 ms ticks. A process that ends between two samples is not in the difference,
-so windows are placed where the set of processes is stable: after all clients connected, before any leaves.
+Counters are sampled twice and subtracted. CPU time is the sum of `schedstat` (nanoseconds) over a process's threads;
+`stat` would round each of 64 backends to 10 ms ticks. A process that exits between two samples is not counted, so both
+are taken while all clients are connected.
 """
 
 import os
@@ -22,14 +22,14 @@ class Usage:
 class Sample:
     wall: float
     usage: dict = field(default_factory=dict)  # role -> {pid: Usage}
-    ticks: dict = field(default_factory=dict)  # of the machine's processors: all, idle, stolen
+    ticks: dict = field(default_factory=dict)  # machine-wide CPU ticks: all, idle, stolen
 
 
 def _read(path):
     try:
         with open(path, "rb") as file:
             return file.read()
-    except OSError:  # the process went away
+    except OSError:  # the process has exited
         return b""
 
 
@@ -45,7 +45,7 @@ def parents():
 
 
 def descendants(roots, table=None):
-    """The pids of the roots that exist and of everything below them."""
+    """The pids of the existing roots and all their descendants."""
     table = table if table is not None else parents()
     below = {}
     for pid, parent in table.items():
@@ -60,16 +60,16 @@ def descendants(roots, table=None):
 
 
 def clients(postmaster):
-    """The processes of a PostgreSQL server that serve a client: by their titles, `postgres: user database host(port) ...`.
+    """Counts a PostgreSQL server's client backends by their titles, `postgres: user database host(port) ...`.
 
-    Counting all of its processes would not do: autovacuum's come and go.
+    The total process count is unreliable, because autovacuum workers come and go.
     """
     titles = (_read(f"/proc/{pid}/cmdline") for pid in descendants([postmaster]))
     return sum(1 for title in titles if re.match(rb"postgres: \S+ \S+ (\[local\]|\S+\(\d+\))", title))
 
 
 def is_alive(pid):
-    """False for zombies too: what they held is released."""
+    """False for zombies too, because they have released their resources."""
     text = _read(f"/proc/{pid}/stat")
     return bool(text) and text[text.rindex(b")") + 2 :].split()[0] not in (b"Z", b"X")
 
@@ -91,13 +91,13 @@ def usage(pid):
 
 
 def ticks():
-    """What all processors did since boot, by proc_stat(5). Stolen ones are those that a hypervisor gave to other machines."""
+    """CPU ticks since boot (proc_stat(5)). Stolen ticks are those that the hypervisor gave to other guests."""
     counts = [int(word) for word in _read("/proc/stat").split()[1:9]]
     return {"all": sum(counts), "idle": counts[3] + counts[4], "stolen": counts[7]}
 
 
 def unused(first, second):
-    """The shares of the processors' time between two samples that were idle, and stolen."""
+    """The idle and stolen fractions of CPU time between two samples."""
     passed = {name: second.ticks[name] - first.ticks[name] for name in first.ticks}
     return {name: passed[name] / max(1, passed["all"]) for name in ("idle", "stolen")}
 
@@ -123,7 +123,7 @@ def difference(first, second):
 
 
 def resident(pid):
-    """Resident bytes: all of it, and the part that is neither file pages nor shared memory."""
+    """Total and anonymous resident bytes. The latter exclude file pages and shared memory."""
     values = {}
     for line in _read(f"/proc/{pid}/status").splitlines():
         name, _, rest = line.partition(b":")
@@ -133,9 +133,9 @@ def resident(pid):
 
 
 def device(path):
-    """What the disk under `path` did since boot, for the whole machine: bytes written and flushes; zeros where it is no disk.
+    """Bytes written and flushes since boot on the device that holds `path`, or zeros if it is not a disk.
 
-    Of the device and not of processes: /proc/PID/io counts whole folios for each small write.
+    The counts are machine-wide. /proc/PID/io is unsuitable, because it counts a whole folio for each small write.
     """
     number = os.stat(path).st_dev
     fields = _read(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").split()
@@ -145,7 +145,7 @@ def device(path):
 
 
 def settle(roles, seconds_max, threshold=0.04, step=0.25):
-    """Waits until the processes hardly run any more; returns the CPU seconds they used meanwhile, and whether they did settle."""
+    """Waits until the processes are nearly idle. Returns the CPU seconds used and whether they settled in time."""
     used, deadline = 0.0, time.monotonic() + seconds_max
     last = sample(roles())
     while True:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Progress on stderr, and the error that means "this run is broken, do not believe its figures"."""
+"""Progress messages on stderr, and the error that invalidates a run."""
 
 import sys
 import time
@@ -8,7 +8,7 @@ _started = time.monotonic()
 
 
 class BrokenRun(Exception):
-    """Something went wrong that makes the figures worthless: the exit code is 1."""
+    """A failure that invalidates the results. The exit status is 1."""
 
 
 def say(text):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Medians over rounds, and ratios that are taken pair by pair within a round before their median is.
+"""Medians over rounds. Ratios are computed pairwise within each round, before the median.
 
-The machine has phases of minutes in which a flush takes thirty times as long. Both halves of a pair lie in the same phase.
+Flushes on the machine can be thirty times slower for minutes at a time. Pairing keeps the conditions comparable.
 """
 
 import statistics
@@ -27,7 +27,7 @@ def median(values):
 
 
 class Slices:
-    """Slices of one part, for asking."""
+    """Queries over the slices of one part."""
 
     def __init__(self, slices):
         self.slices = slices

@@ -15,7 +15,7 @@ def _columns(head, body, left):
 
 
 class Table:
-    """`left` columns are aligned left, the others right."""
+    """The first `left` columns are aligned left, the others right."""
 
     def __init__(self, title, head, body, left=1):
         self.title, self.head, self.body, self.left = title, head, body, left
@@ -62,7 +62,7 @@ def _costs(title, slices, order):
             chosen = slices.of(system, kind, clients)
             roles = list(dict.fromkeys(role for s in chosen for role in s["cpuPerTransaction"]))
             cpu = {role: median(s["cpuPerTransaction"].get(role, 0) * 1e6 for s in chosen) for role in roles}
-            # The three AZ processes do the same work: together they are easier to compare.
+            # The three zones' processes do the same work, so report their sum.
             storage = sum(value for role, value in cpu.items() if role.startswith("storage"))
             instance = sum(value for role, value in cpu.items() if role.startswith("instance"))
             counted = lambda name: median(s["perTransaction"].get(name) for s in chosen)  # noqa: E731
@@ -88,7 +88,7 @@ def _crash(results):
     for name in names:
         times = [one["seconds"] for one in crashes if one["system"] == name]
         body.append([name, f"{median(times):.2f}", " ".join(f"{one:.2f}" for one in times)])
-    return Table("SIGKILL of the engine under load to the next commit, s", ["system", "median", "each"], body)
+    return Table("Seconds from engine SIGKILL under load to the next commit", ["system", "median", "each"], body)
 
 
 def _attach(results):
@@ -100,8 +100,8 @@ def _attach(results):
             f"{size / 1e9:.2f} GB", f"{median(one['seconds'] for one in chosen):.2f}",
             f"{median(one['secondsFromOrder'] for one in chosen):.2f}", f"{median(one['fetchedBytes'] for one in chosen) / 1e6:.1f}",
         ])
-    head = ["data", "engine gone to query, s", "order to query, s", "fetched MB"]
-    return Table("Attach with a cold cache to the first query", head, body)
+    head = ["data", "engine exit to query, s", "request to query, s", "fetched MB"]
+    return Table("Time from a cold attach to the first query", head, body)
 
 
 def _memory(results):
@@ -116,7 +116,7 @@ def _memory(results):
     for (system, role), values in sorted(roles.items()):
         body.append([system, role, f"{max(v[0] for v in values) / 1e6:.0f}", f"{max(v[1] for v in values) / 1e6:.0f}",
                      f"{median(v[0] for v in values) / 1e6:.0f}"])
-    return Table("Resident memory under load, MB", ["system", "process", "greatest", "anonymous", "median"], body, left=2)
+    return Table("Resident memory under load, MB", ["system", "process", "peak", "anonymous", "median"], body, left=2)
 
 
 REQUIREMENTS = {"postgres": requirements.rows, "mariadb": mariadb_requirements.rows}
@@ -132,9 +132,9 @@ def tables(results):
     main = Slices(results.get("main", {}).get("slices", []))
     larger = Slices(results.get("larger", {}).get("slices", []))
     found = [
-        _rates("Rates and latencies", main, order), _costs("Cost a transaction", main, order),
+        _rates("Rates and latencies", main, order), _costs("Cost per transaction", main, order),
         _rates("Data 4x shared_buffers, checkpoints every 30 s", larger, order),
-        _costs("Cost a transaction, data 4x shared_buffers", larger, order),
+        _costs("Cost per transaction, data 4x shared_buffers", larger, order),
         _rates("Local cache capped at half the data", Slices(results.get("capped", {}).get("slices", [])), order),
         _crash(results), _attach(results), _memory(results), _required(results),
     ]
@@ -142,17 +142,19 @@ def tables(results):
 
 
 NOTES = """\
-Medians over {rounds} rounds; a ratio is taken within each round, then the median of the ratios. "after us" is CPU spent once the load
-had ended, until the system was quiet. Log bytes are for one copy; "flushes" are the engine's waits for its log;
-"disk" is what the device did meanwhile, for the whole machine, written back to the end. "idle" and "stolen" are
-shares of all processors; where a hypervisor steals more than a few per cent, a slice tells of the neighbours.
+Values are medians over {rounds} rounds. Ratios are computed within each round, before the median.
+"after us" is the CPU time from the end of the load until the system is idle. Log bytes are per copy.
+"flushes" counts the engine's waits for its log. "disk" is machine-wide and includes the final writeback.
+"idle" and "stolen" are shares of all CPUs. If more than a few percent is stolen, other guests distort the slice.
 """
 ENGINE_NOTES = {
     "postgres": """\
-Part one: no checkpoint inside a slice, full pages {full_pages}, autovacuum off for all; pgbench, {threads} threads, on the same {cores} cores.
-Borealis gives its engines huge pages for their buffers, where the machine lets it. Of the stock servers only stock-huge has them.""",
+Part `main` has no checkpoints during slices and uses --full-pages {full_pages}. Autovacuum is off for all systems.
+pgbench runs {threads} threads on the same {cores} cores.
+Borealis puts its engines' buffers on huge pages if the machine allows. Of the stock servers, only stock-huge does.""",
     "mariadb": """\
-Data within the buffer pool, redo log of 1 GB for all; sysbench on the same {cores} cores, a thread a client.""",
+The data fits in the buffer pool, and all systems have a 1 GB redo log.
+sysbench runs one thread per client on the same {cores} cores.""",
 }
 
 
@@ -164,7 +166,7 @@ def _heading(results):
     o, machine = results["options"], results["machine"]
     return (f"Borealis bench, {results['engine']}, {results['date']}: {machine['cpu']}, {machine['cores']} cores, commit {machine['commit']}, "
             f"{_size(o)}, slices of {o['slice']} s, load average {machine['loadAtStart']:.1f} at the start, "
-            f"{results['seconds']:.0f} s in all")
+            f"{results['seconds']:.0f} s in total")
 
 
 def _notes(results):
@@ -172,7 +174,7 @@ def _notes(results):
     text = (NOTES + ENGINE_NOTES[results["engine"]]).format(**o, cores=results["machine"]["cores"])
     digests = "; ".join(
         f"{name} " + ", ".join(f"{what} {value}" for what, value in found.items()) for name, found in results["digests"].items())
-    return text + f"\nDigests (all agree with what clients were told): {digests}"
+    return text + f"\nConsistency checks (all match the acknowledged commits): {digests}"
 
 
 def text(results):

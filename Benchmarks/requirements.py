@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The figures that are asked for, beside what was measured. They are reported, never a reason to fail a run."""
+"""Compares the results with the performance targets. A missed target is reported but never fails a run."""
 
 from dataclasses import dataclass
 
@@ -36,7 +36,7 @@ def limit_row(what, value, must, aim, unit, scale=1.0, note=""):
 
 
 def rows(results):
-    """What is asked of PostgreSQL on Borealis."""
+    """The targets for PostgreSQL on Borealis."""
     main = Slices(results.get("main", {}).get("slices", []))
     larger = Slices(results.get("larger", {}).get("slices", []))
     found = []
@@ -64,7 +64,7 @@ def _log_rows(results, larger):
     found = []
     for system in ("compact", "zones"):
         share = results.get("main", {}).get("withCheckpoint", {}).get(system, {})
-        what = f"shipped bytes a TPC-B transaction and copy, {system}"
+        what = f"shipped bytes per TPC-B transaction and copy, {system}"
         found.append(limit_row(f"{what}, checkpoint included", share.get("shippedBytes"), 1024, 614.4, "KB", 1024))
         value = median(
             s["perTransaction"]["shippedBytes"] for s in larger.slices if s["system"] == system and s["kind"] == "tpcb")
@@ -90,7 +90,7 @@ def _attach_rows(results):
     found = []
     for size in sizes or [0]:
         value = median(one["seconds"] for one in attaches if one["dataBytes"] == size)
-        what = f"attach to first query, cold, {size / 1e9:.2f} GB (asked: 10 GB)" if size else "attach to first query, cold"
+        what = f"attach to first query, cold, {size / 1e9:.2f} GB (target: 10 GB)" if size else "attach to first query, cold"
         found.append(limit_row(what, value, 3, 1, "s"))
     return found
 
@@ -99,4 +99,4 @@ def _memory_rows(results):
     slices = [s for part in ("main", "larger", "capped") for s in results.get(part, {}).get("slices", []) if s["system"] == "zones"]
     peaks = [max(s["residentBytes"].get(role, 0) for role in AZ_ROLES) for s in slices]
     value = max(peaks) if peaks else None
-    return [limit_row("resident memory of one AZ process under load, greatest", value, 400e6, 200e6, "MB", 1e6)]
+    return [limit_row("peak resident memory of one AZ process under load", value, 400e6, 200e6, "MB", 1e6)]

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One slice: a few seconds of one load on one system, and everything that is measured of it.
+"""Runs and measures one slice: a few seconds of one workload on one system.
 
       load starts   all connected           A                         B = load is told to end    quiet again
            |------------|---- warm-up ------|------- window ----------|--------------------------------|
     counters                                CPU, switches             CPU, switches, memory            counters
 
-Rates, latencies, CPU and context switches are of the window alone. Bytes and flushes are the difference of the server's
-counters over the whole load, divided by all its transactions: asking for them inside would disturb what is measured.
+Rates, latencies, CPU time and context switches cover only the window. Bytes and flushes per transaction cover the whole
+load, because querying the server's counters during the window would disturb the measurement.
 """
 
 import math
@@ -67,5 +67,5 @@ def run_slice(system, workload, kind, clients, seconds):
 
 
 def rest():
-    """Writes back what the last slice left in the page cache, so that the next one does not pay for it."""
+    """Writes back the last slice's dirty pages, so that the next slice does not pay for them."""
     os.sync()

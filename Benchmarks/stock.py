@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What stock servers of both engines have in common: the account they run under, and how a process is ended."""
+"""Account and shutdown handling shared by the stock servers of both engines."""
 
 import os
 import subprocess
@@ -8,17 +8,17 @@ START_SECONDS_MAX = 120
 
 
 def as_account(account):
-    """Arguments of Popen that make a server run under `account`, when we are root."""
+    """Popen arguments that run a server as `account` if the benchmark runs as root."""
     return {"user": account, "group": account, "extra_groups": []} if os.getuid() == 0 else {}
 
 
 class ServerProcess:
-    """One server in a process of its own; None while it does not run."""
+    """A server process. `process` is None while it is stopped."""
 
     process = None
 
     def end(self, signal):
-        """Asks it to shut down cleanly, and kills it when it does not."""
+        """Requests a clean shutdown, and kills the server if that times out."""
         if self.process is None:
             return
         if self.process.poll() is None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bar charts as SVG, written by hand: what the plot falls back to without matplotlib."""
+"""Draws bar charts as SVG, as a fallback when matplotlib is unavailable."""
 
 from html import escape
 
@@ -15,7 +15,7 @@ def _line(x1, y1, x2, y2, colour="#000", width=1.0):
 
 
 def _step(top):
-    """A round distance of grid lines, about five to the axis."""
+    """A round grid spacing that gives about five lines per axis."""
     power = 1e-9
     while power * 10 <= top / 5:
         power *= 10

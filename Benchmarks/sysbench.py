@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""sysbench's OLTP loads, latencies from a log of every transaction that `sysbench_log.lua` writes.
+"""Runs sysbench's OLTP workloads. Latencies come from the transaction log that `sysbench_log.lua` writes.
 
-The digest: the tables are there twice. In `counted` run the loads whose effect can be counted: oltp_update_index adds 1 to
-one k, oltp_insert adds a row, the others neither; so the sum of k and the number of rows must have grown by exactly what
-sysbench counted. In `mixed` run those that delete and insert again: the number of rows must be what it was.
+The digest is a consistency check over two databases. `counted` gets the workloads with countable effects:
+oltp_update_index adds 1 to one k, oltp_insert adds a row, and the others do neither. The sum of k and the row count
+must grow by exactly what sysbench counted. `mixed` gets the workloads that delete and reinsert rows, so its row count
+must not change.
 """
 
 import mmap
@@ -58,7 +59,7 @@ class SysbenchLoad(Load):
         while not all(self._flags[1:]):
             if self._process.poll() is not None:
                 self._finish()
-                raise BrokenRun(f"sysbench ended before {self._clients} clients had connected to {server.name}")
+                raise BrokenRun(f"sysbench exited before {self._clients} clients had connected to {server.name}")
             if time.monotonic() > deadline:
                 self.abandon()
                 raise BrokenRun(f"{server.name}: {self._clients} clients did not connect within {CONNECT_SECONDS_MAX} s")
@@ -74,14 +75,14 @@ class SysbenchLoad(Load):
             output, errors = self._process.communicate(timeout=STOP_SECONDS_MAX)
         except subprocess.TimeoutExpired:
             self.abandon()
-            raise BrokenRun(f"sysbench did not end within {STOP_SECONDS_MAX} s ({where})") from None
+            raise BrokenRun(f"sysbench did not exit within {STOP_SECONDS_MAX} s ({where})") from None
         counted = re.search(r"transactions:\s+(\d+)", output)
         if self._process.returncode != 0 or not counted:
             lines = [line for line in (errors + output).splitlines() if "FATAL" in line or "error" in line]
             raise BrokenRun(f"sysbench failed ({where}): {(lines or ['?'])[0]}")
         done = sorted(tuple(map(float, line.split())) for log in self._logs.iterdir() for line in log.read_text().splitlines())
         if len(done) != int(counted[1]):
-            raise BrokenRun(f"sysbench logged {len(done)} transactions and counted {counted[1]} ({where})")
+            raise BrokenRun(f"sysbench logged {len(done)} transactions but counted {counted[1]} ({where})")
         self._workload.count(self._system.server, self._kind, len(done))
         return done
 
@@ -99,8 +100,8 @@ class Sysbench(Workload):
     def __init__(self, work, tables, rows):
         self.program, self.work, self.tables, self.rows = program(), work, tables, rows
         self.counted = {}  # server -> kind -> transactions that sysbench counted
-        self.before = {}  # server -> what `_sums` said before the first load
-        self.crashed = set()  # servers with transactions that nobody counted
+        self.before = {}  # server -> result of `_sums` before the first load
+        self.crashed = set()  # servers that may have uncounted transactions
 
     def command(self, script, endpoint, database, threads):
         return [
@@ -129,12 +130,12 @@ class Sysbench(Workload):
 
     @property
     def committed(self):
-        """server -> transactions that wrote something."""
+        """server -> number of write transactions."""
         return {
             name: sum(count for kind, count in kinds.items() if kind not in READ_ONLY) for name, kinds in self.counted.items()}
 
     def settle(self, server, options):
-        """Reads every table once: the loads are to find their pages in the buffer pool."""
+        """Reads every table once to warm the buffer pool."""
         self._sums(server.connector())
 
     def load(self, system, kind, clients, seconds):
@@ -146,14 +147,14 @@ class Sysbench(Workload):
         grown = {name: found[name] - before[name] for name in found}
         told = {"k": counted["oltp_update_index"], "rows": counted["oltp_insert"], "mixedRows": 0}
         if grown != told:
-            raise BrokenRun(f"{server.name}: the tables grew by {grown}, but clients were told of {told}")
+            raise BrokenRun(f"{server.name}: the tables grew by {grown}, but acknowledged commits add up to {told}")
         for follower in server.followers():
             if self._sums(follower) != found:
-                raise BrokenRun(f"{server.name}: the replica differs: {self._sums(follower)}, the primary {found}")
+                raise BrokenRun(f"{server.name}: the replica has {self._sums(follower)}, but the primary has {found}")
         return found | {"counted": sum(counted.values())}
 
     def _sums(self, connector):
-        """Of the rows that were there from the start the sum of k; the number of rows."""
+        """The sum of k over the initial rows, and the row counts."""
         with connector() as connection:
             def total(database, what):
                 return sum(int(connection.value(f"SELECT {what} FROM {database}.sbtest{n + 1}")) for n in range(self.tables))

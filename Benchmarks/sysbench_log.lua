@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: Apache-2.0
--- Runs one of sysbench's own OLTP loads ($BENCH_KIND) and writes down when each transaction ended and how long it took.
+-- Runs a built-in sysbench OLTP workload ($BENCH_KIND) and logs each transaction's end time and duration.
 --
--- $BENCH_FLAGS is a file of 1 + threads bytes, mapped by us and by the program that measures: the first becomes 1 when the
--- load is to end, and the one of each thread becomes 1 once that thread is connected. $BENCH_LOG is a directory; a thread
--- leaves a file there with one line a transaction: seconds since 1970, seconds it took. A transaction that is tried again
--- after a deadlock counts once, from its first attempt.
+-- $BENCH_FLAGS is a file of 1 + threads bytes, mapped by this script and the benchmark. The benchmark sets the first
+-- byte to stop the load, and each thread sets its own byte once connected. Each thread writes a file to the directory
+-- $BENCH_LOG, with one line per transaction: Unix time and duration, in seconds. A transaction that is retried after a
+-- deadlock counts once, timed from its first attempt.
 
 require(os.getenv("BENCH_KIND"))
 

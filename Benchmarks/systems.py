@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What can be measured: a `Server` runs engine processes, a `System` is a server seen through certain session settings.
+"""The systems under test. A `Server` runs engine processes, and a `System` is a server plus session settings.
 
-Two systems may share a server (stock with standbys, at two levels of synchronous_commit). Nothing here knows an engine:
-`postgres_*.py` and `mariadb_*.py` do.
+Two systems may share a server (stock with standbys, at two levels of synchronous_commit). Engine-specific code is in
+`postgres_*.py` and `mariadb_*.py`.
 """
 
 from dataclasses import dataclass, field
@@ -20,7 +20,7 @@ class Server:
     is_copy = False
 
     def create(self, settings):
-        """Makes an empty database cluster and starts it."""
+        """Creates an empty database cluster and starts it."""
         raise NotImplementedError
 
     def start(self, settings):
@@ -28,36 +28,38 @@ class Server:
         raise NotImplementedError
 
     def stop(self):
-        """Stops it cleanly; harmless when it does not run."""
+        """Stops the server cleanly, if it is running."""
         raise NotImplementedError
 
     def endpoint(self):
-        """How a client reaches it, in libpq's keywords."""
+        """The connection parameters, as libpq keywords."""
         raise NotImplementedError
 
     def connector(self):
-        """What makes connections to it: a callable that takes `connect_timeout` in seconds. Asking the server where it is
-        may take long, calling the answer does not."""
+        """Returns a connection factory that takes `connect_timeout` in seconds.
+
+        Looking up the endpoint can be slow, so it happens here and not for each connection.
+        """
         raise NotImplementedError
 
     def followers(self):
-        """A connector for each server that copies this one, once it has all that this one has."""
+        """Waits for the replicas to catch up, and returns a connector for each."""
         return []
 
     def roles(self):
-        """role -> pids, of everything that works for it, now; the engine's are "engine"."""
+        """role -> pids of the server's current processes. The engine's have the role "engine"."""
         raise NotImplementedError
 
     def counters(self):
-        """Counts that only grow: at least `logBytes` (a copy), `shippedBytes` (a copy, with headers) and `flushes`."""
+        """Monotonic counters: at least `logBytes` and `shippedBytes` (with headers), both per copy, and `flushes`."""
         raise NotImplementedError
 
     def engine_pid(self):
-        """The engine's first process, or 0."""
+        """The pid of the engine's main process, or 0."""
         raise NotImplementedError
 
     def crash(self):
-        """SIGKILL to the engine's first process, and whatever it takes on this system that it is started again at once.
+        """Sends SIGKILL to the engine's main process and ensures that it restarts immediately.
 
         Returns the monotonic time right after the signal.
         """

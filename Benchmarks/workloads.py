@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is run against a system: `pgbench.py` and `sysbench.py`."""
+"""The workload interfaces that `pgbench.py` and `sysbench.py` implement."""
 
 
 class Load:
-    """Clients that run in a process of their own until their time is over."""
+    """Clients that run in a separate process for a limited time."""
 
     def pid(self):
         raise NotImplementedError
@@ -12,40 +12,43 @@ class Load:
         raise NotImplementedError
 
     def stop(self):
-        """Lets each client end its transaction; returns [(end time, latency in seconds)] sorted by end. A failed client raises BrokenRun."""
+        """Lets each client finish its transaction, and returns a sorted list of (end time, latency in seconds).
+
+        Raises BrokenRun if a client failed.
+        """
         raise NotImplementedError
 
     def abandon(self):
-        """Ends it without caring for its figures."""
+        """Kills the load and discards its results."""
         raise NotImplementedError
 
 
 class Workload:
-    #: Which kinds of load it has, such as "tpcb"; those that only read; and the one under which an engine is killed.
+    #: All workload kinds, such as "tpcb"; the read-only ones; and the one that `crash` uses.
     kinds, read_only, crash_kind = (), (), ""
-    #: Where the crash part counts its own commits.
+    #: The table in which `crash` counts its own commits.
     probe_table = "bench_probe"
-    #: The directory of a run.
+    #: The run's work directory.
     work = ""
 
     def prepare(self, server):
-        """Makes the tables and fills them."""
+        """Creates and fills the tables."""
         raise NotImplementedError
 
     def settle(self, server, options):
-        """Brings a server into the state that measuring begins with."""
+        """Prepares a server for measurement."""
         raise NotImplementedError
 
     def tidy(self, server):
-        """Between two slices, unmeasured."""
+        """Runs untimed maintenance between slices."""
 
     def checkpoint(self, server):
-        """Makes the engine write its changed pages, if it can be told to."""
+        """Forces a checkpoint, if the engine supports it."""
 
     def load(self, system, kind, clients, seconds):
-        """A running Load."""
+        """Starts and returns a Load."""
         raise NotImplementedError
 
     def digest(self, server):
-        """What a correct server must say of everything that was run; a contradiction raises BrokenRun."""
+        """Checks the server's data against the transactions that ran. Raises BrokenRun on a mismatch."""
         raise NotImplementedError

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Builds what database processes load on its own: a SwiftPM library would link libswiftCore into every one of them.
+# Builds the libraries that engines load. With SwiftPM, they would pull libswiftCore into every engine process.
 OUT ?= ../out/shim
 CC := $(shell command -v clang || { test -x /opt/swift/usr/bin/clang && echo /opt/swift/usr/bin/clang; } || echo cc)
 FLAGS = -std=c11 -O2 -g -Wall -Wextra -Werror -U_FORTIFY_SOURCE -D_GNU_SOURCE -I. -I../Sources/CBorealis/include
@@ -16,18 +16,18 @@ $(LIBRARY): $(SOURCES) $(HEADERS) $(OUT)/exports.map
 	$(CC) $(FLAGS) -fvisibility=hidden -fPIC -shared -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--version-script=$(OUT)/exports.map -o $@.new $(SOURCES) -lpthread -ldl
 	mv $@.new $@
 
-# MariaDB's plugin for log-ins with IAM tokens.
+# MariaDB's plugin for logins with IAM tokens.
 $(PLUGIN): login.c Makefile
 	@mkdir -p $(OUT)
 	$(CC) $(FLAGS) -fvisibility=hidden -fPIC -shared -Wl,-z,relro,-z,now -o $@.new login.c
 	mv $@.new $@
 
-# The names in the table, one a line.
+# The names in the table, one per line.
 $(OUT)/symbols.txt: intercept.def Makefile
 	@mkdir -p $(OUT)
 	sed -nE 's/^BX_CALL(_VARIADIC)?\([^,]*, ([a-z_0-9]+),.*/\2/p' intercept.def | sort > $@
 
-# Some linkers export their own section marks; the script leaves the table's names alone.
+# Some linkers export their own section markers. This script exports only the names in the table.
 $(OUT)/exports.map: $(OUT)/symbols.txt
 	(echo '{ global:'; sed 's/$$/;/' $<; echo 'local: *; };') > $@
 

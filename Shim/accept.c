@@ -14,8 +14,8 @@ static int mailbox = -1;
 static pthread_mutex_t taking = PTHREAD_MUTEX_INITIALIZER;
 // Clients whose knock has yet to arrive, indexed by the knock's port: a descriptor plus one, or LOST.
 static int early[1 << 16];
-static int early_count; // of descriptors
-#define LOST -1 // for want of descriptors
+static int early_count; // number of descriptors in `early`
+#define LOST -1 // dropped because no descriptor was free
 
 // Backends serve clients, and accept none.
 static void leave_mailbox(void) {
@@ -118,7 +118,7 @@ static int welcome(int fd, int flags, struct sockaddr *address, socklen_t *lengt
     bx_real.fcntl(client, F_SETFD, (void *)(long)(flags & SOCK_CLOEXEC ? FD_CLOEXEC : 0));
     if (address) {
         *length = room;
-        getpeername(client, address, length); // of one that has gone already, the knock's stays
+        getpeername(client, address, length); // if the client has disconnected, the knock's address remains
     }
     bx_real.fcntl(fd, F_SETFD, (void *)(long)FD_CLOEXEC);
     send(fd, &(char){BX_TAKEN}, 1, MSG_NOSIGNAL | MSG_DONTWAIT);

@@ -14,7 +14,7 @@ static struct passwd own_entry(void) {
 }
 
 struct passwd *getpwuid(uid_t uid) {
-    static struct passwd own; // as libc's: good until the next call
+    static struct passwd own; // valid until the next call, as in libc
     struct passwd *found = bx_real.getpwuid(uid);
     if (found || uid != geteuid()) return found;
     own = own_entry();

@@ -16,7 +16,7 @@ struct bx_fd bx_fds[BX_DESCRIPTORS];
 
 static int track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t id, uint32_t slot) {
     if ((unsigned)fd >= BX_DESCRIPTORS) {
-        bx_complain("descriptor %d is beyond the %d that can be tracked", fd, BX_DESCRIPTORS);
+        bx_complain("descriptor %d exceeds the limit of %d tracked descriptors", fd, BX_DESCRIPTORS);
         errno = EMFILE;
         return -1;
     }
@@ -81,7 +81,7 @@ int bx_private_descriptor(int fd, struct bx_fd *file) {
     own(fd, made);
     int32_t none = 0;
     if (!__atomic_compare_exchange_n(&file->private_fd, &none, made + 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) {
-        bx_fds[made].kind = BX_KIND_NONE; // another thread was first
+        bx_fds[made].kind = BX_KIND_NONE; // another thread won the race
         bx_real.close(made);
         return none - 1;
     }
@@ -216,7 +216,7 @@ static int adopt(int fd, int flags) {
     uint32_t slot;
     uint64_t id;
     if (fd < 0) return fd;
-    bx_forget_descriptor(fd); // closedir and the like close a number without our seeing it
+    bx_forget_descriptor(fd); // closedir and similar calls close descriptors without the shim
     if (fstat(fd, &st) != 0 || st.st_dev != bx.root_device || !S_ISREG(st.st_mode)) return fd;
     if (!(id = bx_table_find(st.st_ino, &slot))) return fd;
     if (track(fd, BX_KIND_FILE, fd_flags(flags), st.st_ino, id, slot) == 0) return fd;
@@ -368,7 +368,7 @@ char *mkdtemp(char *path) {
 int bx_close_descriptor(int fd) {
     struct bx_fd *file = bx_tracked(fd);
     if (BX_LIKELY(!file)) return bx_real.close(fd);
-    if (file->kind == BX_KIND_PRIVATE) return 0; // ours: the program believes it closed it
+    if (file->kind == BX_KIND_PRIVATE) return 0; // the shim's own descriptor: only pretend to close it
     bx_forget_descriptor(fd);
     return bx_real.close(fd);
 }
@@ -395,7 +395,7 @@ void closefrom(int first) {
 static int copied(int fd, int to) {
     struct bx_fd *file = bx_tracked(fd);
     if (!file || to < 0 || file->kind == BX_KIND_PRIVATE) return to;
-    bx_make_ordinary(fd); // the copy would not know
+    bx_make_ordinary(fd); // the duplicate would not share the prompt state
     if (track(to, file->kind, file->flags, file->inode, file->id, file->slot) == 0) return to;
     bx_real.close(to);
     errno = EMFILE;

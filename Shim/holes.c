@@ -127,7 +127,7 @@ static bx_fetch *ask(struct bx_fd *file, off_t offset, uint32_t length) {
         bx_futex_sleep(&slot->state, state, 1000);
         // The slot is leaked on purpose when the driver is gone: nobody will serve it.
         if (bx_load(&slot->state) == state && bx_driver_is_dead()) {
-            bx_complain("the driver (process %u) is gone; a missing block cannot be fetched", bx.ring->driver_pid);
+            bx_complain("the driver (process %u) has exited; cannot fetch a missing block", bx.ring->driver_pid);
             errno = EIO;
             return NULL;
         }

@@ -52,7 +52,7 @@ void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64
     memset(set, 0, sizeof *set);
     uint64_t first = from / BX_FETCH_BYTES, last = to > from ? (to - 1) / BX_FETCH_BYTES : first;
     if (last - first >= BX_LOCKS * 4) {
-        memset(set, 0xff, sizeof *set); // a span this long meets nearly every lock
+        memset(set, 0xff, sizeof *set); // a span this long needs nearly every lock
         set->bits[0] &= ~1ull;
     } else {
         for (uint64_t chunk = first; chunk <= last; chunk++) {

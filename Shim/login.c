@@ -36,7 +36,7 @@ struct login {
     unsigned user_name_length;
     const char *proof;
     unsigned long proof_length;
-    char account[513]; // whom the client becomes
+    char account[513]; // the account that the client is authenticated as
     char external_user[513];
     int password_used;
     const char *host;
@@ -126,7 +126,7 @@ static int authenticate(struct channel *client, struct login *login) {
     const int length = client->read(client, &password);
     login->password_used = length > 1;
     if (length <= 1 || password[length - 1] != 0) return REFUSED;
-    if (!encrypted) fprintf(stderr, "[Warning] a log-in of %s by token is refused: it came without TLS\n", login->account);
+    if (!encrypted) fprintf(stderr, "[Warning] IAM token login refused for %s: TLS is required\n", login->account);
     return encrypted && is_admitted(login->account, password, (size_t)length - 1) ? ADMITTED : REFUSED;
 }
 
@@ -139,7 +139,7 @@ EXPORTED struct plugin _maria_plugin_declarations_[] = {
      .descriptor = &descriptor,
      .name = "AWSAuthenticationPlugin",
      .author = "Borealis",
-     .description = "Log-in with IAM tokens",
+     .description = "Login with IAM tokens",
      .licence = 2, // neither the GPL nor proprietary
      .version = 0x0100,
      .version_text = "1.0",

@@ -47,7 +47,7 @@ static int conclude(bx_entry *entry, int status, int saved) {
 }
 
 static int cross(const char *what, const char *path) {
-    bx_complain("%s of %s across the border of the volume is refused", what, path);
+    bx_complain("cannot %s %s across the volume boundary", what, path);
     errno = EXDEV;
     return -1;
 }
@@ -63,7 +63,8 @@ static int make_whole(const char *path) {
     if (file) {
         const uint32_t evictions = bx_evictions(file);
         status = bx_make_present(fd, file, 0, (uint64_t)st.st_size, false);
-        if (status == 0 && (evictions % 2 != 0 || bx_evictions(file) != evictions)) status = cross("a new name", path);
+        if (status == 0 && (evictions % 2 != 0 || bx_evictions(file) != evictions))
+            status = cross("rename or link", path);
     }
     int error = errno;
     bx_close_descriptor(fd);
@@ -121,7 +122,7 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
     if (bx_place_exactly(from_dir, from, &a) != 0 || bx_place_exactly(to_dir, to, &b) != 0) return -1;
     if (a.where != BX_VOLUME && b.where != BX_VOLUME) return plain_rename(from_dir, from, to_dir, to, flags);
     if (flags & ~(unsigned)RENAME_NOREPLACE) {
-        bx_complain("renameat2 of %s with flags %u is refused", from, flags);
+        bx_complain("renameat2 of %s with flags %u is not supported", from, flags);
         errno = EINVAL;
         return -1;
     }
@@ -204,8 +205,8 @@ static int symlink_any(const char *target, int dir, const char *path) {
     *strrchr(parent, '/') = 0;
     if (target[0] == '/' || !bx_normalise(parent, target, end.path, sizeof end.path) ||
         (bx_classify(&end), end.where == BX_OUTSIDE) || strlen(target) >= BX_PATH_MAX) {
-        bx_complain("symbolic link %s -> %s leaves the volume and is refused; use in-place tablespaces "
-                    "(allow_in_place_tablespaces) and keep the WAL directory inside", path, target);
+        bx_complain("symbolic link %s -> %s must not point outside the volume; use in-place tablespaces "
+                    "(allow_in_place_tablespaces) and keep the WAL directory inside the volume", path, target);
         errno = EPERM;
         return -1;
     }

@@ -112,7 +112,7 @@ int bx_place_lexically(int dir, const char *path, struct bx_place *place) {
     place->where = BX_OUTSIDE;
     place->relative = "";
     place->path[0] = 0;
-    if (!path) return 0; // the real call knows the right errno
+    if (!path) return 0; // the real call sets the right errno
     if (path[0] != '/' && dir != AT_FDCWD) {
         if (bx_path_of_descriptor(dir, base, sizeof base) != 0 || base[0] != '/') return 0;
         from = base;

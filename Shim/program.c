@@ -17,8 +17,8 @@
 #define UP(address, unit) DOWN((address) + (unit)-1, unit)
 
 struct program {
-    uintptr_t from, to;           // the segments around the code that nobody writes to, without a gap
-    uintptr_t code_from, code_to; // 0: not met yet
+    uintptr_t from, to;           // the contiguous read-only segments around the code
+    uintptr_t code_from, code_to; // 0 until found
 };
 
 // dl_iterate_phdr visits the main program first, and this callback stops it there.

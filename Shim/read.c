@@ -154,7 +154,7 @@ void *mmap64(void *at, size_t length, int protection, int flags, int fd, off64_t
     int sharing = flags & MAP_TYPE;
     bool shared = sharing == MAP_SHARED || sharing == MAP_SHARED_VALIDATE;
     if (shared && (protection & PROT_WRITE)) {
-        bx_complain("a writable shared mapping of a volume file (descriptor %d) is refused: its writes could not be seen", fd);
+        bx_complain("cannot map a volume file (descriptor %d) shared and writable: writes would bypass the log", fd);
         errno = EACCES;
         return MAP_FAILED;
     }

@@ -37,7 +37,7 @@ static bool has_come(void *context) {
 }
 
 static bool watch_for(struct call *call) {
-    call->flags |= MSG_DONTWAIT; // a socket with a time limit has waited for that long already
+    call->flags |= MSG_DONTWAIT; // a socket with a timeout has already waited that long
     return bx_stay_awake(&bx.ring->requests, 0, has_come, call);
 }
 
@@ -106,7 +106,7 @@ static ssize_t sleep_for(struct call *call, struct bx_client *client) {
     bx_follow_client(call->fd, &client->following);
     const ssize_t result = bx_real.recv(call->fd, call->to, call->length, call->flags & ~MSG_DONTWAIT);
     if (result >= 0) return result;
-    if (errno == EINTR) errno = EAGAIN; // a look that does not wait is never interrupted
+    if (errno == EINTR) errno = EAGAIN; // a non-blocking recv never fails with EINTR
     bx_make_ordinary(call->fd);
     return -1;
 }

@@ -53,7 +53,7 @@ bool bx_driver_is_dead(void) {
 }
 
 static int died(void) {
-    bx_complain("the driver (process %u) is gone; the volume takes no more writes", bx.ring->driver_pid);
+    bx_complain("the driver (process %u) has exited; the volume no longer accepts writes", bx.ring->driver_pid);
     bx_fail_volume();
     errno = EIO;
     return -1;

@@ -58,7 +58,7 @@ struct bx_state {
     int ready;   // 0 not yet, 1 being initialised, 2 done
     bool active; // BOREALIS_RING was set
     bool no_openat2;
-    bool is_engine; // it has listened for clients, or was forked by one that has
+    bool is_engine; // this process, or one that it was forked from, has listened for clients
     uint32_t pid;
     bx_ring *ring;
     bx_file *files;
@@ -123,10 +123,10 @@ struct bx_following {
 // A client's request pattern so far (receive.c).
 struct bx_client {
     bool is_prompt;
-    bool never_blocked;     // while it is prompt: the engine has the socket with O_NONBLOCK
+    bool never_blocked;     // while prompt: the engine had set O_NONBLOCK on the socket
     bool is_awaited;        // the last look found nothing
-    uint8_t doubt;          // times in a row that it was taken for prompt in vain
-    uint16_t streak;        // requests in a row that came in time, since it became what it is
+    uint8_t doubt;          // consecutive times that it was misclassified as prompt
+    uint16_t streak;        // consecutive timely requests since the last state change
     uint32_t awaited_since; // milliseconds of a monotonic clock
     struct bx_following following;
 };
@@ -134,21 +134,21 @@ struct bx_client {
 struct bx_fd {
     uint8_t kind;
     uint8_t flags;
-    bool synced;        // atomic: the last that was done with it, but for reading, was a sync
-    uint8_t streak;     // atomic: chunks in a row that were read in ascending order, up to the read-ahead
-    int32_t private_fd; // of ours, closed together with it, plus one: a separate description for SEEK_DATA and fills, or a client's
-                        // knock; for BX_KIND_PRIVATE: its owner, plus one
+    bool synced;        // atomic: the last operation other than a read was a sync
+    uint8_t streak;     // atomic: consecutive chunks read in ascending order, capped at the read-ahead
+    int32_t private_fd; // companion descriptor plus one, closed with this one: a separate description for SEEK_DATA
+                        // and fills, or a client's knock; for BX_KIND_PRIVATE, the owner plus one
     uint32_t slot;      // in the file table
-    uint32_t last_chunk; // atomic: where it was read last, if blocks may be absent
+    uint32_t last_chunk; // atomic: the chunk read last, if blocks may be absent
     union {
         struct {
             uint64_t inode;
             uint64_t id;
         };
-        struct bx_client client; // of BX_KIND_CLIENT; all zeros at first
+        struct bx_client client; // for BX_KIND_CLIENT; initially zero
     };
 };
-_Static_assert(sizeof(struct bx_client) <= 2 * sizeof(uint64_t), "a client is cleared with the inode and the id");
+_Static_assert(sizeof(struct bx_client) <= 2 * sizeof(uint64_t), "clearing inode and id must clear all of client");
 extern struct bx_fd bx_fds[BX_DESCRIPTORS];
 
 static inline struct bx_fd *bx_tracked(int fd) {

@@ -36,12 +36,12 @@ static void map_ring(const char *path) {
     int fd = bx_real.open(path, O_RDWR | O_CLOEXEC, 0);
     struct stat st;
     if (fd < 0 || fstat(fd, &st) != 0) refuse("cannot open the ring", path);
-    if ((size_t)st.st_size < sizeof(bx_ring)) refuse("not a ring", path);
+    if ((size_t)st.st_size < sizeof(bx_ring)) refuse("the ring file is too small", path);
     void *map = bx_real.mmap(NULL, st.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (map == MAP_FAILED) refuse("cannot map the ring", path);
     bx_real.close(fd);
     bx_ring *ring = map;
-    if (ring->magic != BX_MAGIC || ring->version != BX_VERSION) refuse("ring of another version", path);
+    if (ring->magic != BX_MAGIC || ring->version != BX_VERSION) refuse("incompatible ring version", path);
     uint64_t total = st.st_size;
     bool fits = ring->total_bytes <= total &&
                 ring->file_table_offset + ring->file_table_slots * sizeof(bx_file) <= total &&
@@ -51,7 +51,7 @@ static void map_ring(const char *path) {
     bool shaped = ring->log_bytes >= 4 * BX_WRITE_MAX && (ring->log_bytes & (ring->log_bytes - 1)) == 0 &&
                   ring->file_table_slots >= BX_FILE_PROBE &&
                   (ring->file_table_slots & (ring->file_table_slots - 1)) == 0 && ring->fetch_slots > 0;
-    if (!fits || !shaped) refuse("ring with impossible dimensions", path);
+    if (!fits || !shaped) refuse("invalid ring layout", path);
     // Where the system allows it, fewer and larger pages: every process takes its own faults on the ring.
     madvise(map, total, MADV_HUGEPAGE);
     bx.ring = ring;
@@ -62,7 +62,7 @@ static void map_ring(const char *path) {
 }
 
 static void split_patterns(const char *text) {
-    if (strlen(text) >= sizeof bx.pattern_text) refuse("too long", "BOREALIS_LOCAL");
+    if (strlen(text) >= sizeof bx.pattern_text) refuse("value is too long", "BOREALIS_LOCAL");
     strcpy(bx.pattern_text, text);
     char *rest = bx.pattern_text, *one;
     while ((one = strsep(&rest, ":"))) {
@@ -92,7 +92,7 @@ void bx_start(void) {
     const char *ring = getenv("BOREALIS_RING");
     if (ring && *ring) {
         const char *root = getenv("BOREALIS_ROOT");
-        if (!root || root[0] != '/') refuse("no absolute path", "BOREALIS_ROOT");
+        if (!root || root[0] != '/') refuse("an absolute path is required", "BOREALIS_ROOT");
         // Canonicalize the root: it is compared with paths from the kernel, which contain no symbolic links.
         if (!realpath(root, bx.root)) refuse("cannot find the volume root", root);
         bx.root_length = strlen(bx.root);

@@ -27,7 +27,7 @@ static ssize_t cookie_read(void *cookie, char *to, size_t length) { return bx_re
 
 static ssize_t cookie_write(void *cookie, const char *from, size_t length) {
     ssize_t n = bx_write_plain(((struct cookie *)cookie)->fd, from, length);
-    return n < 0 ? 0 : n; // what fopencookie wants for an error
+    return n < 0 ? 0 : n; // fopencookie expects 0 on error
 }
 
 static int cookie_seek(void *cookie, off64_t *offset, int whence) {
@@ -142,12 +142,12 @@ FILE *fdopen(int fd, const char *mode) {
 static bool refused(const char *path) {
     struct bx_place place;
     if (!path || !bx_active() || bx_place_following(AT_FDCWD, path, &place) != 0 || place.where != BX_VOLUME) return false;
-    bx_complain("freopen of %s is refused: keep such a file outside the volume or name it in BOREALIS_LOCAL", path);
+    bx_complain("freopen of %s is not supported: move it out of the volume or list it in BOREALIS_LOCAL", path);
     errno = EOPNOTSUPP;
     return true;
 }
 FILE *freopen(const char *path, const char *mode, FILE *stream) {
-    if (!path && bx_file_at(fileno(stream))) return stream; // only its mode is to change, as to binary
+    if (!path && bx_file_at(fileno(stream))) return stream; // only a mode change, such as to binary
     return refused(path) ? NULL : bx_real.freopen(path, mode, reopenable(stream));
 }
 FILE *freopen64(const char *path, const char *mode, FILE *stream) { return freopen(path, mode, stream); }

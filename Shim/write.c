@@ -59,10 +59,10 @@ struct piece {
     bool positioned; // pwrite rather than write
     bool holes;      // some of the old content may be absent
     bool awaited;    // a sync is likely to follow
-    size_t old;      // so many bytes of it lie before the old end of the file
-    off_t old_end;   // the old end of the file, where it is before the piece's end
-    size_t count;    // ranges
-    bool forced;     // some ranges are there because the old content is absent
+    size_t old;      // number of bytes before the old end of the file
+    off_t old_end;   // the old end of the file, if it is before the piece's end
+    size_t count;    // number of ranges
+    bool forced;     // some ranges are included because the old content is absent
 };
 
 // Writes it all, or sets errno and returns how much was written.
@@ -129,7 +129,7 @@ static void compare(struct piece *piece) {
         return;
     }
     int own = bx_private_descriptor(piece->fd, piece->file);
-    if (own < 0) { // nobody can tell which of the old zeros are absent blocks
+    if (own < 0) { // absent blocks cannot be distinguished from zeros
         ranges[piece->count++] = (bx_range){0, (uint32_t)piece->length};
         piece->forced = true;
         return;
@@ -228,7 +228,7 @@ static bool write_piece(struct piece *piece) {
     }
     int error = errno;
     if (done > 0 && (n < 0 || !restore(piece, done))) {
-        bx_complain("a failed write could not be undone (descriptor %d): the volume takes no more writes", piece->fd);
+        bx_complain("cannot undo a failed write (descriptor %d); the volume no longer accepts writes", piece->fd);
         bx_fail_volume();
     }
     bx_finish(entry, BX_ABANDONED);
@@ -350,7 +350,7 @@ ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t offset) 
 }
 
 static ssize_t flagged_write(int fd, struct bx_fd *file, const struct iovec *parts, int count, off_t offset, int flags) {
-    if (flags & ~(RWF_HIPRI | RWF_DSYNC | RWF_SYNC)) { // RWF_APPEND, RWF_NOWAIT and what may come
+    if (flags & ~(RWF_HIPRI | RWF_DSYNC | RWF_SYNC)) { // RWF_APPEND, RWF_NOWAIT and future flags
         errno = EOPNOTSUPP;
         return -1;
     }
@@ -380,7 +380,7 @@ int bx_ship_content(int fd, uint64_t id, uint64_t size) {
         size_t want = size - at < BX_WRITE_MAX ? size - at : BX_WRITE_MAX;
         ssize_t n = bx_real.pread(fd, buffers->copy, want, (off_t)at);
         if (n <= 0) {
-            if (n == 0) errno = EIO; // it shrank under our hands
+            if (n == 0) errno = EIO; // the file was truncated concurrently
             status = -1;
             break;
         }
@@ -520,7 +520,7 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
     if (well && grows) well = bx_real.ftruncate(fd, end) == 0;
     int error = errno;
     if (!well && touched) {
-        bx_complain("zeroing a range failed half-way: the volume takes no more writes");
+        bx_complain("zeroing a range failed partway; the volume no longer accepts writes");
         bx_fail_volume();
     }
     bx_finish(entry, well ? BX_COMMITTED : BX_ABANDONED);
@@ -642,7 +642,7 @@ ssize_t sendfile64(int to, int from, off64_t *offset, size_t length) {
 }
 ssize_t splice(int from, off64_t *from_offset, int to, off64_t *to_offset, size_t length, unsigned int flags) {
     if (bx_file_at(to) || bx_file_at(from)) {
-        errno = EINVAL; // what a file system without splice says; programs fall back to read and write
+        errno = EINVAL; // as on a file system without splice; programs fall back to read and write
         return -1;
     }
     return bx_real.splice(from, from_offset, to, to_offset, length, flags);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a call costs, with and without the shim. Run plain, then through `mirror`; the current directory is the place.
+// Measures call costs in the current directory. Run it directly, then through `mirror`, to see the shim's overhead.
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 
 static double now(void) {
     struct timespec t;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t); // what the call costs, not how busy the machine is
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t); // CPU time, to exclude other load on the machine
     return (double)t.tv_sec * 1e9 + (double)t.tv_nsec;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Runs under the shim in an empty root (the current directory) and uses every kind of call. `mirror` compares after.
+// Exercises every kind of call under the shim, in an empty root (the current directory). `mirror` checks the result.
 #include <assert.h>
 #include <arpa/inet.h>
 #include <dirent.h>
@@ -47,10 +47,10 @@ static long size_of(const char *path) {
     return (long)st.st_size;
 }
 
-// What `mapped` holds at a place: no zeros.
+// The byte of `mapped` at offset `i`, which is never zero.
 static char mapped_at(size_t i) { return (char)(1 + (i * 31 + i / 4096) % 255); }
 
-// A mapping shows the file's bytes, also those that were absent when it was made, and keeps them.
+// A mapping shows and retains the file's bytes, including those that were absent when it was created.
 static void check_mapping(bool absent) {
     struct stat st;
     int fd = open("mapped", O_RDONLY);
@@ -68,7 +68,7 @@ static void check_mapping(bool absent) {
     MUST(munmap((void *)shared, 3 << 20) == 0 && munmap((void *)private, 4096) == 0);
 }
 
-// Advice that absent blocks are needed makes four hints, a chunk each, and waits for none. All other advice makes none.
+// WILLNEED on absent blocks sends four hints, one per chunk, without waiting. Other advice sends none.
 static void check_hints(void) {
     struct stat st;
     const off_t chunk = 128 << 10;
@@ -76,13 +76,13 @@ static void check_hints(void) {
     MUST(fd >= 0);
     errno = 77;
     MUST(posix_fadvise(fd, 8192, 4 * chunk - 8192, POSIX_FADV_WILLNEED) == 0 && errno == 77);
-    MUST(posix_fadvise(fd, 4 << 20, 8192, POSIX_FADV_WILLNEED) == 0); // behind the end
+    MUST(posix_fadvise(fd, 4 << 20, 8192, POSIX_FADV_WILLNEED) == 0); // past the end
     MUST(posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM) == 0);
     MUST(fstat(fd, &st) == 0 && st.st_blocks == 0);
     char bytes[8192];
     MUST(pread(fd, bytes, sizeof bytes, 2 << 20) == sizeof bytes);
     for (size_t i = 0; i < sizeof bytes; i++) MUST(bytes[i] == mapped_at(i + (2 << 20)));
-    MUST(posix_fadvise(fd, 2 << 20, 8192, POSIX_FADV_WILLNEED) == 0); // it is there
+    MUST(posix_fadvise(fd, 2 << 20, 8192, POSIX_FADV_WILLNEED) == 0); // already present
     close(fd);
     MUST(posix_fadvise(fd, 0, 0, POSIX_FADV_WILLNEED) == EBADF);
 }
@@ -94,7 +94,7 @@ static const volatile bx_ring *map_ring(void) {
     return ring;
 }
 
-// Until a sync has had to wait.
+// Writes and syncs until a sync has to wait.
 static void *write_and_wait(void *fd) {
     const volatile bx_ring *ring = map_ring();
     const uint64_t before = ring->sync_waits;
@@ -104,8 +104,8 @@ static void *write_and_wait(void *fd) {
     return NULL;
 }
 
-// The write after a sync says that somebody will wait for it, before anybody does; the next one, without a sync between, does not. Nor does
-// one after another thread's sync.
+// The first write after a sync announces a waiter in advance. A second write without a sync in between does not, nor
+// does a write after another thread's sync.
 static void check_log(void) {
     const volatile bx_ring *ring = map_ring();
     int fd = open("journal", O_RDWR | O_CREAT, 0600);
@@ -128,7 +128,7 @@ struct client {
     const volatile bx_ring *ring;
 };
 
-// Sends each request only while the server stays awake for it.
+// Sends each request only while the server is spinning for it.
 static void *send_requests(void *context) {
     struct client *client = context;
     for (char i = 0; i < 100; i++) {
@@ -144,7 +144,7 @@ static void *find_nothing(void *fd) {
     return NULL;
 }
 
-// A server that looks into its socket before it sleeps stays awake for the next request, unless others serve clients too.
+// A server that checks its socket before sleeping spins for the next request, unless others also serve clients.
 static void check_requests(void) {
     int pair[2];
     char byte;
@@ -168,7 +168,7 @@ static void check_requests(void) {
     MUST(close(pair[0]) == 0 && close(pair[1]) == 0 && munmap((void *)client.ring, sizeof *client.ring) == 0);
 }
 
-// A socket at `address`, on a port of the system's choice.
+// A socket bound to `address` and an ephemeral port.
 static int socket_at(const char *address, struct sockaddr_in *at) {
     socklen_t length = sizeof *at;
     *at = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = inet_addr(address)};
@@ -182,11 +182,11 @@ static int listen_at(const char *address, struct sockaddr_in *at) {
     return fd;
 }
 
-// An engine gets the clients that an endpoint has for it, whatever the order of the knocks, and everybody else as ever.
+// An engine receives the clients that an endpoint hands over, in any order of knocks, and accepts others as usual.
 static void check_clients(void) {
     char mailbox[64], byte;
     snprintf(mailbox, sizeof mailbox, "/tmp/shim-clients.%d", getpid());
-    // What an engine left that was killed is in nobody's way; what one has is not taken from it.
+    // A killed engine's stale mailbox is replaced, but a live engine's is not.
     close(bx_open_mailbox(mailbox));
     MUST(access(mailbox, F_OK) == 0 && setenv("BOREALIS_CLIENTS", mailbox, 1) == 0);
     struct sockaddr_in engine, endpoint, from, knocks[2], found;
@@ -218,7 +218,7 @@ static void check_clients(void) {
         MUST(close(theirs) == 0 && read(clients[i], &byte, 1) == 0 && recv(knocking[i], &byte, 1, 0) == 0);
         MUST(close(clients[i]) == 0 && close(knocking[i]) == 0);
     }
-    // From the engine's own address, but not announced; and from another.
+    // An unannounced connection from the engine's own address, and one from another address.
     for (int i = 0; i < 2; i++) {
         int direct = socket_at(i ? "127.0.0.4" : "127.0.0.2", &from);
         MUST(connect(direct, (struct sockaddr *)&engine, sizeof engine) == 0);
@@ -226,7 +226,7 @@ static void check_clients(void) {
         MUST(theirs >= 0 && write(theirs, "!", 1) == 1 && read(direct, &byte, 1) == 1 && byte == '!');
         MUST(close(theirs) == 0 && close(direct) == 0);
     }
-    // With a list of guests, others are hung up on.
+    // With a guest list, unlisted clients are disconnected.
     char guests[80];
     snprintf(guests, sizeof guests, "%s.guests", mailbox);
     FILE *list = fopen(guests, "w");
@@ -239,7 +239,7 @@ static void check_clients(void) {
         MUST(close(theirs) == 0 && close(direct) == 0);
     }
     MUST(unsetenv("BOREALIS_GUESTS") == 0 && unlink(guests) == 0);
-    // Out of descriptors: the endpoint learns that its client is not taken.
+    // Out of descriptors: the endpoint learns that its client was not accepted.
     struct rlimit limit, tight;
     int client = socket_at("127.0.0.4", &from), knock = socket_at("127.0.0.2", &knocks[0]);
     MUST(bx_post_client(mailbox, ntohs(knocks[0].sin_port), client) == 0);
@@ -252,7 +252,7 @@ static void check_clients(void) {
     MUST(close(server) == 0 && close(door) == 0 && unsetenv("BOREALIS_CLIENTS") == 0 && unlink(mailbox) == 0);
 }
 
-// What libc's own streams read and write, where they have become files of the volume: by inheritance, or by dup2.
+// Copies through libc's standard streams when they refer to volume files, by inheritance or dup2.
 static int copy_standard_streams(const char *to) {
     if (to) MUST(dup2(open(to, O_WRONLY | O_CREAT, 0600), STDOUT_FILENO) == STDOUT_FILENO);
     for (size_t n; (n = fread(other, 1, 5000, stdin));) MUST(fwrite(other, 1, n, stdout) == n);
@@ -261,7 +261,7 @@ static int copy_standard_streams(const char *to) {
     return 0;
 }
 
-// A program that is interrupted while it writes leaves no entry unfinished: the sync behind it would wait for ever.
+// An interrupted writer must leave no entry unfinished, or the next sync would wait forever.
 static void check_interruptions(void) {
     int fd = open("interrupted", O_WRONLY | O_CREAT, 0600);
     for (int round = 0; round < 20; round++) {
@@ -282,7 +282,7 @@ static void check_interruptions(void) {
     close(fd);
 }
 
-// Programs that die with a fetched block in their hands, as by the limit of a file's size, leave no lack of fetch slots behind.
+// Processes that die holding a fetched block, for example at the file size limit, must not leak fetch slots.
 static void check_deserters(void) {
     enum { PROGRAMS = 40, APART = 1 << 20 };
     int fd = open("mapped", O_RDWR), status;
@@ -298,7 +298,7 @@ static void check_deserters(void) {
     MUST(pread(fd, other, 1, 1) == 1 && other[0] == mapped_at(1));
 }
 
-// With no descriptor left to look for holes with, zeros that are written over an absent block are shipped all the same.
+// Zeros written over an absent block are shipped even if no descriptor is free to check for holes.
 static void check_shortage(void) {
     static const char zeros[8192];
     int fd = open("mapped", O_RDWR);
@@ -307,7 +307,7 @@ static void check_shortage(void) {
     MUST(pwrite(fd, zeros, sizeof zeros, 8192) == sizeof zeros && fsync(fd) == 0);
 }
 
-// What is cut off a file does not come back when it grows again.
+// Truncated data does not reappear when the file grows again.
 static void check_regrowth(void) {
     int fd = open("mapped", O_RDWR);
     MUST(fd >= 0 && ftruncate(fd, 5000) == 0 && posix_fallocate(fd, 0, 1 << 20) == 0);
@@ -344,14 +344,14 @@ int main(int count, char **arguments) {
     for (size_t i = 0; i < sizeof page; i++) page[i] = (char)(i * 31 + i / 7);
     for (size_t i = 0; i < sizeof other; i++) other[i] = (char)(i * 17 + i / 1000);
 
-    // What the cache's disk has for sectors is nobody's business; other files of sysfs are as ever. (Access is not intercepted.)
+    // The cache disk's sector size is hidden. Other sysfs files are unaffected. (access(2) is not intercepted.)
     MUST(access("/sys/dev/block", F_OK) == 0);
     DIR *disks = opendir("/sys/dev/block");
     MUST(disks);
     for (struct dirent *disk; (disk = readdir(disks));) {
         char path[512];
         snprintf(path, sizeof path, "/sys/dev/block/%s/queue/physical_block_size", disk->d_name);
-        if (access(path, F_OK) != 0) continue; // a partition's is its disk's
+        if (access(path, F_OK) != 0) continue; // a partition uses its disk's value
         FAILS(open(path, O_RDONLY) == -1, ENOENT);
         snprintf(path, sizeof path, "/sys/dev/block/%s/queue/rotational", disk->d_name);
         int about = open(path, O_RDONLY);
@@ -372,7 +372,7 @@ int main(int count, char **arguments) {
     MUST(pwrite(fd, other, sizeof other, 12345) == sizeof other); // several entries
     MUST(lseek(fd, 0, SEEK_CUR) == 0);
     MUST(write(fd, "abc", 3) == 3 && write(fd, "abc", 3) == 3 && lseek(fd, 0, SEEK_CUR) == 6);
-    MUST(lseek(fd, 0, SEEK_SET) == 0 && write(fd, "abcabc", 6) == 6 && lseek(fd, 0, SEEK_CUR) == 6); // no change, still moves
+    MUST(lseek(fd, 0, SEEK_SET) == 0 && write(fd, "abcabc", 6) == 6 && lseek(fd, 0, SEEK_CUR) == 6); // no change, offset moves
     struct iovec parts[4] = {{page, 10}, {page, 0}, {other, 300000}, {page + 20, 5}};
     MUST(writev(fd, parts, 4) == 300015);
     MUST(lseek(fd, 0, SEEK_CUR) == 300021);
@@ -414,7 +414,7 @@ int main(int count, char **arguments) {
     close(fd);
     close(twin);
     MUST(pwrite(third, "still", 5, 60) == 5);
-    // One number, first a volume file, then a foreign one.
+    // The same descriptor number refers to a volume file, then to a foreign one.
     int outside = open("/tmp", O_TMPFILE | O_RDWR, 0600);
     MUST(outside >= 0 && dup2(outside, third) == third && pwrite(third, "foreign", 7, 5000000) == 7 && size_of("plain") == 3149999);
     MUST(fcntl(61, F_SETFL, O_APPEND) == 0 && write(61, "end", 3) == 3 && size_of("plain") == 3150002);
@@ -529,7 +529,7 @@ int main(int count, char **arguments) {
     munmap(map, 4096);
     map = mmap(NULL, 4096, PROT_READ, MAP_SHARED, fd, 0);
     MUST(map != MAP_FAILED);
-    FAILS(mprotect(map, 4096, PROT_READ | PROT_WRITE) < 0, EACCES); // the way around the refusal above
+    FAILS(mprotect(map, 4096, PROT_READ | PROT_WRITE) < 0, EACCES); // would bypass the refusal above
     munmap(map, 4096);
     close(fd);
     static char large[3 << 20];
@@ -554,12 +554,12 @@ int main(int count, char **arguments) {
     FAILS(renameat2(AT_FDCWD, "direct", AT_FDCWD, "copy", RENAME_EXCHANGE) < 0, EINVAL);
     FAILS(renameat2(AT_FDCWD, "direct", AT_FDCWD, "copy", RENAME_NOREPLACE) < 0, EEXIST);
     MUST(renameat2(AT_FDCWD, "direct", AT_FDCWD, "moved", RENAME_NOREPLACE) == 0);
-    MUST(unlink("moved") == 0 && write(fd, page, 100) == 100 && fsync(fd) == 0); // written after its last name went
+    MUST(unlink("moved") == 0 && write(fd, page, 100) == 100 && fsync(fd) == 0); // write after the last unlink
     close(fd);
     FAILS(unlink("moved") < 0, ENOENT);
     FAILS(rmdir("x") < 0, ENOTEMPTY);
     MUST(remove("d/g") == 0 && remove("at") == 0);
-    // Inodes come back: what was removed must not be found again.
+    // Inodes are reused, and must not resolve to a deleted file.
     for (int i = 0; i < 200; i++) {
         fd = open("churn", O_RDWR | O_CREAT | O_EXCL, 0600);
         MUST(fd >= 0 && write(fd, page, (size_t)i + 1) == i + 1);
@@ -583,7 +583,7 @@ int main(int count, char **arguments) {
     MUST(fd >= 0 && write(fd, page, 3) == 3 && size_of("dotted") == 3);
     close(fd);
 
-    // Across the border.
+    // Across the volume boundary.
     f = fopen("local.tmp", "w");
     MUST(f && fwrite(page, 1, sizeof page, f) == sizeof page && fclose(f) == 0);
     MUST(rename("local.tmp", "imported") == 0);

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# The shim's tests; `make -C Shim check` runs them. Needs root (engines run as their own users) or skips the engines.
+# The shim's tests (`make -C Shim check`). Engines run as their own users, so their tests are skipped without root.
 #   check.sh OUT [test ...]
 set -u
 out=$1
@@ -47,20 +47,20 @@ test_unit() { "$out/unit"; }
 test_symbols() {
     nm -D --defined-only "$shim" | awk '$2 ~ /[A-Z]/ {print $3}' | sort >"$work/exported"
     diff "$out/symbols.txt" "$work/exported" || return 1
-    # Nothing but libc, the loader and the kernel's page.
+    # The only dependencies are libc, the loader and the vDSO.
     if ldd "$shim" "$out/borealis_login.so" | grep -vE '^/.*:$|linux-vdso|libc\.so|ld-linux'; then return 1; fi
     # Without a ring every call passes through.
     LD_PRELOAD=$shim ls / >/dev/null || return 1
-    # A ring that is none is refused.
+    # An invalid ring is rejected.
     head -c 100000 /dev/zero >"$work/noring"
     BOREALIS_RING=$work/noring BOREALIS_ROOT=$work LD_PRELOAD=$shim /bin/true 2>/dev/null
     [ $? = 71 ]
 }
 
-# Every name that an engine imports from libc, libaio or liburing is intercepted, or on the list with a reason.
+# Every symbol that an engine imports from libc, libaio or liburing is intercepted or justified in passed.def.
 test_imports() {
     sed -nE 's/^    //p' "$here/../passed.def" | tr ' ' '\n' | sort -u >"$work/passed"
-    comm -12 "$out/symbols.txt" "$work/passed" | grep . && echo "intercepted and passed at once" && return 1
+    comm -12 "$out/symbols.txt" "$work/passed" | grep . && echo "both intercepted and in passed.def" && return 1
     sort -u "$out/symbols.txt" "$work/passed" >"$work/known"
     local engine unknown found=0
     for engine in "$pg_bin/postgres" "$pg_bin/initdb" "$(PATH=$PATH:/usr/sbin command -v mariadbd)"; do
@@ -68,15 +68,15 @@ test_imports() {
         found=$((found + 1))
         unknown=$(nm -D --undefined-only "$engine" | grep -E '@(GLIBC|LIBAIO|LIBURING)_' | awk '{print $2}' |
             sed 's/@.*//' | sort -u | comm -23 - "$work/known" | xargs)
-        [ -z "$unknown" ] || { echo "$engine: neither intercepted nor on the list: $unknown" && return 1; }
+        [ -z "$unknown" ] || { echo "$engine: neither intercepted nor in passed.def: $unknown" && return 1; }
         raw_calls_are_known "$engine" || return 1
     done
     [ "$found" -gt 0 ] || echo "no engine is installed"
-    # The check can fail.
+    # Verify that the check detects an unknown symbol.
     [ "$(echo mmap_and_run | comm -23 - "$work/known")" = mmap_and_run ]
 }
 
-# syscall(2) names no file: only gettid, futex and io_getevents are asked for, by their numbers on x86-64.
+# Engines may use syscall(2) only for gettid, futex and io_getevents (x86-64 numbers), which touch no files.
 raw_calls_are_known() { # program
     [ "$(uname -m)" = x86_64 ] && nm -D --undefined-only "$1" | grep -q ' syscall@' || return 0
     local numbers
@@ -85,7 +85,7 @@ raw_calls_are_known() { # program
     for number in $numbers; do
         case $number in
         0xba | 0xca | 0xd0) ;;
-        *) echo "$1: system call $number" && return 1 ;;
+        *) echo "$1: unexpected system call $number" && return 1 ;;
         esac
     done
 }
@@ -96,20 +96,20 @@ test_calls() {
         rm -rf "$work/calls.mirror"
         (cd "$work/calls" && mirror nobody calls $options --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || return 1
     done
-    # The same calls while every block may vanish at any time.
+    # The same calls while any block may be evicted at any time.
     fresh nobody calls
     rm -rf "$work/calls.mirror"
     (cd "$work/calls" && mirror nobody calls --evict --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls")
 }
 
-test_linked() { # a symbolic link is on the way to the root, as where /var/lib/borealis is one
+test_linked() { # the path to the root contains a symbolic link, as /var/lib/borealis may be
     fresh nobody calls
     rm -rf "$work/calls.mirror"
     ln -sfn calls "$work/link"
     (cd "$work/calls" && mirror nobody link --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls")
 }
 
-test_watch() { # a flush takes longer than anybody watches for it: those who wait sleep at once then
+test_watch() { # when flushes outlast the spin limit, waiters sleep immediately
     fresh nobody calls
     rm -rf "$work/calls.mirror"
     (cd "$work/calls" && mirror nobody calls --latency 3000 --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") 2>&1 |
@@ -117,12 +117,12 @@ test_watch() { # a flush takes longer than anybody watches for it: those who wai
     grep -qE ' penalty [1-9]' "$work/watch" && grep -q '^mirror: status 0, 0 problems' "$work/watch"
 }
 
-test_requests() { # clients that ask again at once
+test_requests() { # clients that send their next request immediately
     fresh nobody requests
     mirror nobody requests --mirror "$work/requests.mirror" -- "$out/requests"
 }
 
-test_mapped() { # what the run before left, laid out without a block of it
+test_mapped() { # attaches the previous run's volume with all blocks absent
     fresh nobody calls
     rm -rf "$work/calls.mirror"
     (cd "$work/calls" && mirror nobody calls --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || return 1
@@ -132,12 +132,12 @@ test_mapped() { # what the run before left, laid out without a block of it
     done
     on_holes -- "$out/calls" --hinted || return 1
     grep -q 'fetches 1, hints 4,' "$work/mapped.log" || return 1
-    # A program that leaves holes out copies absent blocks, and so does one that has them as its standard input.
+    # Absent blocks are copied even by a program that skips holes or reads them from standard input.
     local tree=$work/calls.mirror/tree copy
     for copy in "cp mapped copied" "$out/calls --streams <mapped >copied" "$out/calls --streams copied <mapped"; do
         on_holes -- sh -c "rm -f copied; $copy" && cmp "$tree/mapped" "$tree/copied" || return 1
     done
-    # A file that gets a name outside the volume takes its absent blocks along.
+    # Absent blocks are fetched before a file is linked or moved out of the volume.
     for copy in ln mv; do
         on_holes -- $copy copied left.tmp && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
     done

@@ -74,6 +74,6 @@ SQL
         kill -TERM $server
         wait $server || { cat "$sock/maria.log" >&2; exit 1; }
         trap - EXIT ;;
-    *) echo "unknown work $work" >&2; exit 1 ;;
+    *) echo "unknown step $work" >&2; exit 1 ;;
     esac
 done

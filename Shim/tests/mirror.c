@@ -177,7 +177,7 @@ static void apply(const bx_entry *e) {
     switch (e->op) {
     case BX_OP_CREATE: {
         int fd = openat(object_fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (fd < 0) return problem("create: id %s exists already", name);
+        if (fd < 0) return problem("create: id %s already exists", name);
         fchmod(fd, (mode_t)e->offset);
         close(fd);
         if (linkat(object_fd, name, tree_fd, body, 0) != 0) problem("create %s: %s", body, strerror(errno));
@@ -185,7 +185,7 @@ static void apply(const bx_entry *e) {
     }
     case BX_OP_WRITE: {
         int fd = object(e->file);
-        if (fd < 0) return; // written after its last name went
+        if (fd < 0) return; // written after the last unlink
         const bx_range *range = (const bx_range *)body;
         const char *data = body + e->ranges * sizeof(bx_range);
         uint32_t before = 0;
@@ -257,7 +257,7 @@ static void apply(const bx_entry *e) {
     }
 }
 
-// Applies what is committed; true if anything was.
+// Applies the committed entries, and returns whether there were any.
 static bool drain(void) {
     uint64_t head = ring->head, from = head, mask = ring->log_bytes - 1;
     for (;;) {
@@ -285,13 +285,13 @@ static bool drain(void) {
     return true;
 }
 
-// A fetch is sure to see only what lies before the barrier. Nobody waits for a fetch while holding a reservation, so
-// waiting for the ring to drain up to there ends.
+// A fetch is only guaranteed to see entries before the barrier. No process waits for a fetch while it holds a
+// reservation, so draining the ring up to the barrier cannot deadlock.
 static uint64_t hints;
 static bool serve(void) {
     bool any = false;
     for (uint64_t i = 0; i < ring->fetch_slots; i++) {
-        // Nobody waits for these, and this driver fetches nothing ahead.
+        // Hints have no waiters, and this driver does not prefetch.
         if (__atomic_load_n(&fetches[i].state, __ATOMIC_SEQ_CST) != BX_FETCH_HINTED) continue;
         __atomic_store_n(&fetches[i].state, BX_FETCH_FREE, __ATOMIC_SEQ_CST);
         hints++;
@@ -365,7 +365,7 @@ static void *consume(void *unused) {
     struct timespec last = {0}, now;
     for (;;) {
         const uint32_t fetch_seq = __atomic_load_n(&ring->fetch_seq, __ATOMIC_SEQ_CST);
-        // Fetches first, so that a barrier that is too low shows.
+        // Serve fetches first, to expose a barrier that is too low.
         bool busy = serve();
         busy |= drain();
         if (evict) {
@@ -395,7 +395,7 @@ static void *consume(void *unused) {
     }
 }
 
-// The driver has threads for fetches. Here the consumer answers them, and this one rings its doorbell.
+// The real driver has fetch threads. Here the consumer serves fetches, and this thread wakes it.
 static void *ring_for_fetches(void *unused) {
     for (;;) {
         const uint32_t seen = __atomic_load_n(&ring->fetch_seq, __ATOMIC_SEQ_CST);
@@ -565,7 +565,7 @@ static bool descends(pid_t pid, pid_t from) {
     return false;
 }
 
-// We are the subreaper, so every process of the command descends from us whatever it did.
+// This process is the subreaper, so even the command's orphans remain its descendants.
 static volatile sig_atomic_t interrupted;
 static void interrupt(int signal) { interrupted = signal; }
 
@@ -620,7 +620,7 @@ int main(int count, char **arguments) {
     mkdir(tree, 0755);
     tree_fd = open(tree, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     object_fd = open(objects, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (tree_fd < 0 || object_fd < 0) fatal("cannot make %s", mirror);
+    if (tree_fd < 0 || object_fd < 0) fatal("cannot create %s", mirror);
     make_ring();
     if (attach) {
         scan_objects();

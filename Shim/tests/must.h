@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How the tests' programs say what has to hold.
+// Assertion macros for the test programs.
 #ifndef BOREALIS_MUST_H
 #define BOREALIS_MUST_H
 

@@ -66,7 +66,7 @@ select pg_switch_wal();
 checkpoint;
 SQL
         ;;
-    ddl2) # on a volume that has seen ddl
+    ddl2) # requires an earlier ddl step on this volume
         client psql -qAt -v ON_ERROR_STOP=1 postgres >"$sock/ddl.log" 2>&1 <<'SQL' || { cat "$sock/ddl.log" >&2; exit 1; }
 truncate pgbench_history; update pgbench_accounts set abalance = 0; update pgbench_tellers set tbalance = 0;
 update pgbench_branches set bbalance = 0;
@@ -81,7 +81,7 @@ drop database copy;
 SQL
         ;;
     amcheck) client "$bin/pg_amcheck" --install-missing --heapallindexed -a -j 1 >"$sock/amcheck.log" 2>&1 || { cat "$sock/amcheck.log" >&2; exit 1; } ;;
-    *) echo "unknown work $work" >&2; exit 1 ;;
+    *) echo "unknown step $work" >&2; exit 1 ;;
     esac
 done
 kill -INT $server

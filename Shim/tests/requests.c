@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Runs under the shim: a server sleeps in its look at a prompt client's socket, and the socket is what the server made it all the same.
+// Runs under the shim. A server sleeps in its look (non-blocking recv) at a prompt client's socket, but still sees the
+// socket mode that it set.
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -14,7 +15,7 @@
 
 #include "must.h"
 
-// Far more requests than it takes, however often the machine keeps one waiting.
+// Far more requests than needed, even on a machine that often delays them.
 #define ROUNDS 20000
 
 struct session {
@@ -36,7 +37,7 @@ static struct session connected(bool never_blocks) {
 
 static void disconnect(struct session session) { MUST(close(session.client) == 0 && close(session.server) == 0); }
 
-// These two ask the kernel, past the shim.
+// These two query the kernel directly, bypassing the shim.
 static bool blocks(int fd) { return !(syscall(SYS_fcntl, fd, F_GETFL) & O_NONBLOCK); }
 static bool has_limit(int fd, int which) {
     struct timeval limit;
@@ -103,7 +104,7 @@ static void check_mode(void) {
     disconnect(session);
 }
 
-// A client that does not read keeps nobody from going on.
+// A client that does not read must not block the server.
 static void check_full_socket(void) {
     static char much[1 << 20];
     const struct session session = connected(true);
@@ -113,7 +114,7 @@ static void check_full_socket(void) {
     disconnect(session);
 }
 
-// Sends once the server's socket has no limit any more.
+// Sends once the server's socket no longer has a timeout.
 static void *send_when_unlimited(void *context) {
     const struct session *session = context;
     while (!is_as_made(*session)) sched_yield();
@@ -132,7 +133,7 @@ static void check_call_that_waits(void) {
 }
 
 static void check_who_stays_ordinary(void) {
-    // Who has other things to do between two looks.
+    // A server that does other work between two looks.
     struct session session = connected(true);
     for (int round = 0; round < 200; round++) {
         find_nothing(session);
@@ -140,7 +141,7 @@ static void check_who_stays_ordinary(void) {
         serve(session, (char)round);
         MUST(is_as_made(session));
     }
-    // Who has a limit of his own.
+    // A server that sets its own timeout.
     MUST(setsockopt(session.server, SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){5, 0}, sizeof(struct timeval)) == 0);
     for (int round = 0; round < 200; round++) {
         find_nothing(session);
@@ -150,7 +151,7 @@ static void check_who_stays_ordinary(void) {
     disconnect(session);
 }
 
-// Who is kept waiting as soon as he is taken for prompt, as a sender of replication would be, is taken so more and more seldom.
+// A client that stalls once classified as prompt, as a replication client would, needs a longer streak each time.
 static void check_doubt(void) {
     const struct session session = connected(true);
     for (int streak = 32; streak <= 128; streak *= 2) {
@@ -167,7 +168,7 @@ static void *find_nothing_beside(void *session) {
 
 static void run_on(const cpu_set_t *processors) { MUST(sched_setaffinity(0, sizeof *processors, processors) == 0); }
 
-// The server goes where its first request as a prompt client's came from, and is bound nowhere. Linux may take it away again at once.
+// The server moves to the CPU of a prompt client's first request. It is not pinned, so Linux may move it again.
 static void check_following(void) {
     cpu_set_t allowed, here, now;
     MUST(sched_getaffinity(0, sizeof allowed, &allowed) == 0);
@@ -181,7 +182,7 @@ static void check_following(void) {
             MUST(round < 20);
             struct session session = connected(true), other = connected(true);
             become_prompt(session);
-            // A lone client would be watched for.
+            // With a single client, the server would spin instead.
             pthread_t thread;
             pthread_create(&thread, NULL, find_nothing_beside, &other);
             pthread_join(thread, NULL);

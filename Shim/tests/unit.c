@@ -39,7 +39,7 @@ static void test_diff(void) {
         }
         check_diff(b, a, length);
     }
-    // The most ranges there can be, the fewest, and a word-sized gap at each alignment.
+    // The maximum and minimum number of ranges, and a word-sized gap at each alignment.
     memset(a, 0, sizeof a);
     for (size_t i = 0; i < sizeof b; i++) b[i] = i % 9 == 0;
     check_diff(b, a, sizeof b);
