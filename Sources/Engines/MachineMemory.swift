@@ -6,7 +6,16 @@ internal import Foundation
 /// "Memory").
 package enum MachineMemory {
     package static let bytes = limit(
-        of: text("/proc/self/cgroup"), below: Int(clamping: ProcessInfo.processInfo.physicalMemory), read: text)
+        of: text("/proc/self/cgroup"),
+        below: min(Int(clamping: ProcessInfo.processInfo.physicalMemory), requested ?? .max), read: text)
+
+    /// The environment variable that lowers `bytes`, for a region that shares its machine.
+    package static let variable = "BOREALIS_MEMORY_MB"
+
+    /// That variable's value in bytes; nil unless it is a number.
+    package static var requested: Int? {
+        ProcessInfo.processInfo.environment[variable].flatMap { UInt32($0) }.map { Int($0) << 20 }
+    }
 
     /// The lowest limit of a process's control groups and their ancestors.
     ///

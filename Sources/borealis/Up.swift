@@ -2,6 +2,7 @@
 
 internal import ArgumentParser
 internal import ControlPlane
+internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Logging
@@ -38,6 +39,9 @@ struct Up: ParsableCommand {
     private var sections: [any UpSection] { [clusters, storage, backups, machines, aws, programs] }
 
     func validate() throws {
+        if let text = ProcessInfo.processInfo.environment[MachineMemory.variable], MachineMemory.requested == nil {
+            throw ValidationError("\(MachineMemory.variable)=\(text) is not a number of megabytes")
+        }
         guard Logger.Level(rawValue: logLevel) != nil else {
             throw ValidationError("--log-level \(logLevel) is not a valid log level")
         }

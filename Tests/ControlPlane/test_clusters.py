@@ -254,6 +254,12 @@ def test_the_password_of_a_cluster_without_instances(api, engine):
     api.delete(name)
 
 
+def test_buffers_follow_the_memory_limit_of_the_environment(api, postgres):
+    assert ask(api, postgres, "SHOW shared_buffers") == "128MB"
+    refusal = api.region.up(check=False, environment={"BOREALIS_MEMORY_MB": "lots"})
+    assert "not a number of megabytes" in refusal.stderr
+
+
 def test_parameters_that_the_engine_does_not_take(api):
     rds, name, group = api.rds, api.create(), api.name("pg")
     instance = f"{name}-1"
