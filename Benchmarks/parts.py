@@ -7,11 +7,15 @@ import time
 
 import processes
 from progress import BrokenRun, say
-from slices import rest, run_slice
+from slices import WARM_UP_SECONDS, rest, run_slice
 from systems import QueryError
 
+CHECKPOINT_SECONDS = 30
+# Long enough for the load to fill the buffers with dirty pages.
+DIRTYING_SECONDS = 10
 
-def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, after_slice=None):
+
+def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, after_slice=None, **more):
     """Runs `plan`, a list of (kind, clients, system names), once per round.
 
     The systems alternate at each step, so compared slices are close in time. Each round starts with the next system.
@@ -25,7 +29,7 @@ def interleaved(systems, workload, plan, rounds, seconds, before_slice=None, aft
                 if before_slice:
                     before_slice(system)
                 rest()
-                measured = run_slice(system, workload, kind, clients, seconds)
+                measured = run_slice(system, workload, kind, clients, seconds, **more)
                 done.append({"round": number} | measured)
                 say(f"round {number + 1}/{rounds} {kind} {clients:>2} clients {system.name:<10} {measured['tps']:>8.0f} TPS, "
                     f"p99 {measured['p99'] * 1000:.1f} ms, {measured['processors']['stolen']:.0%} CPU steal")
@@ -60,20 +64,39 @@ def main(systems, workload, options):
 
 
 def larger(systems, workload, options):
-    """The data is four times shared_buffers, and checkpoint_timeout is 30 s.
+    """The data is four times shared_buffers, and each slice spans one whole checkpoint interval.
 
-    An untimed CHECKPOINT follows each slice. The engine's checkpoint timer is not aligned with the slices.
+        CHECKPOINT             load starts     timed checkpoint starts             the next is due
+            |------- idle -------|-- warm-up --|------------- window ----------------|
+            0                    20 s          30 s                                  60 s
+
+    A manual CHECKPOINT restarts the engine's timer. Left unaligned, the timer mostly fires between slices, when there
+    is nothing to write.
     """
-    names = [system.name for system in systems]
-    for system in systems:
+    is_whole = options.larger_slice >= CHECKPOINT_SECONDS
+    before, written = {}, []
+
+    def align(system):
+        began = time.monotonic()
         workload.checkpoint(system.server)
+        if is_whole:
+            time.sleep(max(0, began + CHECKPOINT_SECONDS - DIRTYING_SECONDS - time.monotonic()))
+        before[system.name] = workload.checkpointed_pages(system.server)
 
     def quiet(system):
+        written.append(workload.checkpointed_pages(system.server) - before[system.name])
+        if is_whole and written[-1] <= 0:
+            raise BrokenRun(f"{system.name}: no checkpoint ran during the slice")
         workload.tidy(system.server)
         workload.checkpoint(system.server)
 
-    plan = [("tpcb", options.larger_clients, names)]
-    return {"slices": interleaved(systems, workload, plan, options.rounds, options.larger_slice, after_slice=quiet)}
+    for system in systems:
+        workload.checkpoint(system.server)
+    plan = [("tpcb", options.larger_clients, [system.name for system in systems])]
+    slices = interleaved(
+        systems, workload, plan, options.rounds, options.larger_slice, before_slice=align, after_slice=quiet,
+        warm_up=DIRTYING_SECONDS if is_whole else WARM_UP_SECONDS)
+    return {"slices": [measured | {"checkpointedPages": pages} for measured, pages in zip(slices, written)]}
 
 
 def capped(systems, workload, options):

@@ -128,6 +128,11 @@ class Pgbench(Workload):
         with server.connector()() as connection:
             connection.rows("CHECKPOINT")
 
+    def checkpointed_pages(self, server):
+        """How many pages the server's checkpoints have written."""
+        with server.connector()() as connection:
+            return int(connection.value("SELECT buffers_checkpoint FROM pg_stat_bgwriter"))
+
     def tidy(self, server):
         with server.connector()() as connection:
             connection.rows("VACUUM pgbench_branches")

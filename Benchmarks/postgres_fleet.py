@@ -17,7 +17,7 @@ from systems import System
 DURABLE = {"fsync": "on", "full_page_writes": "on", "huge_pages": "off"}
 LOST = {"fsync": "off", "full_page_writes": "off", "huge_pages": "off"}
 HUGE = DURABLE | {"huge_pages": "try"}
-SCALE_BYTES = 17.2e6  # size of pgbench's tables and indexes per unit of scale
+SCALE_BYTES = 15.7e6  # size of pgbench's tables and indexes per unit of scale
 CACHE_BYTES_MIN = 16 << 20
 
 
@@ -45,8 +45,9 @@ class PostgresFleet(Fleet):
     @staticmethod
     def add_arguments(add):
         add("--scale", type=count, default=64,
-            help="pgbench scale, 17 MB per unit (64); below the client count, contention on branch rows dominates")
-        add("--larger-slice", type=count, default=25, metavar="SECONDS", help="slice length for `larger` (25)")
+            help="pgbench scale, 16 MB per unit (64); below the client count, contention on branch rows dominates")
+        add("--larger-slice", type=count, default=parts.CHECKPOINT_SECONDS, metavar="SECONDS",
+            help="slice length for `larger` (30); use a multiple of the checkpoint interval, 30")
         add("--larger-clients", type=count, default=16, metavar="N", help="clients for `larger` and `capped` (16)")
         add("--attaches", type=count, default=3, metavar="N", help="attaches per volume size (3)")
         add("--attach-small-scale", type=count, default=2, metavar="SCALE", help="scale of the small volume to attach (2)")
@@ -89,10 +90,11 @@ class PostgresFleet(Fleet):
     def settings(self, larger=False):
         """Shared settings. `main` has no checkpoints during its slices; the other parts have one every 30 s."""
         data = self.options.scale * SCALE_BYTES
-        buffers = max(16, math.ceil((data / 4 if larger else data * 1.2) / 1e6))
+        buffers = max(16, math.ceil((data / 4 if larger else data * 1.4) / 2**20))
         return {
             "shared_buffers": f"{buffers}MB", "max_connections": max(100, max(self.options.clients) + 20),
-            "checkpoint_timeout": "30s" if larger else "1h", "checkpoint_completion_target": "0.9", "max_wal_size": "8GB",
+            "checkpoint_timeout": f"{parts.CHECKPOINT_SECONDS}s" if larger else "1h",
+            "checkpoint_completion_target": "0.9", "max_wal_size": "8GB",
             "autovacuum": "off", "max_prepared_transactions": 0,
         }
 

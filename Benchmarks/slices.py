@@ -23,16 +23,16 @@ def percentile(ordered, fraction):
     return ordered[min(len(ordered) - 1, max(0, math.ceil(fraction * len(ordered)) - 1))] if ordered else 0.0
 
 
-def run_slice(system, workload, kind, clients, seconds):
+def run_slice(system, workload, kind, clients, seconds, warm_up=WARM_UP_SECONDS):
     server = system.server
     counters = server.counters()
     disk = processes.device(workload.work)
     load = workload.load(system, kind, clients, seconds + 60)
     try:
         load.wait_until_connected(server)
-        time.sleep(WARM_UP_SECONDS / 2)
+        time.sleep(warm_up / 2)
         busy = server.roles() | {"clients": [load.pid()]}
-        time.sleep(WARM_UP_SECONDS / 2)
+        time.sleep(warm_up / 2)
         first = processes.sample(busy)
         time.sleep(seconds)
         second = processes.sample(busy)
