@@ -3,7 +3,7 @@
 
 import PackageDescription
 
-/// Settings shared by every Swift target: warnings are errors, imports say what they need.
+/// Settings shared by every Swift target: warnings are errors, and imports must be explicit.
 let house: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("MemberImportVisibility"),
@@ -11,15 +11,15 @@ let house: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
 ]
 
-/// Of the targets that every commit, or every request through the proxy, passes: exclusive access is checked at run time in debug
-/// builds only, and what is small and `public` may be inlined into other targets (what is `package` never is). The checks were a
-/// fifth of a request's instructions.
+/// For targets on the path of every commit or proxy request. Exclusive access is checked at run time only in debug
+/// builds, because the checks were a fifth of a request's instructions. Small `public` declarations may be inlined into
+/// other targets (`package` ones never are).
 let hotPath: [SwiftSetting] =
     house + [
         .unsafeFlags(["-enforce-exclusivity=unchecked", "-cross-module-optimization"], .when(configuration: .release))
     ]
 
-/// Of the large targets that manage and mostly wait: they are optimized for size, which takes the compiler less long.
+/// For the large management targets, which mostly wait. Optimizing them for size shortens compilation.
 let management: [SwiftSetting] = house + [.unsafeFlags(["-Osize"], .when(configuration: .release))]
 
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
@@ -66,8 +66,8 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
-        // Neither of its two traits is needed, and SwiftPM 6.3 names them to the compiler in an order that changes from plan
-        // to plan: each change would compile it again, and the control plane after it.
+        // Neither of its two traits is needed. SwiftPM 6.3 passes them to the compiler in an order that varies between
+        // build plans, and each change would recompile Hummingbird and then the control plane.
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
@@ -87,7 +87,7 @@ let package = Package(
         .target(name: "PostgresWire", dependencies: [nioCore, crypto], swiftSettings: hotPath),
         .target(name: "MySQLWire", dependencies: [nioCore, crypto, cryptoExtras], swiftSettings: hotPath),
         .target(name: "AWSProtocol", dependencies: ["NetworkModel", crypto], swiftSettings: house),
-        // State machines, no I/O; and the codec of what they tell each other.
+        // State machines without I/O, and the codec for their messages.
         .target(name: "SegmentCore", dependencies: ["VolumeModel"], swiftSettings: hotPath),
         .target(
             name: "StorageWire", dependencies: ["VolumeModel", "SegmentCore", "LogWire", "CBorealis", nioCore],
@@ -169,7 +169,7 @@ let package = Package(
             name: "SimulationKit",
             dependencies: ["QuorumCore", "SegmentCore", "LayerCore", "LogWire", "VolumeModel", "CBorealis", nioCore],
             swiftSettings: house),
-        // The codecs as a filter: tests hold them against botocore's.
+        // The codecs as a filter program, which tests compare with botocore's.
         .executableTarget(name: "codecprobe", dependencies: ["AWSProtocol"], swiftSettings: house),
         .executableTarget(name: "simulate", dependencies: ["SimulationKit", arguments], swiftSettings: house),
         .target(
@@ -221,7 +221,7 @@ let package = Package(
     ]
 )
 
-// Tests run once: to compile them well takes longer than it saves, but for those that flip every bit.
+// Tests run once, so optimizing them costs more time than it saves, except for those that flip every bit.
 for target in package.targets where target.type == .test && target.name != "LayerCoreTests" {
     target.swiftSettings = [.unsafeFlags(["-Onone"])]
 }

@@ -46,7 +46,7 @@ import Testing
         CBORCodec.answer(value, to: try #require(model.operations["Echo"]), model: model).body
     }
 
-    /// As they are written too.
+    /// Encodings that the encoder also produces.
     private static let shortest: [Example] = [
         ("Long", "00", 0), ("Long", "01", 1), ("Long", "0a", 10), ("Long", "17", 23), ("Long", "1818", 24),
         ("Long", "1864", 100), ("Long", "1903e8", 1000), ("Long", "1a000f4240", 1_000_000),
@@ -65,7 +65,7 @@ import Testing
         ("Structure", "a26346756ef563416d7421", ["Fun": true, "Amt": -2]),
     ]
 
-    /// As others may write them.
+    /// Encodings that only other encoders produce.
     private static let others: [Example] = [
         ("Long", "1b0000000000000001", 1), ("Double", "1bffffffffffffffff", .double(0x1p64)),
         ("Double", "3bffffffffffffffff", .double(-0x1p64)), ("Double", "0a", .double(10)),
@@ -90,7 +90,7 @@ import Testing
         #expect(number.isNaN)
     }
 
-    @Test func `items are written as short as they can be, but for fractions`() throws {
+    @Test func `items are written in their shortest form, except floating-point numbers`() throws {
         for example in Self.shortest {
             let written = try encode(.structure([example.member: example.value]))
             #expect(written == Self.body(example.member, example.item), "\(example.item)")
@@ -99,7 +99,7 @@ import Testing
         #expect(written == Self.body("Text", "79012c" + String(repeating: "78", count: 300)))
     }
 
-    @Test func `nothing, null and undefined are no member`() throws {
+    @Test func `an empty body, null and undefined count as absent members`() throws {
         for item in ["f6", "f7"] { #expect(try decode(Self.body("Long", item)) == [:]) }
         #expect(try decode([]) == [:])
         #expect(try decode(Self.body("Name", "6161"), "Put") == ["Name": "a"])
@@ -114,7 +114,7 @@ import Testing
         #expect(error?.code == "SerializationException" && error?.status == 400, "\(note)")
     }
 
-    @Test func `another type is refused`() {
+    @Test func `a value of the wrong type is refused`() {
         for (member, item) in [
             ("Integer", "1a80000000"), ("Integer", "f93c00"), ("Long", "1bffffffffffffffff"), ("Long", "6131"),
             ("Double", "6131"), ("Boolean", "01"), ("Time", "1a514b67b0"), ("Time", "c16161"), ("Time", "c1f97e00"),
@@ -123,7 +123,7 @@ import Testing
         ] { refuse(Self.body(member, item), "\(member) \(item)") }
     }
 
-    @Test func `what is not well-formed is refused`() {
+    @Test func `malformed CBOR is refused`() {
         for body in [
             "00", "80", "ff", "a000", "a10102", "bf", "bf6141ff", "bbffffffffffffffff", "a161411c", "a161411f",
             "a16141f8", "a16141f818", "a16141df", "a161415f6161ff", "a161415f5f4100ffff", "a161417bffffffffffffffff",
@@ -143,12 +143,12 @@ import Testing
         ])
     }
 
-    @Test func `a body that ends too early is refused, wherever it does`() throws {
+    @Test func `a body truncated at any byte is refused`() throws {
         let body = try whole()
         for count in 1..<body.count { refuse(Array(body.prefix(count)), "\(count) bytes") }
     }
 
-    @Test func `noise never traps`() throws {
+    @Test func `corrupted input never traps`() throws {
         var random = Seeded(state: 7)
         let body = try whole()
         for _ in 0..<5000 {
@@ -158,7 +158,7 @@ import Testing
         }
     }
 
-    @Test func `the path's end names the operation`() {
+    @Test func `the end of the path names the operation`() {
         func name(_ path: String, _ headers: [(name: String, value: String)] = []) -> String? {
             let request = HTTPRequestMessage(method: "POST", path: path, query: "", headers: headers, body: [])
             return CBORCodec.operation(of: request, model: model)?.name

@@ -3,11 +3,12 @@
 import AWSProtocol
 import Testing
 
-/// CloudWatch's clients speak one of three protocols: all lead to the same operations, and each is answered in its own.
+/// CloudWatch clients use one of three protocols. All reach the same operations, and responses use the request's
+/// protocol.
 @Suite struct CloudWatchProtocolTests {
     private static let input: AWSValue = ["AlarmNames": ["slow", "full"]]
 
-    /// What an answer to a request looks like that asks for `DeleteAlarms`.
+    /// The response to a `DeleteAlarms` request.
     private static func answer(
         _ headers: [(name: String, value: String)], path: String = "/", _ body: [UInt8]
     ) throws -> HTTPResponseMessage {
@@ -25,7 +26,7 @@ import Testing
         #expect(answer.contentType == "application/x-amz-json-1.0" && answer.body == Array("{}".utf8))
     }
 
-    @Test func `a form names it in the body`() throws {
+    @Test func `a form names the operation in the body`() throws {
         let answer = try Self.answer(
             [], Array("Action=DeleteAlarms&Version=2010-08-01&AlarmNames.member.1=slow&AlarmNames.member.2=full".utf8))
         #expect(answer.contentType == "text/xml")
@@ -37,7 +38,7 @@ import Testing
 
     private static func joined(_ parts: [UInt8]...) -> [UInt8] { Array(parts.joined()) }
 
-    @Test func `CBOR names it in the path`() throws {
+    @Test func `CBOR names the operation in the path`() throws {
         let answer = try Self.answer(
             [("smithy-protocol", "rpc-v2-cbor")],
             path: "/service/GraniteServiceVersion20100801/operation/DeleteAlarms",
@@ -46,7 +47,7 @@ import Testing
         #expect(answer.headers == ["smithy-protocol": "rpc-v2-cbor", "x-amzn-requestid": "r"])
     }
 
-    @Test func `an error has its own name in CBOR, and its older one in a header`() {
+    @Test func `a CBOR error has its shape name in the body and its query code in a header`() {
         for (shape, code, side) in [
             ("ResourceNotFound", "ResourceNotFound", "Sender"), ("LimitExceededFault", "LimitExceeded", "Sender"),
             ("InternalServiceFault", "InternalServiceError", "Receiver"), ("Unheard", "Unheard", "Sender"),

@@ -3,7 +3,7 @@
 import AWSProtocol
 import Testing
 
-/// The query protocol as EC2 has it: lists are numbered without a name of their elements, and answers have no wrapper.
+/// EC2's variant of the query protocol: list items are numbered without an element name, and responses have no wrapper.
 @Suite struct EC2ProtocolTests {
     private let model = ServiceModel.ec2
 
@@ -12,7 +12,7 @@ import Testing
         return try WireCodec.read(request, model.answering(request))
     }
 
-    @Test func `names begin with capitals in requests`() throws {
+    @Test func `member names are capitalized in requests`() throws {
         let (operation, input) = try read(
             "Action=AuthorizeSecurityGroupIngress&Version=2016-11-15&GroupId=sg-1&DryRun=false"
                 + "&IpPermissions.1.IpProtocol=tcp&IpPermissions.1.FromPort=5432&IpPermissions.1.ToPort=5433"
@@ -34,7 +34,7 @@ import Testing
             ])
     }
 
-    @Test func `operations that the region has not are unknown`() {
+    @Test func `an unsupported operation fails with InvalidAction`() {
         let error = #expect(throws: AWSError.self) { try read("Action=RunInstances&Version=2016-11-15") }
         #expect(error?.code == "InvalidAction")
     }

@@ -35,14 +35,14 @@ import Testing
             (#""Action": "rds:*", "NotResource": "\#(shop)""#, "rds:StopDBCluster", shop, false),
             (#""Action": "rds:*", "NotResource": "\#(shop)""#, "rds:StopDBCluster", "\(shop)-2", true),
         ] as [(String, String, String, Bool)])
-    func `a statement is about actions and resources`(
+    func `a statement matches by action and resource`(
         statement: String, action: String, resource: String, isAllowed: Bool
     ) throws {
         let decision = try Self.policy(allowing: statement).decide(.init(action, on: resource))
         #expect(decision == (isAllowed ? .allowed : .notAllowed))
     }
 
-    @Test func `what one statement forbids no other one allows`() throws {
+    @Test func `an explicit deny overrides an allow in either order`() throws {
         let allow = #"{"Sid": "All", "Effect": "Allow", "Action": "*", "Resource": "*"}"#
         let deny = #"{"Effect": "Deny", "Action": "rds:Delete*", "Resource": "\#(Self.shop)"}"#
         for statements in ["\(allow), \(deny)", "\(deny), \(allow)"] {
@@ -97,7 +97,7 @@ import Testing
             (#"{"NotIpAddress": {"aws:SourceIp": "0.0.0.0/0"}}"#, false),
             (#"{"NotIpAddress": {"aws:SourceIp": "10.1.2.2/32"}}"#, true),
         ] as [(String, Bool)])
-    func `a condition compares what the request says`(condition: String, holds: Bool) throws {
+    func `a condition is evaluated against the request context`(condition: String, holds: Bool) throws {
         #expect(try Self.isAllowed(if: condition) == holds)
     }
 
@@ -114,7 +114,7 @@ import Testing
             (#"{"Null": {"rds:Absent": false}}"#, false),
             (#"{"Null": {"aws:username": "false"}}"#, true),
         ] as [(String, Bool)])
-    func `a key without a value is equal to nothing`(condition: String, holds: Bool) throws {
+    func `a missing context key equals no value`(condition: String, holds: Bool) throws {
         #expect(try Self.isAllowed(if: condition) == holds)
     }
 
@@ -129,7 +129,7 @@ import Testing
             (#"{"ForAllValues:StringLike": {"aws:TagKeys": ["t*", "c*"]}}"#, true),
             (#"{"ForAllValues:StringEquals": {"rds:Absent": "team"}}"#, true),
         ] as [(String, Bool)])
-    func `any or all of several values are compared`(condition: String, holds: Bool) throws {
+    func `ForAnyValue and ForAllValues compare multivalued keys`(condition: String, holds: Bool) throws {
         #expect(try Self.isAllowed(if: condition) == holds)
     }
 
@@ -147,21 +147,21 @@ import Testing
             ("cluster:${*}", "cluster:shop", false),
             ("cluster:${*}", "cluster:*", true),
         ] as [(String, String, Bool)])
-    func `a variable has a key's value`(pattern: String, resource: String, isAllowed: Bool) throws {
+    func `a policy variable expands to its key's value`(pattern: String, resource: String, isAllowed: Bool) throws {
         let statement = #""Action": "rds:*", "Resource": "\#(Self.account):\#(pattern)""#
         let request = IAMPolicy.Request("rds:StopDBCluster", on: "\(Self.account):\(resource)", context: Self.context)
         #expect(try Self.policy(allowing: statement).decide(request) == (isAllowed ? .allowed : .notAllowed))
-        // The older language has none.
+        // The older policy language has no variables.
         #expect(try Self.policy(allowing: statement, version: "2008-10-17").decide(request) == .notAllowed)
     }
 
-    @Test func `a value's own wildcards stand for themselves`() throws {
+    @Test func `wildcards in a variable's value are literal`() throws {
         let policy = try Self.policy(allowing: #""Action": "*", "Resource": "arn:aws:rds:*:*:cluster:${aws:username}""#)
         let request = IAMPolicy.Request("rds:StopDBCluster", on: Self.shop, context: ["aws:username": ["*"]])
         #expect(policy.decide(request) == .notAllowed)
     }
 
-    @Test func `what is judged ahead takes conditions for the worse`() throws {
+    @Test func `evaluation in advance assumes the worst about conditions`() throws {
         let condition = #""Condition": {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}"#
         let all = #""Action": "*", "Resource": "*""#
         let allowed = #"{"Effect": "Allow", \#(all)}"#
@@ -185,7 +185,7 @@ import Testing
             (#"{"Statement": {"Effect": "Deny", "Effect": "Allow", "Action": "*", "Resource": "*"}}"#, "line 1"),
             (#"{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}, "Statements": []}"#, ""),
         ] as [(String, String)])
-    func `a document says what is wrong and where`(text: String, path: String) {
+    func `an invalid document's error gives the location`(text: String, path: String) {
         let error = #expect(throws: IAMPolicy.Invalid.self) { try IAMPolicy(text) }
         #expect(error?.path == path)
     }
@@ -201,7 +201,7 @@ import Testing
             (#""Action": "*", "Resource": "arn:aws:rds:*:*:cluster:${aws:username""#, ".Resource"),
             (#""Action": "*", "Resource": "*", "Condition": []"#, ".Condition"),
         ] as [(String, String)])
-    func `a statement's elements have their forms`(statement: String, path: String) {
+    func `malformed statement elements are refused`(statement: String, path: String) {
         let error = #expect(throws: IAMPolicy.Invalid.self) { try Self.policy(allowing: statement) }
         #expect(error?.path == "Statement\(path)")
     }
@@ -214,7 +214,7 @@ import Testing
             ("NumericEquals", "rds:Piops", "many", true), ("DateLessThan", "aws:CurrentTime", "tomorrow", true),
             ("IpAddress", "aws:SourceIp", "10.0.0.0/33", true), ("NotIpAddress", "aws:SourceIp", "localhost", true),
         ] as [(String, String, String, Bool)])
-    func `a condition that is not understood is refused, not passed over`(
+    func `an unrecognized condition is refused, not ignored`(
         name: String, key: String, value: String, isOperator: Bool
     ) {
         let condition = #""Condition": {"\#(name)": {"\#(key)": "\#(value)"}}"#
@@ -229,7 +229,7 @@ import Testing
             (#""*""#, true), (#"{"AWS": "*"}"#, true), (#"{"AWS": ["arn:aws:iam::1:user/b", "123456789012"]}"#, true),
             (#"{"AWS": "210987654321"}"#, false), (#"{"Service": "rds.amazonaws.com"}"#, false),
         ])
-    func `a trust policy is about those that it names`(principal: String, isAllowed: Bool) throws {
+    func `a trust policy applies to the principals it names`(principal: String, isAllowed: Bool) throws {
         let statement = #"{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": \#(principal)}"#
         let policy = try IAMPolicy(#"{"Statement": \#(statement)}"#, kind: .trust)
         var request = IAMPolicy.Request("sts:AssumeRole", on: "arn:aws:iam::123456789012:role/r")
@@ -240,13 +240,13 @@ import Testing
     @Test(arguments: [
         #", "Principal": {"AWS": "ada"}"#, #", "Principal": {}"#, "", #", "Principal": "*", "Resource": "*""#,
     ])
-    func `a trust policy says who, and not on what`(rest: String) {
+    func `a trust policy needs a valid principal and cannot name a resource`(rest: String) {
         #expect(throws: IAMPolicy.Invalid.self) {
             try IAMPolicy(#"{"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole"\#(rest)}}"#, kind: .trust)
         }
     }
 
-    @Test func `of several policies one is enough to allow, and one to forbid`() throws {
+    @Test func `across several policies, any allow grants access and any deny overrides it`() throws {
         let reading = try Self.policy(allowing: #""Action": "rds:Describe*", "Resource": "*""#)
         let forbidding = try IAMPolicy(
             #"{"Statement": {"Effect": "Deny", "Action": "*", "Resource": "\#(Self.shop)"}}"#)

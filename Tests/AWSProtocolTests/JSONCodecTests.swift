@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    @Test func `members have their types`() throws {
+    @Test func `members are decoded to their declared types`() throws {
         let value = try decode(
             #" {"name": "a\"\u00e9\ud83d\ude00", "Count": -1, "Big": 9007199254740993, "Ratio": 1e-1, "When": 1.5,"#
                 + #" "Data": "AQI=", "Flags": [true, null, false], "Labels": {"k": "v"}, "Unknown": [{}], "Name": 3} "#)
@@ -52,19 +52,19 @@ import Testing
         "{\"name\":\"a\",\"Count\":01}",
         "{\"name\":\"a\",\"Data\":\"?\"}", "{\"name\":\"a\",\"Flags\":{}}", "nul",
     ])
-    func `what is wrong is refused`(text: String) {
+    func `invalid input fails with SerializationException`(text: String) {
         let error = #expect(throws: AWSError.self) { try decode(text) }
         #expect(error?.code == "SerializationException" && error?.status == 400)
     }
 
-    @Test func `a required member is required`() {
+    @Test func `a missing required member fails validation`() {
         for text in ["", "{}", "{\"name\":null}"] {
             let error = #expect(throws: AWSError.self) { try decode(text) }
             #expect(error?.code == "ValidationException")
         }
     }
 
-    @Test func `depth has a limit`() {
+    @Test func `nesting depth is limited`() {
         let text = "{\"name\":\"a\",\"Unknown\":" + String(repeating: "[", count: 100_000)
         #expect(throws: AWSError.self) { try decode(text) }
     }
@@ -86,7 +86,7 @@ import Testing
                 == #"{"__type":"ResourceNotFoundException","message":"no"}"#)
     }
 
-    @Test func `noise never traps`() {
+    @Test func `random input never traps`() {
         var random = Seeded(state: 7)
         let pieces = [
             "{", "}", "[", "]", "\"", "name", ":", ",", "1", "-", "e", ".", "\\", "u", "d83d", "true", "null", " ",

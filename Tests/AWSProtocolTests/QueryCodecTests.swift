@@ -11,7 +11,7 @@ import Testing
         return try QueryCodec.decode(parameters, of: try #require(model.operations[operation]), model: model)
     }
 
-    @Test func `every shape that the tables name is in them`() {
+    @Test func `every shape that the tables reference is defined`() {
         for model in [ServiceModel.rds, .sts, .ec2] {
             #expect([.query, .ec2].contains(model.wireProtocol) && !model.operations.isEmpty)
             var seen: Set<String> = []
@@ -33,14 +33,14 @@ import Testing
         }
     }
 
-    @Test func `members have their types`() throws {
+    @Test func `members are decoded to their declared types`() throws {
         let value = try decode(
             "CreateDBCluster",
             "Action=CreateDBCluster&DBClusterIdentifier=a%20b&Engine=x+y&Port=5432&DeletionProtection=true")
         #expect(value == ["DBClusterIdentifier": "a b", "Engine": "x y", "Port": 5432, "DeletionProtection": true])
     }
 
-    @Test func `lists are in the order of their numbers, under either name`() throws {
+    @Test func `list items are ordered by index, under either element name`() throws {
         for name in ["Tag", "member"] {
             let value = try decode(
                 "AddTagsToResource",
@@ -69,14 +69,14 @@ import Testing
         ("DescribeDBClusters", "Marker=%ff", "MalformedInput"),
         ("DescribeEvents", "StartTime=yesterday", "MalformedInput"),
     ])
-    func `what is wrong has its code`(operation: String, form: String, code: String) throws {
+    func `invalid input fails with the matching error code`(operation: String, form: String, code: String) throws {
         let error = #expect(throws: AWSError.self) { try decode(operation, form) }
         #expect(error?.code == code)
         #expect(error?.status == 400)
     }
 
-    /// Noise decodes or is refused, and never traps.
-    @Test func `noise never traps`() throws {
+    /// Random input is either decoded or refused.
+    @Test func `random input never traps`() throws {
         var random = Seeded(state: 42)
         let pieces = [
             "Filters", ".", "Filter", "1", "Name", "=", "&", "%", "%4", "%41", "+", "Values", "Value", "member", "Tags",

@@ -82,7 +82,7 @@ import Testing
             ])
     }
 
-    @Test func `any change of what was signed is refused`() {
+    @Test func `any change to the signed content is refused`() {
         var changed: [HTTPRequestMessage] = []
         changed.append(Self.request("POST", headers: Self.host, signature: Self.vanilla))
         changed.append(Self.request(query: "a=b", headers: Self.host, signature: Self.vanilla))
@@ -115,7 +115,7 @@ import Testing
         }
     }
 
-    @Test func `who is not known is refused`() {
+    @Test func `unknown or missing credentials are refused`() {
         expect(
             "InvalidClientTokenId", 403, Self.request(headers: Self.host, signature: Self.vanilla, key: "AKIDOTHER"))
         expect(
@@ -145,7 +145,7 @@ import Testing
     }
 
     /// Seeded mutations of a good request: each is refused, and none traps.
-    @Test func `no mutation of a good request is let in`() {
+    @Test func `no mutation of a valid request is accepted`() {
         var random = Seeded(state: 0x5eed)
         let good = Self.request(headers: Self.host, signature: Self.vanilla)
         for _ in 0..<5000 {
@@ -153,7 +153,7 @@ import Testing
             var bytes = Array((bad.header("authorization") ?? "").utf8)
             let place = Int(random.next() % UInt64(bytes.count))
             let byte = UInt8(truncatingIfNeeded: random.next() % 95 + 32)
-            // Blanks around the parts mean nothing, and hexadecimal digits may have either case.
+            // Whitespace around the parts is insignificant, and hexadecimal digits are case-insensitive.
             guard bytes[place] != byte, bytes[place] != 32, byte != 32,
                 byte | 32 != bytes[place] | 32 || place < bytes.count - 64
             else { continue }

@@ -7,7 +7,7 @@ import Testing
 import VolumeModel
 
 @Suite struct RestorePointTests {
-    /// - Parameter times: the same numbers as the LSNs, unless there are others
+    /// - Parameter times: defaults to the same numbers as the LSNs
     private static func point(
         _ from: UInt64, _ end: UInt64, times: ClosedRange<UInt64>? = nil
     ) throws -> RestorePoint {
@@ -24,7 +24,7 @@ import VolumeModel
     ///             5-----15
     ///                12----20
     ///                     18------30
-    @Test func `what only others need as well goes`() throws {
+    @Test func `only the restore points needed to cover the retention period are kept`() throws {
         let points = [try Self.point(0, 10), try Self.point(5, 15), try Self.point(12, 20), try Self.point(18, 30)]
         #expect(RestorePoint.needed(points, since: 20) == [30])
         #expect(RestorePoint.needed(points, since: 18) == [30])
@@ -36,14 +36,13 @@ import VolumeModel
         #expect(RestorePoint.earliest([]) == nil)
     }
 
-    @Test func `the one that reaches back furthest takes the place of several`() throws {
+    @Test func `the restore point that reaches back furthest replaces those it covers`() throws {
         let points = [try Self.point(0, 10), try Self.point(0, 20), try Self.point(0, 30)]
         #expect(RestorePoint.needed(points, since: 0) == [30])
     }
 
     /// A gap: the region was down, or wrote more than storage nodes retain.
-    @Test func `behind a gap all is kept that is young enough, but it does not count as restorable without one`() throws
-    {
+    @Test func `recent points before a gap are kept, but the restorable window starts after it`() throws {
         let points = [try Self.point(0, 10), try Self.point(15, 20), try Self.point(18, 30)]
         #expect(RestorePoint.needed(points, since: 5) == [30, 20, 10])
         #expect(RestorePoint.needed(points, since: 12) == [30, 20])
@@ -61,19 +60,19 @@ import VolumeModel
     @Test(
         arguments: [(11.5, 200), (12, 300), (19.9, 300), (20.5, 300), (21.2, 400), (22, 450), (30, 450)]
             as [(Double, UInt64)])
-    func `a moment has what was written until then, but for the last second`(seconds: Double, end: UInt64) throws {
+    func `a restore includes all earlier writes except the last second's`(seconds: Double, end: UInt64) throws {
         let point = try Self.point(200, 450, times: 11_000_000...30_000_000)
         #expect(point.place(of: UInt64(seconds * 1_000_000), in: Self.rested) == LSN(end))
     }
 
-    @Test func `where a clock was put back, a moment is the last one that was called so`() throws {
+    @Test func `after the clock is set back, an ambiguous time means its latest occurrence`() throws {
         let point = try Self.point(100, 500, times: 50_000_000...60_000_000)
         let timeline = Self.timeline([55: 100, 56: 200, 50: 300, 55: 400])
         #expect(point.place(of: 55_500_000, in: timeline) == LSN(400))
         #expect(point.place(of: 50_500_000, in: timeline) == LSN(300))
     }
 
-    @Test func `a history begins with a batch, and as early as the log was as long`() {
+    @Test func `history starts at a batch boundary, dated to when the log first reached it`() {
         let second: UInt64 = 1_000_000
         let timeline = Self.rested
         #expect(RestorePoint.beginning(of: LSN(150), in: timeline) == timeline[1])
@@ -83,10 +82,10 @@ import VolumeModel
         #expect(RestorePoint.beginning(of: LSN(401), in: timeline) == nil)
     }
 
-    @Test(arguments: ["a", "before-v2", "a1-b2"]) func `names that snapshots may have`(name: String) {
+    @Test(arguments: ["a", "before-v2", "a1-b2"]) func `valid snapshot names are accepted`(name: String) {
         #expect(Snapshot.isName(name))
     }
 
     @Test(arguments: ["", "1a", "-a", "a-", "a--b", "A", "a_b", "a/b", String(repeating: "a", count: 64)])
-    func `names that they may not have`(name: String) { #expect(!Snapshot.isName(name)) }
+    func `invalid snapshot names are refused`(name: String) { #expect(!Snapshot.isName(name)) }
 }

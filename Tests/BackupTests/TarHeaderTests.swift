@@ -29,7 +29,7 @@ import Testing
         }
     }
 
-    @Test func `tar reads every kind`() throws {
+    @Test func `tar reads every entry type`() throws {
         let found = try listing(of: [
             TarHeader(.directory, "d/", mode: 0o700), TarHeader(.file, "d/ü", mode: 0o640, size: 513),
             TarHeader(.hardLink, "same", target: "d/ü"), TarHeader(.symlink, "link", target: "d"),
@@ -41,13 +41,13 @@ import Testing
     }
 
     /// The length of a record gets a fourth digit within the second range.
-    @Test func `names of any length arrive whole`() throws {
+    @Test func `long names are not truncated`() throws {
         let names = (Array(99...102) + Array(985...995)).map { String(repeating: "n", count: $0) }
         let found = try listing(of: names.map { TarHeader(.symlink, $0, target: $0) })
         #expect(found == names.map { "lrwxrwxrwx 0 \($0) -> \($0)" })
     }
 
-    @Test func `a file may have 8 GiB and more`() throws {
+    @Test func `a file may be 8 GiB or larger`() throws {
         let sizes: [UInt64] = [1 << 33 - 1, 1 << 33]
         #expect(try listing(of: sizes.map { TarHeader(.file, "f", size: $0) }) == sizes.map { "-rwxrwxrwx \($0) f" })
     }

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What botocore writes our codecs read, and what they write botocore reads: random values for many operations of services
-of every protocol. $CODEC_SEED repeats a run.
-"""
+"""Our codecs read what botocore writes, and vice versa. Uses random values for many operations, covering every
+protocol. $CODEC_SEED reproduces a run."""
 
 import base64
 import datetime
@@ -51,7 +50,7 @@ def probe():
 
 
 class Values:
-    """Random values of botocore's shapes: as botocore takes them."""
+    """Generates random values for botocore's shapes, in the form that botocore accepts."""
 
     TEXTS = ["x", "two words", "ümlaut €", "a&b=c+d%20", "<tag attr='1'>", "line\nline", "0", "true"]
 
@@ -64,7 +63,7 @@ class Values:
             chosen = [
                 name for name, member in shape.members.items()
                 if name in shape.required_members or member.serialization.get("location") == "statusCode" or depth < 4 and self.rng.random() < 0.6]
-            # A form cannot say that a structure is there and empty.
+            # Form encoding cannot represent an empty structure.
             if not chosen and depth:
                 chosen = list(shape.members)[:1]
             return {
@@ -99,7 +98,7 @@ class Values:
 
 
 def cleaned(value):
-    """Without what the wire cannot tell from nothing: empty lists, maps and structures."""
+    """Drops empty lists, maps and structures, which are indistinguishable from absent ones on the wire."""
     if isinstance(value, dict):
         fields = {key: cleaned(item) for key, item in value.items()}
         return {key: item for key, item in fields.items() if item not in ({}, [], None)}
@@ -135,7 +134,7 @@ def to_probe(value):
 
 
 def is_plain(shape, seen=()):
-    """Whether a shape has nothing that a table does not describe: event streams, documents, recursion."""
+    """Whether a shape avoids what our tables cannot describe: event streams, documents and recursion."""
     if shape is None or shape.type_name not in ("structure", "list", "map"):
         return True
     if shape.name in seen or getattr(shape, "is_document_type", False):
@@ -149,7 +148,7 @@ def is_plain(shape, seen=()):
 
 
 def has_raw_payload(shape):
-    """Whether the body is one member as it is: botocore always reads that as a text, even when it is a blob or absent."""
+    """Whether the body is a single raw member. botocore always reads that as text, even if it is a blob or absent."""
     payload = shape.serialization.get("payload") if shape else None
     return payload is not None and shape.members[payload].type_name in ("blob", "string")
 
@@ -167,7 +166,7 @@ def test_against_botocore(service, protocol, probe, tmp_path):
     serializer = botocore.serialize.create_serializer(protocol, include_validation=False)
     parser = botocore.parsers.create_parser(protocol)
     names = rng.sample(sorted(model.operation_names), min(OPERATIONS, len(model.operation_names)))
-    # Of hundreds the region has a few: those are always among them.
+    # The region implements a few of the hundreds of operations. Always include those.
     names += derive.CHOSEN.get(service, [])
     checked = 0
     for name in names:

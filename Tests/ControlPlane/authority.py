@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A certificate authority for a test, with what it signs, as PEM files."""
+"""A test certificate authority and the certificates that it signs, as PEM files."""
 
 import datetime
 import ipaddress
@@ -22,7 +22,7 @@ class Authority:
         self.file = self._write(f"{name}-ca.pem", builder.sign(self.secret, hashes.SHA256()))
 
     def sign(self, name, addresses=("127.0.0.1",)):
-        """The files of a certificate for both ends of a connection, and of its key."""
+        """Returns the files of a certificate, valid for both clients and servers, and of its key."""
         secret = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
         names = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]

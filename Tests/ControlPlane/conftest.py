@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One region for all tests here, with boto3 clients for it. Tests make clusters of their own and leave none."""
+"""One shared region and its boto3 clients. Tests create their own clusters and delete them afterwards."""
 
 import contextlib
 import json
@@ -22,17 +22,17 @@ pytest_plugins = ["harness.short"]
 PASSWORD = "Aw:kward#pass%1+&='"
 FAST = {"Delay": 0.2, "MaxAttempts": 450}
 STEADY = botocore.config.Config(retries={"total_max_attempts": 6, "mode": "standard"})
-# For those who ask again themselves: a client that does it for them pauses for longer each time, up to many seconds.
+# For callers that do their own retries: boto3's retries back off, up to many seconds.
 ONCE = botocore.config.Config(retries={"total_max_attempts": 1})
 
 
 def lasting(cluster):
-    """What is described of a cluster, but for up to when it can be restored: that goes on by itself."""
+    """A cluster's description without its latest restorable time, which keeps advancing."""
     return {key: value for key, value in cluster.items() if key not in ("EarliestRestorableTime", "LatestRestorableTime")}
 
 
 def method(client, operation):
-    """What boto3 calls an operation of AWS's model."""
+    """The boto3 method name for an operation in AWS's model."""
     return getattr(client, next(name for name, found in client.meta.method_to_api_mapping.items() if found == operation))
 
 
@@ -61,11 +61,11 @@ class API:
         self.rds.get_waiter(kind).wait(WaiterConfig=FAST, **names)
 
     def create(self, engine="aurora-postgresql", cluster=None, wait=True, zone=None, **more):
-        """A cluster and its writer; gives the cluster's name. The writer's is the same with -1."""
+        """Creates a cluster and its writer, named <cluster>-1. Returns the cluster's name."""
         cluster = cluster or self.name()
         password = {} if more.get("ManageMasterUserPassword") else {"MasterUserPassword": PASSWORD}
         self.rds.create_db_cluster(DBClusterIdentifier=cluster, Engine=engine, **{"MasterUsername": "app", **password, **more})
-        # The control plane may end after it has noted this and before it answers: boto3 asks again then.
+        # The control plane may crash after recording this but before responding, in which case boto3 retries.
         with contextlib.suppress(self.rds.exceptions.DBInstanceAlreadyExistsFault):
             self.rds.create_db_instance(
                 DBInstanceIdentifier=f"{cluster}-1", DBClusterIdentifier=cluster, Engine=engine,
@@ -92,23 +92,23 @@ class API:
         return [event["Message"] for event in events]
 
     def crash_at(self, step):
-        """The control plane ends the next time it passes the step."""
+        """Makes the control plane crash the next time it reaches the step."""
         self.crash_file.write_text(step)
 
     def wait_crashed(self, step):
-        """Until it has ended there and answers again."""
+        """Waits until the control plane has crashed at the step and responds again."""
         until(f"the control plane has ended at {step}", lambda: not self.crash_file.exists(), 60)
         self.wait_answers()
 
     def kill_control_plane(self):
-        """And waits until another one answers."""
+        """Kills the control plane and waits until its replacement responds."""
         old = self.region.process("control")
         kill(old)
         until("there is another one", lambda: self.region.process("control") not in (None, old), 60)
         self.wait_answers()
 
     def wait_answers(self):
-        """Until the control plane answers."""
+        """Waits until the control plane responds."""
         def answers():
             with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
                 return self.once.describe_account_attributes()
@@ -117,7 +117,7 @@ class API:
 
 @contextlib.contextmanager
 def running(*arguments, layout="compact", group_bytes="64M"):
-    """A region with a control plane that tests can end between two steps."""
+    """A region whose control plane tests can crash between two steps."""
     base = pathlib.Path(tempfile.mkdtemp(prefix="bt-", dir=os.environ.get("BOREALIS_TEST_DIR", "/tmp")))
     base.chmod(0o711)
     region = Region(
@@ -140,7 +140,7 @@ def api():
 
 @contextlib.contextmanager
 def etcd_server(scheme="http", arguments=(), context=None):
-    """An etcd of the tests' own: Debian's, or the one that scripts/setup has unpacked. Gives host:port of its clients."""
+    """Runs a private etcd: Debian's, or the one unpacked by scripts/setup. Yields the host:port for clients."""
     unpacked = ROOT / "out/etcd/usr/bin/etcd"
     program = str(unpacked) if unpacked.exists() else shutil.which("etcd")
     assert program, "there is no etcd: run scripts/setup"

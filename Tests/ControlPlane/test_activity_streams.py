@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Database activity streams, read as Amazon's sample reads them: from Kinesis, with a data key of KMS and the public Encryption SDK."""
+"""Database activity streams, read as Amazon's sample reads them: from Kinesis, with a data key of KMS and the public
+Encryption SDK."""
 
 import base64
 import contextlib
@@ -58,7 +59,7 @@ class Reader:
             self.events += [{"instance": inner["instanceId"], **event} for event in inner["databaseActivityEventList"]]
 
     def find(self, **wanted):
-        """Waits for an event that has these values; a text has to be in the event's."""
+        """Waits for an event with these values. Strings match as substrings."""
         def found():
             self.read()
             for event in self.events:
@@ -77,7 +78,7 @@ def key(api):
 
 @contextlib.contextmanager
 def streaming(api, name, key):
-    """A cluster whose activity is told, from the start of its stream to its end."""
+    """Runs an activity stream on a cluster for the duration of the block."""
     arn = api.cluster(name)["DBClusterArn"]
     answer = api.rds.start_activity_stream(ResourceArn=arn, Mode="async", KmsKeyId=key, ApplyImmediately=True)
     assert (answer["Status"], answer["Mode"]) == ("starting", "async")
@@ -103,7 +104,7 @@ def streaming(api, name, key):
 
 
 def test_postgresql(api, postgres, key):
-    """Statements, errors and log-ins, through a failover and a time without the key."""
+    """Statements, errors and logins are streamed, across a failover and a period when the key is unavailable."""
     with streaming(api, postgres, key) as reader:
         resources = {api.instance(f"{postgres}-1")["DbiResourceId"]}
         ask(api, postgres, "CREATE TABLE watched AS SELECT generate_series(1, 5) n")
@@ -122,7 +123,7 @@ def test_postgresql(api, postgres, key):
         assert reader.find(errorMessage="password authentication failed")["dbUserName"] == "app"
         assert not [event for event in reader.events if event.get("remoteHost") == "[local]"]
 
-        # The instance keeps what nobody may seal.
+        # The instance holds on to events while they cannot be sealed.
         kms = api.client("kms")
         kms.disable_key(KeyId=key)
         ask(api, postgres, "SELECT 'without a key'")
@@ -160,7 +161,7 @@ def test_mariadb(api, maria, key):
         assert not [event for event in reader.events if (event.get("dbUserName") or "").startswith("borealis")]
 
 
-def test_what_is_refused(api, postgres, key):
+def test_invalid_requests_are_refused(api, postgres, key):
     kinesis, arn = api.client("kinesis"), api.cluster(postgres)["DBClusterArn"]
     start = api.rds.start_activity_stream
     refused(start, "InvalidParameterCombination", ResourceArn=arn, Mode="sync", KmsKeyId=key)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The audit trail: every call has a record, which CloudTrail's clients find, and which nobody changes unseen."""
+"""The audit trail: every call has a record that CloudTrail clients can find, and tampering is detected."""
 
 import base64
 import datetime
@@ -64,12 +64,12 @@ def test_who_did_what_when_and_from_where(api, trail):
     assert deletion["userIdentity"]["type"] == "Root" and deletion["responseElements"] is None
 
 
-def test_refused_calls_are_there(api, trail):
+def test_refused_calls_are_recorded(api, trail):
     key = "AKIA" + "".join(random.choices(string.ascii_uppercase, k=16))
     with pytest.raises(ClientError):
         api.client("rds", ONCE, aws_access_key_id=key).delete_db_cluster(DBClusterIdentifier="demo")
     [(event, record)] = found(trail, "AccessKeyId", key)
-    # Nothing is believed of who that was, and nothing kept of what he sent.
+    # The caller's claimed identity is not trusted, and the request's contents are not stored.
     assert (event["EventName"], record["errorCode"]) == ("DeleteDBCluster", "InvalidClientTokenId")
     assert record["userIdentity"] == {"type": "Unknown", "accessKeyId": key} and record["requestParameters"] is None
 
@@ -82,7 +82,7 @@ def test_refused_calls_are_there(api, trail):
     assert events[0]["userIdentity"]["type"] == "Root"
 
 
-def test_secrets_are_not_in_it(api, trail):
+def test_secrets_are_not_recorded(api, trail):
     secrets, name, cluster = api.client("secretsmanager"), api.name("app/db"), api.name()
     secrets.create_secret(Name=name, SecretString="for nobody's eyes")
     secrets.get_secret_value(SecretId=name)
@@ -129,14 +129,14 @@ def test_pages_and_times(api, trail):
         ({"NextToken": "nothing"}, "InvalidNextTokenException"),
         ({"LookupAttributes": [{"AttributeKey": "Colour", "AttributeValue": "red"}]}, "InvalidLookupAttributesException"),
     ])
-def test_wrong_questions(api, parameters, expected):
+def test_invalid_lookups_are_refused(api, parameters, expected):
     unchecked = ONCE.merge(type(ONCE)(parameter_validation=False))
     with pytest.raises(ClientError) as error:
         api.client("cloudtrail", unchecked).lookup_events(**parameters)
     assert code(error) == (expected, 400)
 
 
-def test_other_operations_are_not_there(trail):
+def test_other_operations_are_unsupported(trail):
     with pytest.raises(ClientError) as error:
         trail.describe_trails()
     assert code(error) == ("NotImplemented", 501)
@@ -156,7 +156,8 @@ def test_the_command(api, trail, tmp_path):
     name = api.name("nobody")
     with pytest.raises(ClientError):
         api.once.delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
-    # Once this is answered, what came before it is in the files: with the second one, also a record after the deletion's.
+    # A response means that earlier records are in the files. The second call ensures that a record follows the
+    # deletion's.
     for _ in range(2):
         trail.lookup_events(MaxResults=1)
     lines = api.region.command("audit", "--resource", name, "--errors").stdout.splitlines()
@@ -175,7 +176,7 @@ def test_the_command(api, trail, tmp_path):
     assert result.returncode != 0 and "the trail was changed" in result.stderr, result
 
 
-def test_monitoring_sees_whether_it_is_written(api):
+def test_monitoring_shows_whether_the_trail_is_written(api):
     with urllib.request.urlopen(api.environment["AWS_ENDPOINT_URL"] + "/metrics", timeout=10) as answer:
         text = answer.read().decode()
     assert re.search(r"^AuditRecordsWaiting \d+$", text, re.M) and re.search(r"^AuditRecordsOmitted 0$", text, re.M)

@@ -27,7 +27,7 @@ def policy(value, metric="RDSReaderAverageDatabaseConnections", name="p", **more
 
 
 def readers(api, scaling, cluster, count, deadline=90):
-    """Their names, once it has come to so many."""
+    """Waits until there are `count` readers and returns their names."""
     def is_done():
         newest = scaling.describe_scaling_activities(**target(cluster))["ScalingActivities"][:1]
         return [(one["Description"], one["StatusCode"]) for one in newest] == [(f"Setting read replica count to {count}.", "Successful")]
@@ -38,13 +38,13 @@ def readers(api, scaling, cluster, count, deadline=90):
 
 
 def delete(api, cluster):
-    """As one does who knows of the writer alone."""
+    """Deletes the cluster like a client that only knows about the writer."""
     api.rds.delete_db_instance(DBInstanceIdentifier=f"{cluster}-1")
     api.rds.delete_db_cluster(DBClusterIdentifier=cluster, SkipFinalSnapshot=True)
     api.wait("db_cluster_deleted", DBClusterIdentifier=cluster)
 
 
-def test_readers_stay_within_the_limits_and_go_with_their_cluster(api, scaling):
+def test_readers_stay_within_limits_and_are_deleted_with_their_cluster(api, scaling):
     cluster, watch = api.create(), api.client("cloudwatch")
     scaling.register_scalable_target(**target(cluster), MinCapacity=2, MaxCapacity=4)
     alarms = [one["AlarmName"] for one in scaling.put_scaling_policy(**target(cluster), **policy(50))["Alarms"]]
@@ -60,7 +60,7 @@ def test_readers_stay_within_the_limits_and_go_with_their_cluster(api, scaling):
 
 
 @pytest.mark.long
-def test_connections_bring_readers(api, scaling):
+def test_connection_load_adds_readers(api, scaling):
     cluster = api.create()
     scaling.register_scalable_target(**target(cluster), MinCapacity=1, MaxCapacity=8)
     scaling.put_scaling_policy(**target(cluster), **policy(4, ScaleOutCooldown=0))
@@ -81,7 +81,7 @@ def test_connections_bring_readers(api, scaling):
     delete(api, cluster)
 
 
-def test_what_is_refused(api, scaling, postgres, user):  # noqa: F811
+def test_invalid_requests_are_refused(api, scaling, postgres, user):  # noqa: F811
     own, limits = target(postgres), {"MinCapacity": 0, "MaxCapacity": 0}
     refused(scaling.put_scaling_policy, "ObjectNotFoundException", **own, **policy(50))
     for wrong in {"MaxCapacity": 16}, {"MinCapacity": 1}, {"ResourceId": "cluster:nobody"}, {"ServiceNamespace": "ecs"}:

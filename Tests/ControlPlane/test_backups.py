@@ -15,7 +15,7 @@ ENGINE = "aurora-postgresql"
 
 @pytest.fixture(scope="module")
 def shop(api):
-    """A cluster with a table, and a snapshot of it called as it is with -first. The last test here deletes both."""
+    """A cluster with a table, and a snapshot named <cluster>-first. The last test in this file deletes both."""
     name = api.create(DatabaseName="shop", BackupRetentionPeriod=3)
     ask(api, name, "CREATE TABLE orders AS SELECT generate_series(1, 1000) n")
     made = api.rds.create_db_cluster_snapshot(
@@ -26,7 +26,7 @@ def shop(api):
 
 
 def restore(api, clusters):
-    """Gives each of some restored clusters an instance, and waits for all of them."""
+    """Adds an instance to each restored cluster and waits for all of them."""
     for name in clusters:
         api.wait("db_cluster_available", DBClusterIdentifier=name)
         assert api.cluster(name)["DBClusterMembers"] == []
@@ -36,7 +36,7 @@ def restore(api, clusters):
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
 
 
-def test_a_snapshot_and_its_cluster_as_they_are_described(api, shop):
+def test_describe_a_snapshot_and_its_cluster(api, shop):
     rds, cluster = api.rds, api.cluster(shop)
     found = rds.describe_db_cluster_snapshots(DBClusterIdentifier=shop, SnapshotType="manual")["DBClusterSnapshots"]
     assert [s["DBClusterSnapshotIdentifier"] for s in found] == [f"{shop}-first"]
@@ -64,7 +64,7 @@ def test_a_snapshot_and_its_cluster_as_they_are_described(api, shop):
 
 
 def test_a_copy(api, shop):
-    """As Terraform's aws_rds_cluster_snapshot_copy makes one."""
+    """Copies a snapshot the way Terraform's aws_rds_cluster_snapshot_copy does."""
     name, tags = f"{shop}-copy", [{"Key": "a", "Value": "1"}]
     arn = api.rds.describe_db_cluster_snapshots(
         DBClusterSnapshotIdentifier=f"{shop}-first")["DBClusterSnapshots"][0]["DBClusterSnapshotArn"]
@@ -83,8 +83,8 @@ def test_a_snapshot_is_not_shared(api, shop):
             AttributeName="restore", ValuesToAdd=["all"])
 
 
-def test_snapshots_of_the_command_line(api, shop):
-    """They are seen, and what is deleted there is gone here; the other way round as well."""
+def test_snapshots_created_on_the_command_line(api, shop):
+    """The API sees the command line's snapshots and deletions, and vice versa."""
     name = f"{shop}-other"
 
     def names():
@@ -100,10 +100,11 @@ def test_snapshots_of_the_command_line(api, shop):
 
 
 def test_restoring(api, shop):
-    """A snapshot has what there was then; a moment all that had been committed a second before, and nothing later."""
+    """A snapshot restores the data as of its creation. A point-in-time restore has everything committed up to a second
+    before that time, and nothing after it."""
     rds, (snapshot, moment) = api.rds, [api.name() for _ in range(2)]
     ask(api, shop, "INSERT INTO orders SELECT generate_series(1001, 1500)")
-    time.sleep(1.5)  # The log has a time about once a second.
+    time.sleep(1.5)  # The log gets a timestamp about once a second.
     then = datetime.datetime.now(datetime.timezone.utc)
     ask(api, shop, "DELETE FROM orders WHERE n % 2 = 0")
     made = rds.restore_db_cluster_from_snapshot(
@@ -116,7 +117,7 @@ def test_restoring(api, shop):
     restore(api, [snapshot, moment])
     # With the source's password.
     assert [ask(api, name, "SELECT count(*) FROM orders") for name in (snapshot, moment, shop)] == [1000, 1500, 750]
-    # They are clusters of their own.
+    # The restored clusters are independent.
     ask(api, moment, "DROP TABLE orders")
     assert ask(api, shop, "SELECT count(*) FROM orders") == 750
     rds.modify_db_cluster(DBClusterIdentifier=snapshot, DeletionProtection=False)
@@ -126,7 +127,7 @@ def test_restoring(api, shop):
 
 
 def test_a_clone(api, shop):
-    """It has what there is now, and no other moment; and the key that it is asked to have."""
+    """A clone has the current data, cannot be made for another point in time, and uses the requested key."""
     name = api.name()
     wish = {"DBClusterIdentifier": name, "SourceDBClusterIdentifier": shop, "RestoreType": "copy-on-write"}
     refused(api.rds.restore_db_cluster_to_point_in_time, "InvalidParameterCombination", **wish,
@@ -144,11 +145,11 @@ def test_a_clone(api, shop):
 
 
 def test_an_automated_snapshot(api, shop):
-    """One a day, at the beginning of the backup window, which here is the first minute that can be restored."""
+    """One is taken daily at the start of the backup window, set here to the first restorable minute."""
     rds, name, minute = api.rds, api.name(), datetime.timedelta(minutes=1)
     begin = api.cluster(shop)["EarliestRestorableTime"].replace(second=0, microsecond=0) + minute
     time.sleep(max(0, (begin - datetime.datetime.now(datetime.timezone.utc)).total_seconds()))
-    # It is the newest backup as well, and so not before that minute.
+    # This is also the newest backup, so it must not be taken before that minute.
     rds.create_db_cluster_snapshot(DBClusterIdentifier=shop, DBClusterSnapshotIdentifier=f"{name}-now")
     api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=f"{name}-now")
     until("it is known", lambda: api.cluster(shop)["LatestRestorableTime"] >= begin, 30)
@@ -160,7 +161,7 @@ def test_an_automated_snapshot(api, shop):
     found = rds.describe_db_cluster_snapshots(DBClusterIdentifier=shop, SnapshotType="automated")["DBClusterSnapshots"]
     assert [(s["DBClusterSnapshotIdentifier"], s["SnapshotCreateTime"]) for s in found] == [
         (f"rds:{shop}-{begin:%Y-%m-%d-%H-%M}", begin)]
-    # Whoever wants to keep it makes a copy.
+    # An automated snapshot is kept by copying it.
     rds.copy_db_cluster_snapshot(
         SourceDBClusterSnapshotIdentifier=found[0]["DBClusterSnapshotArn"], TargetDBClusterSnapshotIdentifier=name)
     api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=name)
@@ -173,9 +174,9 @@ def test_an_automated_snapshot(api, shop):
         api.wait("db_cluster_snapshot_deleted", DBClusterSnapshotIdentifier=snapshot)
 
 
-def test_a_deleted_cluster_comes_back(api, shop):
-    """From its final snapshot, which has the last commit, and from the backups that were retained: also if somebody deletes
-    these before the new clusters have their data."""
+def test_a_deleted_cluster_can_be_restored(api, shop):
+    """Restores from the final snapshot, which has the last commit, and from retained backups, even if these are deleted
+    before the new clusters have their data."""
     rds, last, names = api.rds, f"{shop}-last", [api.name() for _ in range(2)]
     resource = api.cluster(shop)["DbClusterResourceId"]
     ask(api, shop, "CREATE TABLE goodbye AS SELECT 42 n")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What holds for clusters with readers whatever their engine: waiters, parameters, logs, failover by class, renaming,
-instances of the command line, restarts that nobody asked for."""
+"""Clusters with readers, for both engines: waiters, parameters, logs, failover by class, renaming, instances created on
+the command line, and unplanned restarts."""
 
 import contextlib
 import datetime
@@ -26,7 +26,7 @@ ENGINES = {
 
 
 class Trio:
-    """A cluster with a writer and two readers, of which the smaller class has the lower name."""
+    """A cluster with a writer and two readers. The reader with the smaller class sorts first by name."""
 
     def __init__(self, api, engine):
         self.api, self.engine, self.rds = api, engine, api.rds
@@ -56,7 +56,7 @@ class Trio:
             return cursor.fetchone()[0] if cursor.description else None
 
     def shown(self, name):
-        """What each instance's engine has, by the instance's name."""
+        """The value in each instance's engine, keyed by instance name."""
         sql = self.facts["show"].format(name)
         return {member: str(self.ask(address(self.api, member), sql)) for member in self.members}
 
@@ -71,7 +71,7 @@ def trio(api, request):
     api.delete(trio.name)
 
 
-def test_the_first_reader_is_told_of(api, trio):
+def test_the_restart_for_the_first_reader_is_reported(api, trio):
     """MariaDB's writer restarts once when the first reader comes, as its binlog is off until then."""
     expected = 1 if trio.engine == "aurora-mysql" else 0
     until("the restart is among the events", lambda: trio.restarts(f"{trio.name}-1") == expected, 30)
@@ -109,7 +109,7 @@ def test_parameters_reach_every_instance(api, trio):
     modify(static, later, "pending-reboot")
     assert states() == {"pending-reboot"} and later not in trio.shown(static).values()
 
-    # A failover restarts engines, with what they had: a static parameter takes a reboot that was asked for.
+    # A failover restarts engines with their old settings: a static parameter needs an explicit reboot.
     old = writer(api, trio.name)
     rds.failover_db_cluster(DBClusterIdentifier=trio.name)
     until("there is another writer", lambda: writer(api, trio.name) != old, 60)
@@ -124,7 +124,7 @@ def test_parameters_reach_every_instance(api, trio):
 
 
 def test_the_larger_class_is_promoted(api, trio):
-    """Three of the same tier; the one in the middle of the alphabet has the smallest class."""
+    """Three instances share a tier. The second in alphabetical order has the smallest class."""
     old = writer(api, trio.name)
     classes = {m: api.instance(m)["DBInstanceClass"] for m in trio.members}
     candidates = sorted((m for m in trio.members if m != old), key=lambda m: ("xlarge" not in classes[m], m))
@@ -133,7 +133,7 @@ def test_the_larger_class_is_promoted(api, trio):
     wait_settled(api, trio.name)
     endpoint = api.cluster(trio.name)["Endpoint"]
     assert trio.ask(endpoint, trio.facts["writes"]) in (True, 1)
-    # And with a target, back to where it was.
+    # Fail back to the original writer with an explicit target.
     trio.rds.failover_db_cluster(DBClusterIdentifier=trio.name, TargetDBInstanceIdentifier=old)
     until("the target is the writer", lambda: writer(api, trio.name) == old, 60, context=api.region.describe)
     wait_settled(api, trio.name)
@@ -157,7 +157,7 @@ def test_logs_of_writers_and_readers(api, trio):
         assert len(text.encode()) >= files[0]["Size"]
 
 
-def test_a_restart_that_nobody_asked_for(api, trio):
+def test_an_unplanned_restart(api, trio):
     reader = next(m for m in trio.members if m != writer(api, trio.name))
     before = trio.restarts(reader)
     status = next(c for c in api.region.status()["clusters"] if c["id"] == trio.name)
@@ -178,7 +178,7 @@ def test_a_reader_is_renamed(api, trio):
     assert other in trio.members and trio.ask(host, "SELECT 1") == 1
 
 
-def test_the_maintenance_window_brings_a_class(api, trio):
+def test_the_maintenance_window_applies_a_class_change(api, trio):
     reader = next(m for m in trio.members if m != writer(api, trio.name))
     changed = trio.rds.modify_db_instance(DBInstanceIdentifier=reader, DBInstanceClass="db.t4g.large")["DBInstance"]
     assert changed["PendingModifiedValues"]["DBInstanceClass"] == "db.t4g.large"
@@ -193,7 +193,7 @@ def test_the_maintenance_window_brings_a_class(api, trio):
             "Finished applying modification to DB instance class."} <= set(messages)
 
 
-def test_instances_of_the_command_line(api, trio):
+def test_instances_created_on_the_command_line(api, trio):
     name, command = f"{trio.name}-cli", api.region.command
     assert "there is no class" in command("instance", "add", name, "--class", "db.huge", check=False).stderr
     command("instance", "add", name, "--cluster", trio.name, "--class", "db.t4g.medium", "--tier", "9", "--az", "b")
@@ -202,11 +202,12 @@ def test_instances_of_the_command_line(api, trio):
     instance = api.instance(name)
     assert (instance["DBInstanceClass"], instance["PromotionTier"], instance["AvailabilityZone"]) == (
         "db.t4g.medium", 9, "us-east-1b")
-    # What PostgreSQL's readers have in common with their writer is never below the others', so another one is looked at.
+    # Settings that PostgreSQL readers share with their writer are never below the other instances', so check a
+    # different parameter.
     parameter, expected = {
         "aurora-postgresql": ("max_parallel_workers", "2"), "aurora-mysql": ("max_connections", "108")}[trio.engine]
     assert trio.shown(parameter)[name] == expected
-    # From here on it is like any other: it is changed, rebooted, and goes by the command line as it came.
+    # It now behaves like any other instance: modify it, reboot it, then remove it on the command line.
     trio.rds.modify_db_instance(DBInstanceIdentifier=name, PromotionTier=5)
     until("the region has the new tier", lambda: any(
         (reader["id"], reader["tier"]) == (name, 5)
@@ -220,7 +221,7 @@ def test_instances_of_the_command_line(api, trio):
 
 
 def test_backtracking(api, trio):
-    """Aurora MySQL's clusters go back in place, with their readers; PostgreSQL's only by the command line."""
+    """Aurora MySQL clusters backtrack in place, with their readers. PostgreSQL clusters need the command line."""
     if trio.engine != "aurora-mysql":
         refused(
             trio.rds.modify_db_cluster, "InvalidParameterCombination", DBClusterIdentifier=trio.name, BacktrackWindow=3600)
@@ -229,7 +230,7 @@ def test_backtracking(api, trio):
     until("it is said how far it can go back", lambda: api.cluster(trio.name).get("EarliestBacktrackTime"), 60)
     host = address(api, writer(api, trio.name))
     trio.ask(host, "CREATE TABLE kept AS SELECT 1 AS n")
-    time.sleep(1.1)  # The log has the time about once a second.
+    time.sleep(1.1)  # The log gets a timestamp about once a second.
     then = datetime.datetime.now(datetime.timezone.utc)
     trio.ask(host, "DROP TABLE kept")
     asked = trio.rds.backtrack_db_cluster(DBClusterIdentifier=trio.name, BacktrackTo=then)

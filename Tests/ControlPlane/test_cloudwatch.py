@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""CloudWatch: the metrics of what runs, and alarms that tell their topics."""
+"""CloudWatch: metrics of running resources, and alarms that notify their topics."""
 
 import contextlib
 import datetime
@@ -26,7 +26,7 @@ def watch(api):
 
 @pytest.fixture
 def receiver(api):
-    """An HTTP receiver with a topic that leads to it."""
+    """An HTTP receiver and a topic that delivers to it."""
     with contextlib.closing(Receiver()) as receiver:
         receiver.topic = ACCOUNT + api.name("alarms")
         api.region.command("topic", "set", receiver.topic, receiver.address)
@@ -50,7 +50,7 @@ def sampled(watch, instance, metric="EngineUptime"):
 
 
 def put(watch, name, threshold, instance, **more):
-    """An alarm on how long an engine runs: that only grows."""
+    """Creates an alarm on engine uptime, which only increases."""
     watch.put_metric_alarm(**{
         "AlarmName": name, "Namespace": "AWS/RDS", "MetricName": "EngineUptime", "Dimensions": of(instance),
         "Statistic": "Maximum", "Period": 60, "EvaluationPeriods": 1, "Threshold": threshold,
@@ -89,9 +89,9 @@ def test_metrics_of_an_engine(api, watch, postgres):
     for point in datapoints(watch, "CPUUtilization", of(writer), "Minimum", "Maximum", "SampleCount"):
         assert 0 <= point["Minimum"] <= point["Maximum"] <= 101 and point["Unit"] == "Percent" and point["SampleCount"] == 1
     assert all(point["ExtendedStatistics"]["p50"] >= 0 for point in datapoints(watch, "CPUUtilization", of(writer), "p50"))
-    # The same samples are found by the cluster, and by what the instance is in it.
+    # The same samples can be queried by cluster and by the instance's role.
     whole = [{"Name": "DBClusterIdentifier", "Value": postgres}]
-    # Only of minutes that are over.
+    # Only completed minutes.
     end = datetime.datetime.now(datetime.timezone.utc).replace(second=0, microsecond=0)
     queries = [
         {"Id": f"q{number}", "MetricStat": {"Metric": {
@@ -105,7 +105,7 @@ def test_metrics_of_an_engine(api, watch, postgres):
     assert results[0]["Timestamps"] == sorted(results[0]["Timestamps"], reverse=True)
 
 
-def test_an_alarm_tells_its_topic(api, watch, receiver, name):
+def test_an_alarm_notifies_its_topic(api, watch, receiver, name):
     sampled(watch, "demo-1")
     put(watch, name, 0, "demo-1", AlarmActions=[receiver.topic], OKActions=[receiver.topic], AlarmDescription="it runs")
     until("the topic is told", lambda: receiver.received, SAMPLED)
@@ -137,7 +137,7 @@ def test_actions_can_be_turned_off(api, watch, receiver, name):
     assert [message["NewStateReason"] for message in receiver.taken()] == ["another"]
 
 
-def test_what_is_missing(api, watch, name):
+def test_missing_data(api, watch, name):
     put(watch, name, 0, "nobody", TreatMissingData="breaching")
     state(watch, name, "ALARM")
     put(watch, name, 0, "nobody", TreatMissingData="notBreaching")
@@ -146,7 +146,7 @@ def test_what_is_missing(api, watch, name):
     state(watch, name, "INSUFFICIENT_DATA")
 
 
-def test_an_alarm_as_terraform_has_it(api, watch, name):
+def test_an_alarm_as_terraform_creates_it(api, watch, name):
     tags = [{"Key": "Name", "Value": "shop"}]
     put(watch, name, 80.5, "demo-1", ActionsEnabled=True, DatapointsToAlarm=2, EvaluationPeriods=3, Tags=tags, Unit="Seconds",
         TreatMissingData="missing", AlarmActions=[ACCOUNT + "nobody"])
@@ -177,8 +177,8 @@ def test_older_clients_speak_another_protocol(api, watch, name):
     assert status == 404 and "<Code>ResourceNotFound</Code>" in answer
 
 
-def test_newer_clients_speak_a_third(api, watch, name, monkeypatch):
-    # botocore takes the first of these that a service has; other SDKs begin with this one.
+def test_newer_clients_speak_a_third_protocol(api, watch, name, monkeypatch):
+    # botocore uses the first listed protocol that a service supports. Other SDKs prefer this one.
     monkeypatch.setattr(botocore.model, "PRIORITY_ORDERED_SUPPORTED_PROTOCOLS", ("smithy-rpc-v2-cbor",))
     newer = api.client("cloudwatch")
     assert newer.meta.service_model.resolved_protocol == "smithy-rpc-v2-cbor"
@@ -207,12 +207,12 @@ def test_samples_outlive_the_control_plane(api, watch):
     ({"AlarmActions": ["arn:aws:automate:us-east-1:ec2:stop"]}, "InvalidParameterValue"),
     ({"TreatMissingData": "good"}, "InvalidParameterValue"),
     ({"Metrics": [{"Id": "e", "Expression": "1 + 1"}]}, "InvalidParameterCombination")])
-def test_alarms_that_cannot_be(api, watch, name, change, code):
+def test_invalid_alarms_are_refused(api, watch, name, change, code):
     refused(lambda: put(watch, name, 0, "demo-1", **change), code)
     assert watch.describe_alarms(AlarmNames=[name])["MetricAlarms"] == []
 
 
-def test_what_there_is_not(api, watch):
+def test_unsupported_operations_and_unknown_resources(api, watch):
     refused(watch.list_dashboards, "NotImplemented")
     refused(watch.set_alarm_state, "ResourceNotFound", AlarmName="nobody", StateValue="OK", StateReason="")
     now = datetime.datetime.now(datetime.timezone.utc)
@@ -229,7 +229,7 @@ def test_usage(api):
 
     own = api.instance("demo-1")["DBInstanceClass"]
     hours = until("a minute is booked", lambda: used("--from", "2020-01-01").get(own), SAMPLED, 1)
-    # Each minute that has begun counts, and once.
+    # Each started minute counts exactly once.
     assert hours["unit"] == "hours" and 1 <= round(hours["amount"] * 60) <= len(datapoints(
         api.client("cloudwatch"), "VolumeBytesUsed", [{"Name": "DBClusterIdentifier", "Value": "demo"}])) + 1
     assert used("--to", "2020-02-29") == {}

@@ -31,7 +31,7 @@ def ask(api, name, sql, **options):
         return cursor.fetchone()[0] if cursor.description else None
 
 
-def test_the_demo_cluster_is_there(api):
+def test_the_demo_cluster_exists(api):
     cluster, instance = api.cluster("demo"), api.instance("demo-1")
     assert cluster["Status"] == "available" and cluster["Engine"] == "aurora-postgresql"
     assert (cluster["Endpoint"], cluster["Port"]) == ("127.0.0.1", api.region.port)
@@ -68,7 +68,7 @@ def test_postgres_speaks_tls(api, postgres):
 
 
 def test_maria_speaks_tls(api, maria):
-    """Also to those who check that the certificate names the address; accounts can ask for it."""
+    """TLS also works for clients that verify the address in the certificate, and accounts can require it."""
     cipher = "SELECT variable_value FROM information_schema.session_status WHERE variable_name = 'Ssl_cipher'"
     checked = {"ssl_ca": authority(api), "ssl_verify_cert": True, "ssl_verify_identity": True}
     assert ask(api, maria, cipher, **checked) and not ask(api, maria, cipher, ssl_disabled=True)
@@ -109,7 +109,7 @@ def test_parameters(api, postgres):
             modify(name, value, method)
         assert error.value.response["Error"]["Code"] == expected
 
-    # Another group waits for a reboot.
+    # Switching to another group needs a reboot.
     modify("work_mem", "8192", "immediate")
     rds.modify_db_cluster(DBClusterIdentifier=postgres, DBClusterParameterGroupName=group, ApplyImmediately=True)
     api.wait("db_cluster_available", DBClusterIdentifier=postgres)
@@ -119,7 +119,7 @@ def test_parameters(api, postgres):
     api.wait("db_instance_available", DBInstanceIdentifier=f"{postgres}-1")
     assert state() == "in-sync" and ask(api, postgres, "SHOW work_mem") == "8MB"
 
-    # A dynamic one comes at once, a static one with the reboot.
+    # A dynamic parameter applies immediately, a static one at the next reboot.
     modify("work_mem", "16384", "immediate")
     until("the change is there", lambda: ask(api, postgres, "SHOW work_mem") == "16MB", 30)
     until("it is said to be there", lambda: state() == "in-sync", 30)
@@ -163,7 +163,7 @@ def test_maria_parameters(api, maria):
     rds.modify_db_instance(DBInstanceIdentifier=f"{maria}-1", DBParameterGroupName=group)
     rds.reboot_db_instance(DBInstanceIdentifier=f"{maria}-1")
     api.wait("db_instance_available", DBInstanceIdentifier=f"{maria}-1")
-    # A number, a switch, a text, a list, and one whose default is not the server's own.
+    # A number, a boolean, a string, a list, and a parameter whose default differs from the server's.
     changes = {
         "long_query_time": "0.25", "general_log": "true", "time_zone": "+03:00", "init_connect": "SET @a = 'it''s'", "sql_mode": "ANSI_QUOTES,NO_BACKSLASH_ESCAPES",
         "max_allowed_packet": "1048576"}
@@ -189,7 +189,7 @@ def test_maria_parameters(api, maria):
             Parameters=[{"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}])
     rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
         {**change, "ApplyMethod": "pending-reboot"},
-        # Those whose options have other names, or that the server's list tells no options for.
+        # Parameters whose option has a different name, or for which the server lists no option.
         {"ParameterName": "time_zone", "ParameterValue": "+02:00", "ApplyMethod": "pending-reboot"},
         {"ParameterName": "tx_isolation", "ParameterValue": "READ-COMMITTED", "ApplyMethod": "pending-reboot"},
         {"ParameterName": "character_set_server", "ParameterValue": "latin1", "ApplyMethod": "pending-reboot"}])
@@ -216,8 +216,8 @@ def test_master_password(api, postgres, maria):
         assert "Reset master credentials." in api.messages(name, "db-cluster")
 
 
-def test_a_master_password_that_nobody_knows_any_more(api, postgres):
-    """Somebody has changed it in SQL. The region does not know it either, and gives another one all the same."""
+def test_a_lost_master_password_can_be_reset(api, postgres):
+    """The password was changed in SQL, so the region does not know it, but can still set a new one."""
     ask(api, postgres, "ALTER ROLE app PASSWORD 'forgotten'")
     api.rds.modify_db_cluster(DBClusterIdentifier=postgres, MasterUserPassword=PASSWORD, ApplyImmediately=True)
     api.wait("db_cluster_available", DBClusterIdentifier=postgres)
@@ -226,7 +226,7 @@ def test_a_master_password_that_nobody_knows_any_more(api, postgres):
 
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_the_password_of_a_cluster_without_instances(api, engine):
-    """The next writer has it, whether the volume is empty or filled with the old one."""
+    """The next writer uses the new password, whether the volume is empty or was initialized with the old one."""
     name, rds = api.name(), api.rds
 
     def change(password):
@@ -260,7 +260,7 @@ def test_buffers_follow_the_memory_limit_of_the_environment(api, postgres):
     assert "not a number of megabytes" in refusal.stderr
 
 
-def test_parameters_that_the_engine_does_not_take(api):
+def test_parameters_that_the_engine_rejects(api):
     rds, name, group = api.rds, api.create(), api.name("pg")
     instance = f"{name}-1"
     rds.create_db_parameter_group(
@@ -272,7 +272,7 @@ def test_parameters_that_the_engine_does_not_take(api):
     until("it is given up", lambda: api.instance(instance)["DBInstanceStatus"] == "incompatible-parameters", 90)
     events = rds.describe_events(SourceIdentifier=instance, SourceType="db-instance", EventCategories=["failure"])["Events"]
     assert len(events) == 1 and "failed to start with the instance's parameters" in events[0]["Message"]
-    # With what it takes it is back.
+    # The instance recovers once its parameters are valid.
     rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
     rds.reboot_db_instance(DBInstanceIdentifier=instance)
     api.wait("db_instance_available", DBInstanceIdentifier=instance)
@@ -282,8 +282,8 @@ def test_parameters_that_the_engine_does_not_take(api):
 
 
 @pytest.mark.long
-def test_a_parameter_that_shows_in_a_failover_can_be_taken_back(api):
-    """A running engine passes over a value that it does not take. Its successor does not start with it."""
+def test_a_bad_parameter_exposed_by_a_failover_can_be_reverted(api):
+    """A running engine ignores an invalid value, but its successor fails to start with it."""
     rds, group = api.rds, api.name("pg")
     rds.create_db_cluster_parameter_group(
         DBClusterParameterGroupName=group, DBParameterGroupFamily="aurora-postgresql15", Description="d")

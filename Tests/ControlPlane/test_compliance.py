@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""AWS Config's rules and `borealis compliance`: a careless cluster fails them, a careful one passes, and what they say is so."""
+"""AWS Config rules and `borealis compliance`: a lax cluster fails, a hardened one passes, and the verdicts are
+accurate."""
 
 import contextlib
 import json
@@ -28,7 +29,7 @@ def failures(api, kind, name):
     return {rule for rule, complies in verdicts(api, kind, name).items() if not complies}
 
 
-def test_a_careless_cluster(api):
+def test_a_lax_cluster_fails(api):
     assert failures(api, CLUSTER, "demo") == {
         "rds-cluster-encrypted-with-cmk", "rds-cluster-iam-authentication-enabled", "rds-cluster-master-password-rotated",
         "rds-cluster-default-admin-check", "rds-cluster-backup-retention-check", "aurora-last-backup-recovery-point-created",
@@ -40,8 +41,8 @@ def test_a_careless_cluster(api):
     assert found["rds-storage-encrypted"] is demo["writer"]["isCacheEncrypted"]
 
 
-def test_a_careful_cluster(api):
-    """MariaDB that demands TLS is still looked after: it gets its database, a reader and a new password."""
+def test_a_hardened_cluster_passes(api):
+    """A MariaDB cluster that requires TLS can still be managed: it gets its database, a reader and a new password."""
     rds, kms, sns, name = api.rds, api.client("kms"), api.client("sns"), api.name()
     key = kms.create_key()["KeyMetadata"]["KeyId"]
     assert verdicts(api, "AWS::KMS::Key", key) == {"cmk-backing-key-rotation-enabled": False}
@@ -64,7 +65,7 @@ def test_a_careful_cluster(api):
             DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-mysql", DBInstanceClass="db.r6g.large",
             AvailabilityZone="us-east-1b")
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-2")
-        # The first backup would come by itself, after a minute.
+        # Avoids waiting a minute for the first automatic backup.
         rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier=name, DBClusterIdentifier=name)
         api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=name)
         rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
@@ -103,7 +104,7 @@ def test_proxies(api):
         api.rds.delete_db_proxy(DBProxyName=name)
 
 
-def test_an_auditor_reads_and_no_more(api):
+def test_an_auditor_has_read_only_access(api):
     iam, name = api.client("iam"), api.name("u")
     made = json.loads(api.region.command("access-key", "create", name, "--json").stdout)
     keys = {"aws_access_key_id": made["accessKeyId"], "aws_secret_access_key": made["secretAccessKey"]}
@@ -121,7 +122,7 @@ def test_an_auditor_reads_and_no_more(api):
 
 @contextlib.contextmanager
 def forged(trail):
-    """Another caller's address in the first record, and the true one again afterwards."""
+    """Forges the caller's address in the first record, and restores it afterwards."""
     with open(sorted(trail.iterdir())[-1], "r+b") as file:
         place = file.readline().index(b"127.0.0.1")
         try:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The data plane without a control plane: clients go on, a failed writer is replaced, and all of it is known afterwards."""
+"""The data plane without a control plane: clients keep working, a failed writer is replaced, and the control plane
+learns of it all afterwards."""
 
 import contextlib
 import threading
@@ -16,7 +17,7 @@ from test_readers import wait_settled, writer
 
 @contextlib.contextmanager
 def down(api):
-    """Every control plane that the supervisor starts is ended at once."""
+    """Immediately kills every control plane that the supervisor starts."""
     stop, killed = threading.Event(), []
 
     def run():
@@ -56,7 +57,7 @@ class Load:
                         time.sleep(0.005)
 
     def more(self, what):
-        """Until something new is committed."""
+        """Waits for new commits."""
         before = len(self.acknowledged)
         until(f"a commit {what}", lambda: len(self.acknowledged) > before + 5, 60)
 
@@ -85,7 +86,7 @@ def pair(api):
     api.delete(name)
 
 
-def test_it_serves_and_fails_over(api, pair):
+def test_the_data_plane_serves_and_fails_over(api, pair):
     cluster = api.cluster(pair)
     hosts = [cluster["Endpoint"], cluster["ReaderEndpoint"]]
     with contextlib.closing(connect(hosts[0])) as connection:
@@ -123,8 +124,8 @@ def test_it_serves_and_fails_over(api, pair):
     assert ask(hosts[1], "SELECT pg_is_in_recovery()") is True
 
 
-def test_what_was_asked_for_before_goes_on(api, pair):
-    """A reader that was asked for a moment before the control plane goes away is there when that is back."""
+def test_an_earlier_request_still_completes(api, pair):
+    """A reader requested just before the control plane goes down exists once the control plane is back."""
     api.rds.create_db_instance(
         DBInstanceIdentifier=f"{pair}-3", DBClusterIdentifier=pair, Engine="aurora-postgresql",
         DBInstanceClass="db.r6g.large")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The control plane ends between two steps, with each place that its state can be in: the outcome is the same."""
+"""A control plane crash between two steps does not change the outcome, with any state store."""
 
 import json
 
@@ -12,7 +12,7 @@ from test_managed_passwords import told
 
 
 def forgive_repeat(http_response, parsed, **_):
-    """It may end when it has carried a call out and not yet answered. boto3 asks again then, and is refused."""
+    """Tolerates a refused boto3 retry: the control plane may crash after executing a call but before responding."""
     if parsed["ResponseMetadata"].get("RetryAttempts") and 400 <= http_response.status_code < 500:
         http_response.status_code = 200
 
@@ -80,7 +80,7 @@ def test_a_crash_while_the_password_changes(kept, shop):
 
 
 def test_a_crash_while_a_managed_password_changes(kept, shop):
-    """Once the cluster is available, its secret tells what the engine takes."""
+    """Once the cluster is available, its secret holds the password that the engine accepts."""
     def change(**changes):
         kept.rds.modify_db_cluster(DBClusterIdentifier=shop, ApplyImmediately=True, **changes)
 
@@ -147,7 +147,7 @@ def test_a_crash_while_failing_over(kept, shop):
         return cluster["Status"] == "available" and writer == f"{shop}-2"
     until("the failover is done", done, 120)
     assert ask(kept, shop, "SELECT n FROM kept") == 7
-    # Once, however often the control plane had to start.
+    # Exactly one event, however often the control plane restarted.
     started = [m for m in kept.messages(shop, "db-cluster") if m.startswith("Started")]
     assert len(started) == 1, started
 

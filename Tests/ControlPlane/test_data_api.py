@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Data API through boto3 and the AWS CLI, with both engines: values there and back, transactions, what is refused."""
+"""The Data API through boto3 and the AWS CLI, with both engines: value round trips, transactions and errors."""
 
 import concurrent.futures
 import json
@@ -32,7 +32,7 @@ def parameters(**values):
 
 
 class Database:
-    """A cluster as the Data API's clients have it."""
+    """A cluster as seen by Data API clients."""
 
     def __init__(self, api, cluster, secret):
         self.client = api.client("rds-data")
@@ -52,7 +52,7 @@ class Database:
 
 
 def refused(code, call, *arguments, **more):
-    """What a client is told."""
+    """Returns the error that the client receives."""
     with pytest.raises(ClientError) as error:
         call(*arguments, **more)
     said = error.value.response["Error"]
@@ -113,7 +113,7 @@ MARIA = BOTH + [
 
 
 @pytest.mark.parametrize("data, columns", [("postgres_data", POSTGRES), ("maria_data", MARIA)], indirect=["data"])
-def test_values_there_and_back(data, columns):
+def test_values_round_trip(data, columns):
     names = [name for name, _, _ in columns]
     data.run("CREATE TABLE everything (" + ", ".join(f"{name} {kind}" for name, kind, _ in columns) + ")")
     made = data.run(
@@ -146,16 +146,16 @@ def test_values_that_only_postgres_has(postgres_data):
         assert what in postgres_data.refused("UnsupportedResultException", f"SELECT {value}")
 
 
-def test_numbers_that_maria_chooses(maria_data):
+def test_maria_generated_ids(maria_data):
     maria_data.run("CREATE TABLE numbered (id INT AUTO_INCREMENT PRIMARY KEY, note TEXT)")
     made = maria_data.run("INSERT INTO numbered (note) VALUES (:note)", {"note": "a"})
     assert made["generatedFields"] == [{"longValue": 1}]
-    # As at AWS, rows count that are found, whether or not they change.
+    # As on AWS, matched rows are counted whether or not they change.
     assert maria_data.run("UPDATE numbered SET note = 'a'")["numberOfRecordsUpdated"] == 1
     maria_data.run("DROP TABLE numbered")
 
 
-def test_forms_of_results(data):
+def test_result_formats(data):
     sql = "SELECT 1 AS one, 1.50 AS price, NULL AS nothing"
     formatted = data.run(sql, formatRecordsAs="JSON", includeResultMetadata=True)
     assert formatted["formattedRecords"] == '[{"one":1,"price":"1.50","nothing":null}]'
@@ -186,14 +186,14 @@ def test_transactions(data, table):
         refused("TransactionNotFoundException", call, **data.names, transactionId=two)
     data.refused("TransactionNotFoundException", insert, {"id": 3}, transactionId=one)
 
-    # It is its secret's, and in its database.
+    # A transaction is tied to its secret and its database.
     three = begin()
     data.refused("ValidationException", database="another", transactionId=three)
     data.refused("DatabaseErrorException", insert, {"id": 1}, transactionId=three)
     assert client.rollback_transaction(**data.names, transactionId=three)["transactionStatus"] == "Rollback Complete"
 
 
-def test_postgres_does_not_commit_what_has_failed(postgres_data):
+def test_postgres_does_not_commit_a_failed_transaction(postgres_data):
     client, names = postgres_data.client, postgres_data.names
     transaction = client.begin_transaction(**names)["transactionId"]
     postgres_data.refused("DatabaseErrorException", "SELECT nonsense", transactionId=transaction)
@@ -202,7 +202,7 @@ def test_postgres_does_not_commit_what_has_failed(postgres_data):
     assert told["transactionStatus"] == "Rollback Complete"
 
 
-def test_maria_does_not_commit_the_rest_of_what_a_deadlock_has_ended(maria_data):
+def test_maria_does_not_commit_the_rest_of_a_deadlocked_transaction(maria_data):
     client, names = maria_data.client, maria_data.names
     maria_data.run("CREATE TABLE locked (id INT PRIMARY KEY, n INT)")
     maria_data.run("INSERT INTO locked VALUES (0, 0), (1, 0), (2, 0)")
@@ -241,7 +241,7 @@ def test_batches(data, table):
     assert count() == 5 and batch()["updateResults"] == []
 
 
-def test_what_is_refused(api, data, secret):
+def test_invalid_requests_are_refused(api, data, secret):
     secrets = api.client("secretsmanager")
     made = {
         text: secrets.create_secret(Name=api.name("data"), SecretString=text)["ARN"]
@@ -287,8 +287,8 @@ def test_the_endpoint_is_off_until_it_is_enabled(api, secret):
 
 
 @pytest.mark.long
-def test_a_call_lasts_45_seconds(postgres_data, maria_data):
-    """All wait at the same time. What is stopped leaves nothing behind in its engine; what is to go on does."""
+def test_a_call_times_out_after_45_seconds(postgres_data, maria_data):
+    """The calls wait concurrently. Cancelled statements leave nothing in the engine; those told to continue do so."""
     postgres_data.run("CREATE TABLE late (id int)")
     calls = [
         (postgres_data, "SELECT pg_sleep(600)", {}), (maria_data, "SELECT SLEEP(600)", {}),
@@ -310,7 +310,7 @@ def test_the_audit_trail_has_the_calls_and_not_the_data(api, data):
     marks = [uuid.uuid4().hex for _ in range(3)]
     answer = data.run(f"SELECT '{marks[0]}', :a", {"a": marks[1]})
     assert marks[2] in data.refused("DatabaseErrorException", f"SELECT x{marks[2]}")
-    # They are no management events. Once this is answered, what came before it is in the files.
+    # These are not management events. Once this call returns, earlier records are in the files.
     attributes = [{"AttributeKey": "EventName", "AttributeValue": "ExecuteStatement"}]
     assert api.client("cloudtrail").lookup_events(LookupAttributes=attributes)["Events"] == []
     lines = api.region.command("audit", "--resource", data.cluster, "--last", "2", "--json").stdout.splitlines()

@@ -36,7 +36,7 @@ def wait_endpoint(api, name):
     return until(f"the endpoint {name} is available", look, 60)
 
 
-def test_every_cluster_has_two(api, postgres):
+def test_every_cluster_has_two_endpoints(api, postgres):
     cluster, instance = api.cluster(postgres), api.instance(f"{postgres}-1")
     found = listed(api, DBClusterIdentifier=postgres)
     assert [(e["EndpointType"], e["Endpoint"], e["Status"]) for e in found] == [
@@ -56,7 +56,7 @@ def test_every_cluster_has_two(api, postgres):
     assert f"reader:demo: psql 'postgres://" in text and f"@{demo['ReaderEndpoint']}:" in text
 
 
-def test_a_custom_endpoint_lives(api, postgres):
+def test_custom_endpoint_lifecycle(api, postgres):
     rds, name = api.rds, api.name("ep")
     made = rds.create_db_cluster_endpoint(
         DBClusterIdentifier=postgres, DBClusterEndpointIdentifier=name.upper(), EndpointType="ANY",
@@ -74,7 +74,7 @@ def test_a_custom_endpoint_lives(api, postgres):
             return ask(found["Endpoint"], "SELECT 1", sslmode="verify-full", sslrootcert=api.region.directory / "tls/authority.pem")
     until("the engine's certificate names the endpoint", is_certified, 30)
 
-    # A change keeps the address. Where nobody is, a client waits and is not led anywhere else.
+    # A change keeps the address. With no members, a client waits instead of being routed elsewhere.
     rds.modify_db_cluster_endpoint(
         DBClusterEndpointIdentifier=name, EndpointType="READER", ExcludedMembers=[f"{postgres}-1"])
     changed = wait_endpoint(api, name)
@@ -100,8 +100,8 @@ def test_a_custom_endpoint_lives(api, postgres):
     until("nobody listens there", refuses, 30)
 
 
-def test_without_instances_they_are_there_and_nobody_listens(api):
-    """A cluster that has no instance yet: custom endpoints come, go, and go with the cluster."""
+def test_endpoints_without_instances_exist_but_do_not_listen(api):
+    """In a cluster with no instance yet, custom endpoints can be created and deleted, and are deleted with it."""
     rds, cluster, names = api.rds, api.name(), [api.name("ep") for _ in range(2)]
     rds.create_db_cluster(
         DBClusterIdentifier=cluster, Engine="aurora-postgresql", MasterUsername="app", MasterUserPassword=PASSWORD)
@@ -159,7 +159,7 @@ def test_filters_and_pages(api, postgres):
         ({"StaticMembers": ["demo-1"]}, "InvalidDBInstanceState"),
         ({"StaticMembers": ["C-1"], "ExcludedMembers": ["C-1"]}, "InvalidParameterCombination"),
     ])
-def test_endpoints_that_cannot_be(api, postgres, changes, expected):
+def test_invalid_endpoints_are_refused(api, postgres, changes, expected):
     arguments = {
         "DBClusterIdentifier": postgres, "DBClusterEndpointIdentifier": "x", "EndpointType": "ANY", **changes}
     for key in ("StaticMembers", "ExcludedMembers"):
@@ -167,7 +167,7 @@ def test_endpoints_that_cannot_be(api, postgres, changes, expected):
     refused(api.rds.create_db_cluster_endpoint, expected, **arguments)
 
 
-def test_endpoints_that_are_not(api):
+def test_unknown_endpoints(api):
     for call in (api.rds.modify_db_cluster_endpoint, api.rds.delete_db_cluster_endpoint):
         refused(call, "DBClusterEndpointNotFoundFault", DBClusterEndpointIdentifier="nobody")
     assert listed(api, DBClusterEndpointIdentifier="nobody") == []
@@ -198,7 +198,7 @@ def test_clients_wait_for_a_writer_that_restarts(api, postgres):
 
 
 def test_the_endpoints_process_is_replaceable(api, postgres):
-    """Clients keep the engine that they have; new ones are served by the next process."""
+    """Connected clients keep their engine connections. The next process serves new clients."""
     host = api.cluster(postgres)["Endpoint"]
     before = api.region.process("endpoint")
     old = connect(host)
@@ -214,7 +214,7 @@ def test_the_endpoints_process_is_replaceable(api, postgres):
         assert old.execute("SELECT 2").fetchone() == (2,)
 
 
-def test_a_large_answer_passes(api, postgres):
+def test_a_large_result_passes_through(api, postgres):
     """A large answer through the endpoint to a slow reader: nothing is lost, nothing piles up in the process."""
     with contextlib.closing(connect(api.cluster(postgres)["Endpoint"])) as connection:
         with connection.cursor() as cursor, cursor.copy(

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every error that AWS's model gives to an operation of clusters, global ones, snapshots, instances, endpoints, groups, tags, subscriptions and
-proxies: each is provoked here, or belongs to something that the region does not have (`NOT_HERE`), or is a quota, which the unit
-tests reach. A new operation or error of the model fails the last test until it is decided upon."""
+"""Covers every error that AWS's model lists for operations on clusters, global clusters, snapshots, instances,
+endpoints, groups, tags, subscriptions and proxies. Each is triggered here, belongs to a feature that the region lacks
+(`NOT_HERE`), or is a quota covered by unit tests. A new operation or error in the model fails the last test until it is
+classified."""
 
 import pytest
 from botocore.exceptions import ClientError
@@ -282,7 +283,7 @@ QUOTAS = {
     "DBClusterEndpointQuotaExceededFault", "DBProxyQuotaExceededFault", "DBProxyEndpointQuotaExceededFault",
     "SnapshotQuotaExceededFault", "GlobalClusterQuotaExceededFault"}
 
-# Faults of what a region does not have, whatever the operation.
+# Faults of features that a region lacks, for any operation.
 NOT_HERE = {
     "accounts that do not trust each other": {"AuthorizationNotFoundFault", "SNSNoAuthorizationFault"},
     "capacity, which is the machine's": {
@@ -305,7 +306,7 @@ NOT_HERE = {
     "states in which subscriptions cannot be": {"InvalidEventSubscriptionStateFault"},
 }
 
-# What cannot happen for a single operation.
+# Faults that cannot occur for a particular operation.
 NEVER = {
     ("CreateDBCluster", fault): "a subnet group has had its subnets checked" for fault in [
         "DBSubnetGroupDoesNotCoverEnoughAZs", "InvalidSubnet", "InvalidDBSubnetGroupStateFault",
@@ -393,8 +394,9 @@ NEVER = {
 
 @pytest.fixture(scope="module")
 def names(api):
-    """A cluster that is stopped, with a reader and an endpoint; one without instances; one in two zones; one whose key is disabled;
-    two proxies, of which one has a target and two endpoints; a snapshot of `demo`; and of the other things one each."""
+    """Four clusters: a stopped one with a reader and an endpoint, one without instances, one in two zones, and one
+    whose key is disabled. Two proxies, one with a target and two endpoints. A snapshot of `demo`, and one of every
+    other resource."""
     rds, kms = api.rds, api.client("kms")
     names = {name: api.name() for name in (
         "STOPPED", "BARE", "NARROW", "GROUP", "SUB", "ASLEEP", "AWAKE", "WIDE", "PROXY", "IDLE", "DOOR", "GATE",
@@ -559,7 +561,7 @@ PAGED = [
 
 
 @pytest.mark.parametrize("operation", PAGED)
-def test_pages_and_filters_that_cannot_be(api, operation):
+def test_invalid_pages_and_filters_are_refused(api, operation):
     for arguments in [{"MaxRecords": 19}, {"MaxRecords": 101}, {"Marker": "%"}]:
         with pytest.raises(ClientError) as error:
             method(api.rds, operation)(**arguments)
@@ -570,7 +572,7 @@ def test_pages_and_filters_that_cannot_be(api, operation):
         assert error.value.response["Error"]["Code"] == "InvalidParameterValue"
 
 
-def test_every_error_is_decided_upon(api):
+def test_every_error_is_classified(api):
     tested = {(operation, fault) for operation, fault, _ in ROWS}
     absent = set().union(*NOT_HERE.values())
     open_ones, operations = [], {operation for operation, _ in tested}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The control plane's state in etcd: what is there, who leads, and what a second control plane does."""
+"""Control plane state in etcd: stored keys, leader election, and the behavior of a second control plane."""
 
 import base64
 import http.server
@@ -36,7 +36,7 @@ def keys(etcd, prefix):
     return [base64.b64decode(pair["key"]).decode() for pair in answer.get("kvs", [])]
 
 
-def test_what_is_asked_for_is_there(etcd, etcd_api):
+def test_resources_are_stored_in_etcd(etcd, etcd_api):
     name = etcd_api.name("sg")
     etcd_api.rds.create_db_subnet_group(
         DBSubnetGroupName=name, DBSubnetGroupDescription="d", SubnetIds=["subnet-1", "subnet-2"])
@@ -47,8 +47,8 @@ def test_what_is_asked_for_is_there(etcd, etcd_api):
 
 
 @pytest.mark.long
-def test_a_member_that_is_silent_holds_nobody_up(etcd):
-    """Nor does a name that begins with an accent, when it is read again."""
+def test_an_unresponsive_member_blocks_nothing(etcd):
+    """Reloading a name that begins with an accent does not block anything either."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         members = etcd.replace("//", f"//127.0.0.1:{silent.getsockname()[1]},")
         with running("--no-demo", "--state", f"{members}/silent") as api:
@@ -64,14 +64,14 @@ def test_a_member_that_is_silent_holds_nobody_up(etcd):
             assert [alarm["AlarmName"] for alarm in api.client("cloudwatch").describe_alarms()["MetricAlarms"]] == [name]
 
 
-def test_the_place_is_fixed(etcd_api):
+def test_the_state_store_cannot_be_changed(etcd_api):
     with pytest.raises(Failed) as error:
         etcd_api.region.command("up", "--state", "sqlite", "--data", etcd_api.region.directory)
     assert "already running" in error.value.line
 
 
 def second(etcd_api, directory):
-    """Another control plane over the same region, as another machine would have it."""
+    """Runs a second control plane for the same region, as another machine would."""
     region = etcd_api.region.directory
     settings = json.loads((region / "run/control.json").read_text())
     keys = pathlib.Path(directory) / "access.json"
@@ -100,7 +100,7 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
             settings = {
                 "aws_access_key_id": key["AccessKeyId"], "aws_secret_access_key": key["SecretAccessKey"]}
             session = etcd_api.client("sts", **settings).get_session_token()["Credentials"]
-            # The leader is told that it does not lead any more: what it tries to write is refused, and it ends.
+            # The leader loses its leadership: its next write is refused, and it exits.
             first = etcd_api.region.process("control")
             call(etcd, "kv/deleterange", key=b64("/borealis/one/leader"))
             other = etcd_api.client("rds", ONCE, endpoint_url=f"http://127.0.0.1:{port}")
@@ -127,13 +127,13 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
         finally:
             process.terminate()
             process.wait(30)
-    # An orderly end hands the leadership back at once.
+    # A clean shutdown hands leadership back immediately.
     etcd_api.wait_answers()
     refused(etcd_api.rds.describe_db_subnet_groups, "DBSubnetGroupNotFoundFault", DBSubnetGroupName=name)
 
 
 class Cut:
-    """A way to etcd on which the answer to the next change can be lost."""
+    """A relay to etcd that can drop the response to the next write."""
 
     def __init__(self, target):
         self.target, self.armed, self.lost = target, None, threading.Event()
@@ -170,7 +170,8 @@ def cut(etcd):
 
 
 def test_a_change_whose_answer_is_lost(cut):
-    """etcd has made it, and nobody has said so: the control plane reads what there is instead of believing in what it had."""
+    """etcd applied the change but the response was lost. The control plane rereads the state instead of trusting its
+    own copy."""
     with running("--no-demo", "--state", f"etcd://127.0.0.1:{cut.server.server_port}/two") as api:
         name, old = api.name("sg"), api.region.process("control")
         wish = {"DBSubnetGroupName": name, "DBSubnetGroupDescription": "d", "SubnetIds": ["subnet-1", "subnet-2"]}
@@ -193,7 +194,7 @@ def test_a_large_change_whose_answer_is_lost(cut, etcd):
                 "id": event, "sourceType": "db-cluster", "source": "c", "sourceARN": "a", "event": "RDS-EVENT-0170",
                 "categories": [], "message": "m", "date": 1}
             call(etcd, "kv/put", key=b64(f"/borealis/three/doc/event/{event}"), value=b64(json.dumps(record)))
-        # They are too old, so whoever reads them drops them at once: more than one transaction of etcd takes.
+        # The events have expired, so loading them deletes them all at once, which exceeds one etcd transaction.
         cut.armed = b64(f"/borealis/three/doc/event/{events[77]}").encode()
         kill(api.region.process("control"))
         until("the answer is lost", cut.lost.is_set, 60)
@@ -205,7 +206,7 @@ def test_a_large_change_whose_answer_is_lost(cut, etcd):
 
 
 def test_a_large_change_is_all_or_nothing(etcd, etcd_api):
-    """More documents than one transaction of etcd takes: a batch that was stored is carried out by the next leader."""
+    """With more documents than fit in one etcd transaction, the next leader completes a stored batch."""
     first = etcd_api.region.process("control")
     record = {"id": "", "description": "d", "subnets": [{"id": "subnet-1", "zone": "us-east-1a"}], "tags": []}
     changes = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The control plane's state in an etcd that is reached through TLS and asks for certificates."""
+"""Control plane state in an etcd that requires TLS and client certificates."""
 
 import json
 import ssl
@@ -45,7 +45,7 @@ def address(secure):
         yield address
 
 
-def test_a_region_keeps_its_state_there(secure, address):
+def test_a_region_stores_its_state_over_tls(secure, address):
     with running("--no-demo", "--state", f"https://{address}/one", *secure.options()) as api:
         name = api.name("sg")
         api.rds.create_db_subnet_group(
@@ -55,7 +55,7 @@ def test_a_region_keeps_its_state_there(secure, address):
         with urllib.request.urlopen(request, timeout=10, context=secure.context) as answer:
             assert int(json.load(answer)["count"]) >= 2
         assert not (api.region.directory / "control.sqlite").exists()
-        # The place and the files are remembered.
+        # The store's location and the TLS files are remembered.
         api.region.down()
         api.region.arguments = api.region.arguments[:-8]
         assert "--state" not in api.region.arguments
@@ -65,7 +65,7 @@ def test_a_region_keeps_its_state_there(secure, address):
 
 
 @pytest.mark.parametrize("wrong", ["authority", "certificate"])
-def test_strangers_are_refused(secure, address, wrong):
+def test_untrusted_peers_are_refused(secure, address, wrong):
     """A server that another authority has signed, and a client that etcd does not know."""
     options = secure.options(authority=secure.stranger.file)
     if wrong == "certificate":
@@ -79,7 +79,7 @@ def test_strangers_are_refused(secure, address, wrong):
             api.client("rds", ONCE).describe_db_clusters()
 
 
-def test_files_that_do_not_fit(secure, address, tmp_path):
+def test_unsuitable_tls_files_are_refused(secure, address, tmp_path):
     region = Region(tmp_path / "r")
     place = ["up", "--state", f"https://{address}", "--state-cert", str(secure.client[0])]
     assert "must be used together" in region.command(*place, check=False).stderr

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Event subscriptions: what their HTTP receivers get, also when these or the control plane fail in between."""
+"""Event subscriptions: what HTTP receivers get, including when a receiver or the control plane fails."""
 
 import base64
 import contextlib
@@ -18,7 +18,8 @@ ACCOUNT = "arn:aws:sns:us-east-1:123456789012:"
 
 
 class Receiver:
-    """An HTTP server that keeps what it is sent and answers as it is told to. One that `confirms` subscriptions keeps nothing of that."""
+    """An HTTP server that records requests and gives scripted responses. With `confirms`, it confirms subscriptions
+    without recording those requests."""
 
     def __init__(self, context=None, confirms=False):
         receiver = self
@@ -75,7 +76,7 @@ def topic(api):
 
 @pytest.fixture
 def subscription(api, topic):
-    """One to changes of parameter groups, which cost nothing to make."""
+    """A subscription to parameter group changes, which are cheap to trigger."""
     name = api.name("sub")
     made = api.rds.create_event_subscription(
         SubscriptionName=name, SnsTopicArn=topic, SourceType="db-parameter-group",
@@ -107,7 +108,7 @@ def values(receiver):
     return [event["Event Message"].split()[4] for event in receiver.taken()]
 
 
-def test_a_message_is_as_sns_sends_it(api, receiver, topic, subscription, group):
+def test_messages_have_the_sns_format(api, receiver, topic, subscription, group):
     api.region.command("topic", "set", topic, receiver.address.replace("//", "//user:secret@"))
     assert status(api, subscription) == "active"
     listed = json.loads(api.region.command("topic", "--json").stdout)
@@ -130,17 +131,17 @@ def test_a_message_is_as_sns_sends_it(api, receiver, topic, subscription, group)
     assert event["Event Time"] == listed["Date"].strftime("%Y-%m-%d %H:%M:%S.") + f"{listed['Date'].microsecond // 1000:03}"
 
 
-def test_it_is_tried_again_until_it_is_taken(api, receiver, topic, subscription, group):
+def test_delivery_is_retried_until_accepted(api, receiver, topic, subscription, group):
     receiver.answers = [500, 429, 503]
     api.region.command("topic", "set", topic, receiver.address)
     for value in (5001, 5002, 5003):
         change(api, group, value)
     until("all are there", lambda: len(receiver.taken()) == 3, 60)
     assert values(receiver) == ["5001", "5002", "5003"]
-    # A message that comes again has the identifier that it had before.
+    # A retried message keeps its identifier.
     assert len({message["MessageId"] for _, _, _, message in receiver.received[:4]}) == 1
     assert len({message["MessageId"] for _, _, _, message in receiver.received}) == 3
-    # What will never be taken is left out; what comes after it is not.
+    # A permanently rejected message is skipped. Later ones are still delivered.
     receiver.answers = [410]
     change(api, group, 5004)
     change(api, group, 5005)
@@ -161,7 +162,7 @@ def test_nothing_is_lost_when_the_control_plane_dies(api, receiver, topic, subsc
     assert list(dict.fromkeys(values(receiver))) == ["5006", "5007"]
 
 
-def test_who_does_not_want_it_does_not_get_it(api, receiver, topic, subscription, group):
+def test_unwanted_events_are_not_delivered(api, receiver, topic, subscription, group):
     api.region.command("topic", "set", topic, receiver.address)
     rds, other = api.rds, api.name("pg")
     rds.create_db_parameter_group(
@@ -182,7 +183,7 @@ def test_https(api, topic, subscription, group, tmp_path):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     with contextlib.closing(Receiver(context)) as receiver:
-        # Without the authority nobody is told anything.
+        # Nothing is delivered without the certificate authority.
         api.region.command("topic", "set", topic, receiver.address)
         change(api, group, 5200)
         until("it was tried", lambda: "CERTIFICATE_VERIFY_FAILED" in log(api), 30)
@@ -195,7 +196,7 @@ def log(api):
     return (api.region.directory / "logs/control.log").read_text()
 
 
-def test_topics_that_cannot_be(api):
+def test_invalid_topics_are_refused(api):
     for arguments, said in [
             (["set", "arn:aws:sqs:us-east-1:123456789012:x", "http://127.0.0.1/"], "is not arn:aws:sns"),
             (["set", ACCOUNT + "x", "ftp://127.0.0.1/"], "must start with http"),

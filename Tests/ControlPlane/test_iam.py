@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""IAM's own API: the calls of Terraform's provider, in its order, and what users and roles that are made with it may do."""
+"""The IAM API: the Terraform provider's calls, in order, and the permissions of the resulting users and roles."""
 
 import json
 
@@ -31,7 +31,7 @@ def iam(api):
 
 
 def client(api, service, key):
-    """Of a key as CreateAccessKey or AssumeRole answers it."""
+    """A client for a key returned by CreateAccessKey or AssumeRole."""
     return api.client(
         service, ONCE, aws_access_key_id=key["AccessKeyId"], aws_secret_access_key=key["SecretAccessKey"],
         aws_session_token=key.get("SessionToken"))
@@ -69,7 +69,7 @@ def test_a_role_with_its_policies(api, iam):
     found_policy = iam.get_policy(PolicyArn=arn)["Policy"]
     assert (found_policy["AttachmentCount"], found_policy["DefaultVersionId"], found_policy["Tags"]) == (1, "v1", TAGS)
 
-    # An update of the document is a new version; of five the provider deletes the oldest first.
+    # Updating the document creates a version. At five versions, the provider deletes the oldest first.
     changed = document(statement("Allow", "rds:Describe*"))
     iam.create_policy_version(PolicyArn=arn, PolicyDocument=json.dumps(changed), SetAsDefault=True)
     version = iam.get_policy(PolicyArn=arn)["Policy"]["DefaultVersionId"]
@@ -98,8 +98,8 @@ def test_a_role_with_its_policies(api, iam):
     refused(iam.get_policy, "NoSuchEntity", PolicyArn=arn)
 
 
-def test_a_user_with_his_key(api, iam):
-    """aws_iam_user, aws_iam_access_key and aws_iam_user_policy_attachment; and what the program says of him."""
+def test_a_user_with_an_access_key(api, iam):
+    """aws_iam_user, aws_iam_access_key and aws_iam_user_policy_attachment, and how the CLI shows the user."""
     name = api.name("tf")
     assert iam.create_user(UserName=name, Path="/team/", Tags=TAGS)["User"]["Arn"] == f"{ACCOUNT}:user/team/{name}"
     refused(iam.create_user, "EntityAlreadyExists", UserName=name)
@@ -112,7 +112,7 @@ def test_a_user_with_his_key(api, iam):
         return {one.get("accessKeyId"): one["mayDo"] for one in listed}[key["AccessKeyId"]]
     assert may_do() == "nothing"
     denied(rds.describe_db_clusters)
-    # Nor does he give himself anything.
+    # Users cannot grant themselves permissions.
     denied(own.attach_user_policy, UserName=name, PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess")
     denied(own.create_access_key)
     with pytest.raises(ClientError) as error:
@@ -121,7 +121,7 @@ def test_a_user_with_his_key(api, iam):
 
     refused(iam.attach_user_policy, "NoSuchEntity", UserName=name, PolicyArn="arn:aws:iam::aws:policy/AmazonS3FullAccess")
     iam.attach_user_policy(UserName=name, PolicyArn=READ_ONLY)
-    # His own keys he may change once he is allowed to, and nobody else's.
+    # Once permitted, users can change their own keys, but nobody else's.
     iam.put_user_policy(UserName=name, PolicyName="self", PolicyDocument=json.dumps(document(
         statement("Allow", ["iam:*AccessKey*", "iam:GetUser"], f"{ACCOUNT}:user/team/${{aws:username}}"))))
     assert may_do() == "what policies allow"
@@ -180,7 +180,7 @@ def test_a_role_is_assumed(api, iam):
     [(event, _)] = found(api.client("cloudtrail", ONCE), "AccessKeyId", session["AccessKeyId"])[:1]
     assert (event["EventName"], event["Username"]) == ("DeleteDBCluster", "night")
 
-    # A session may be limited further, and its token is good with its own key alone.
+    # A session can be restricted further, and its token is only valid with its own key.
     less = sts.assume_role(Policy=json.dumps(document(statement("Allow", "rds:DescribeDBInstances"))), **wanted)["Credentials"]
     client(api, "rds", less).describe_db_instances()
     denied(client(api, "rds", less).describe_db_clusters)
@@ -189,7 +189,7 @@ def test_a_role_is_assumed(api, iam):
             client(api, "rds", wrong).describe_db_clusters()
         assert code(error) == ("InvalidClientTokenId", 403)
 
-    # What becomes of the role its sessions feel at once; one of the same name is another one.
+    # Changes to a role affect its sessions immediately. A new role with the same name is a different role.
     iam.detach_role_policy(RoleName=name, PolicyArn=READ_ONLY)
     denied(rds.describe_db_clusters)
     iam.delete_role(RoleName=name)
@@ -202,8 +202,8 @@ def test_a_role_is_assumed(api, iam):
     refused(iam.get_user, "NoSuchEntity", UserName=name)
 
 
-def test_a_group_and_what_there_is_none_of(api, iam):
-    """aws_iam_group, its members and policies; and the questions whose answer is always empty."""
+def test_a_group_and_always_empty_listings(api, iam):
+    """aws_iam_group with its members and policies, and the calls that always return an empty result."""
     name = api.name("team")
     assert iam.create_group(GroupName=name)["Group"]["Arn"] == f"{ACCOUNT}:group/{name}"
     iam.create_user(UserName=name)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Performance Insights, and `borealis top`: sessions that wait for a row are found, with what they wait for and in which statement."""
+"""Performance Insights and `borealis top` show sessions blocked on a row, with their wait event and statement."""
 
 import concurrent.futures
 import contextlib
@@ -42,7 +42,7 @@ def waiting(api, cluster):
 
 @contextlib.contextmanager
 def insights(api, cluster, **more):
-    """Gives what names the writer and the last minutes in a call."""
+    """Provides the call arguments that select the writer and the last few minutes."""
     found = api.rds.modify_db_instance(DBInstanceIdentifier=f"{cluster}-1", EnablePerformanceInsights=True, **more)["DBInstance"]
     now, minutes = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(minutes=5)
     try:
@@ -86,7 +86,7 @@ def test_a_session_that_waits_for_a_row(api, request, engine):
     refused(keys, "NotAuthorizedException", pi=pi, source=source, group="db")
 
 
-def test_load_outlives_the_control_plane_under_its_key(api, postgres):
+def test_load_history_is_sealed_and_outlives_the_control_plane(api, postgres):
     pi, kms = api.client("pi"), api.client("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]
     with insights(api, postgres, PerformanceInsightsKMSKeyId=key, PerformanceInsightsRetentionPeriod=62) as source:
@@ -105,7 +105,7 @@ def test_load_outlives_the_control_plane_under_its_key(api, postgres):
         assert UPDATE in statements()
 
 
-def test_what_is_refused(api, postgres, user):  # noqa: F811
+def test_invalid_requests_are_refused(api, postgres, user):  # noqa: F811
     pi, instance = api.client("pi"), {"DBInstanceIdentifier": f"{postgres}-1"}
     refused(api.rds.modify_db_instance, "InvalidParameterValue", **instance, EnablePerformanceInsights=True,
             PerformanceInsightsRetentionPeriod=30)
@@ -124,7 +124,7 @@ def test_what_is_refused(api, postgres, user):  # noqa: F811
 
 
 @pytest.mark.long
-def test_load_is_a_metric_and_the_looks_are_no_client(api, postgres):
+def test_load_is_a_metric_and_sampling_is_not_counted_as_a_client(api, postgres):
     watch, instance = api.client("cloudwatch"), of(f"{postgres}-1")
     with insights(api, postgres), waiting(api, postgres):
         until("DBLoadNonCPU is 1", lambda: any(p["Average"] == 1 for p in datapoints(watch, "DBLoadNonCPU", instance)), SAMPLED)

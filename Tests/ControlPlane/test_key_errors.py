@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every error that AWS's model gives to an operation of KMS that the region has: each is provoked here, or cannot happen (`NOT_HERE`,
-`NEVER`), or is a quota, which the unit tests reach. A new error of the model fails the last test until it is decided upon."""
+"""Covers every error that AWS's model lists for the supported KMS operations. Each is triggered here, cannot occur
+(`NOT_HERE`, `NEVER`), or is a quota covered by unit tests. A new error in the model fails the last test until it is
+classified."""
 
 import pytest
 from botocore.exceptions import ClientError
@@ -10,7 +11,7 @@ from conftest import method
 POLICY = '{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"}}'
 FOREIGN = "arn:aws:kms:eu-west-1:123456789012:key/x"
 
-# What is done with one key, and what else each takes.
+# Operations on a single key, with their other arguments.
 MANAGING = {
     "EnableKey": {}, "DisableKey": {}, "ScheduleKeyDeletion": {}, "EnableKeyRotation": {}, "DisableKeyRotation": {},
     "RotateKeyOnDemand": {}, "UpdateKeyDescription": {"Description": "d"},
@@ -69,7 +70,7 @@ ROWS = [
 # Reached in Tests/RegionTests/MasterKeysTests.swift.
 QUOTAS = {"LimitExceededException"}
 
-# Faults of what a region does not have, whatever the operation.
+# Faults of features that a region lacks, for any operation.
 NOT_HERE = {
     "a service of AWS's behind it": {"DependencyTimeoutException", "KMSInternalException", "KeyUnavailableException"},
     "key stores": {
@@ -77,7 +78,7 @@ NOT_HERE = {
         "XksKeyInvalidConfigurationException", "XksKeyAlreadyInUseException", "XksKeyNotFoundException"},
 }
 
-# What cannot happen for a single operation.
+# Faults that cannot occur for a particular operation.
 NEVER = {
     (operation, "KMSInvalidStateException"): "this is done, or told, in every state of a key" for operation in [
         "GetKeyRotationStatus", "ListKeyRotations", "GetKeyPolicy", "PutKeyPolicy", "ListKeyPolicies", "DeleteAlias"]
@@ -96,7 +97,7 @@ NEVER = {
 
 @pytest.fixture(scope="module")
 def names(api):
-    """Three keys, one of which is disabled and one pending deletion; a text that each has sealed; an alias."""
+    """Three keys (one disabled, one pending deletion), a ciphertext from each, and an alias."""
     kms = api.client("kms")
     names = {name: kms.create_key()["KeyMetadata"]["KeyId"] for name in ("KEY", "DISABLED", "PENDING")}
     for name, text in [("KEY", "TEXT"), ("DISABLED", "DISABLED-TEXT"), ("PENDING", "PENDING-TEXT")]:
@@ -120,7 +121,7 @@ def test_refused(api, names, operation, fault, arguments):
     assert said["Error"]["Message"]
 
 
-def test_every_error_is_decided_upon(api):
+def test_every_error_is_classified(api):
     tested = {(operation, fault) for operation, fault, _ in ROWS}
     absent = set().union(*NOT_HERE.values())
     model = api.client("kms").meta.service_model

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may do what with a key: its own policy, together with those of its callers; also where RDS uses it for them."""
+"""Access to a key depends on its policy and the caller's policies, including when RDS uses it on the caller's behalf.
+"""
 
 import json
 
@@ -33,7 +34,7 @@ def key(api):
     key.kms.schedule_key_deletion(KeyId=key.arn)
 
 
-def test_its_policy_keeps_out_those_who_may_do_everything(key, user):
+def test_a_key_policy_can_exclude_administrators(key, user):
     admin = user(statement("Allow", "*"))
     kms = admin.client("kms")
     sealed = kms.encrypt(**key.text)["CiphertextBlob"]
@@ -46,7 +47,7 @@ def test_its_policy_keeps_out_those_who_may_do_everything(key, user):
     assert "explicit deny in a resource-based policy" in admin.refusal(kms.decrypt, CiphertextBlob=sealed)
 
 
-def test_whom_it_names_needs_no_policy_of_his_own(key, user):
+def test_a_user_named_in_the_key_policy_needs_no_other_policy(key, user):
     app = user(statement("Allow", "rds:DescribeDBClusters"))
     kms = app.client("kms")
     assert "no identity-based policy" in app.refusal(kms.encrypt, **key.text)
@@ -81,7 +82,7 @@ def test_a_policy_that_is_not_understood_is_refused(key, wrong, said):
         key.set(wrong)
 
 
-def test_data_are_for_those_who_may_use_their_key(api, key, user):
+def test_access_to_data_requires_access_to_its_key(api, key, user):
     dba = user(statement("Allow", "rds:*"))
     rds, cluster, snapshot, copy = dba.client("rds"), api.name(), api.name("s"), api.name()
     new = {"Engine": "aurora-postgresql", "DBClusterIdentifier": copy}
@@ -91,7 +92,7 @@ def test_data_are_for_those_who_may_use_their_key(api, key, user):
     for call, parameters in [
             (rds.create_db_cluster, new | {"MasterUsername": "app", "MasterUserPassword": PASSWORD, "KmsKeyId": key.arn}),
             (rds.restore_db_cluster_from_snapshot, new | {"SnapshotIdentifier": snapshot}),
-            # Another key for the result is no way past that of the source.
+            # Choosing another key for the result does not bypass the source's key.
             (rds.restore_db_cluster_from_snapshot, new | {"SnapshotIdentifier": snapshot, "KmsKeyId": "alias/aws/rds"}),
             (rds.copy_db_cluster_snapshot, {
                 "SourceDBClusterSnapshotIdentifier": snapshot, "TargetDBClusterSnapshotIdentifier": copy}),
@@ -100,7 +101,7 @@ def test_data_are_for_those_who_may_use_their_key(api, key, user):
                 "UseLatestRestorableTime": True})]:
         with pytest.raises(rds.exceptions.KMSKeyNotAccessibleFault, match=f"kms:DescribeKey on resource: {key.arn}"):
             call(**parameters)
-    # The region's own key is everybody's.
+    # Anyone may use the region's own key.
     rds.create_db_cluster(**new, MasterUsername="app", MasterUserPassword=PASSWORD, KmsKeyId="alias/aws/rds")
     api.delete(copy)
 

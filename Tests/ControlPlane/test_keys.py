@@ -45,7 +45,7 @@ def restart(api, meanwhile=lambda: None):
 
 
 def let_days_pass(region, days):
-    """For the key ring, while nothing runs: what was to happen then is that much nearer."""
+    """Simulates elapsed days by bringing the key ring's scheduled dates forward. The region must be stopped."""
     path = region.directory / "keys/keyring.json"
     ring = json.loads(path.read_text())
     for terms in [customer["terms"] for customer in ring["customers"]]:
@@ -55,7 +55,7 @@ def let_days_pass(region, days):
     path.write_text(json.dumps(ring))
 
 
-def test_a_key_from_its_making_to_its_end(api):
+def test_key_lifecycle(api):
     kms = api.client("kms")
     made = kms.create_key(Description="the first", Tags=[{"TagKey": "team", "TagValue": "web"}])["KeyMetadata"]
     key, arn, alias = made["KeyId"], made["Arn"], f"alias/{api.name('key')}"
@@ -116,7 +116,7 @@ def test_encryption_under_a_key(api):
     refused(kms.decrypt, "InvalidCiphertextException", CiphertextBlob=sealed)
     refused(kms.encrypt, "ValidationException", KeyId=key["KeyId"], Plaintext=b"x" * 4097)
     refused(kms.generate_data_key, "ValidationException", KeyId=key["KeyId"])
-    # The region's own key is for the region.
+    # Only the region may use its own key.
     refused(kms.encrypt, "AccessDeniedException", KeyId="alias/aws/rds", Plaintext=b"x")
     refused(kms.disable_key, "AccessDeniedException", KeyId=kms.describe_key(KeyId="alias/aws/rds")["KeyMetadata"]["KeyId"])
     refused(kms.re_encrypt, "NotImplemented", CiphertextBlob=sealed, DestinationKeyId=key["KeyId"])
@@ -124,7 +124,7 @@ def test_encryption_under_a_key(api):
 
 
 def test_a_cluster_under_a_key(own):
-    """From its making through rotations, a key that is disabled while it runs and while it does not, to its next start."""
+    """Covers creation, rotations, disabling the key while the cluster is running and stopped, and the next start."""
     kms, rds, region = own.client("kms"), own.rds, own.region
     key = kms.create_key()["KeyMetadata"]
     kms.create_alias(AliasName="alias/shop", TargetKeyId=key["KeyId"])
@@ -136,7 +136,7 @@ def test_a_cluster_under_a_key(own):
     own.wait("db_cluster_available", DBClusterIdentifier=plain)
     assert own.cluster(plain)["StorageEncryptionType"] == "sse-rds" and "KmsKeyId" not in own.cluster(plain)
 
-    # Each rotation seals the data keys under its own master key anew, and no others.
+    # A rotation reseals only the data keys under the rotated master key.
     assert [sealed(region, name), sealed(region, plain)[1]] == [(key["KeyId"], 1), 1]
     kms.rotate_key_on_demand(KeyId=key["KeyId"])
     assert [sealed(region, name), sealed(region, plain)[1]] == [(key["KeyId"], 2), 1]
@@ -145,7 +145,7 @@ def test_a_cluster_under_a_key(own):
     restart(own)
     assert ask(own, name, "SELECT count(*) FROM t") == 1000
 
-    # What runs goes on without its master key, and does not start again.
+    # A running cluster continues without its master key, but cannot restart.
     kms.disable_key(KeyId=key["KeyId"])
     refused(rds.reboot_db_instance, "KMSKeyNotAccessibleFault", DBInstanceIdentifier=f"{name}-1")
     assert ask(own, name, "SELECT count(*) FROM t") == 1000
@@ -174,8 +174,8 @@ def test_a_cluster_under_a_key(own):
         own.delete(cluster)
 
 
-def test_a_key_goes_when_nobody_loses_data_by_it(own):
-    """A snapshot is restored under another key, and keeps its own from going, whose time is over."""
+def test_a_key_is_deleted_only_when_no_data_needs_it(own):
+    """A snapshot is restored under another key, and blocks the overdue deletion of its own key."""
     kms, rds, region = own.client("kms"), own.rds, own.region
     first, second, unused, yearly = [kms.create_key()["KeyMetadata"]["KeyId"] for _ in range(4)]
     name, copy = own.create(DatabaseName="shop", KmsKeyId=first), own.name()
@@ -204,6 +204,6 @@ def test_a_key_goes_when_nobody_loses_data_by_it(own):
     assert first in keys()
     until("a year is over", lambda: kms.list_key_rotations(KeyId=yearly)["Rotations"], 60)
     assert [r["RotationType"] for r in kms.list_key_rotations(KeyId=yearly)["Rotations"]] == ["AUTOMATIC"]
-    # With the snapshot goes what it is needed for.
+    # Deleting the snapshot removes the last use of the key.
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
     until("the snapshot's key is gone", lambda: first not in keys(), 60, context=region.describe)

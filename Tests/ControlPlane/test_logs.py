@@ -40,7 +40,7 @@ def exported(api, cluster, log):
         change(DisableLogTypes=[log])
 
 
-def test_each_message_is_there_once_whatever_ends(api, logs, postgres):
+def test_each_message_is_exported_once_across_restarts(api, logs, postgres):
     kms, group = api.client("kms"), f"/aws/rds/cluster/{postgres}/postgresql"
     key = kms.create_key()["KeyMetadata"]["Arn"]
     logs.create_log_group(logGroupName=group, kmsKeyId=key)
@@ -125,7 +125,7 @@ def test_enhanced_monitoring(api, logs, postgres):
     assert logs.describe_log_groups(logGroupNamePrefix="RDSOS")["logGroups"][0]["retentionInDays"] == 30
 
 
-def test_a_group_and_what_is_refused(api, logs):
+def test_a_log_group_and_invalid_requests(api, logs):
     name = {"logGroupName": api.name("/own/group")}
     logs.create_log_group(**name, tags={"team": "a"})
     logs.put_retention_policy(**name, retentionInDays=14)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A storage node is lost while clusters are made: its replacement and they do not wait for each other."""
+"""A storage node is lost while clusters are being created. Node replacement and creation do not block each other."""
 
 from conftest import PASSWORD, running
 from harness.region import until
@@ -10,7 +10,7 @@ from test_removal import nodes_with, volume_of
 ENGINE = "aurora-postgresql"
 
 
-def test_clusters_are_made_on_the_nodes_that_stay():
+def test_clusters_are_created_on_the_remaining_nodes():
     with running("--no-demo") as api:
         region, empty = api.region, api.name()
         api.rds.create_db_cluster(

@@ -42,7 +42,7 @@ def test_from_creation_to_deletion(api, engine):
         api.wait("db_cluster_available", DBClusterIdentifier=name)
 
     def enter():
-        """With what the secret has."""
+        """Logs in with the secret's credentials."""
         passwords.append(told(api, name))
         assert ask(api, name, "SELECT 1", password=passwords[-1]) == 1
 
@@ -83,7 +83,7 @@ def test_from_creation_to_deletion(api, engine):
     enter()
     assert len(set(passwords)) == 4
 
-    # Nobody has written them down.
+    # The passwords were not written anywhere.
     written = "".join(
         rds.download_db_log_file_portion(
             DBInstanceIdentifier=f"{name}-1", LogFileName=file["LogFileName"], Marker="0")["LogFileData"]
@@ -98,7 +98,7 @@ def test_from_creation_to_deletion(api, engine):
     refused(secrets.describe_secret, "ResourceNotFoundException", SecretId=arn)
 
 
-def test_a_proxy_lets_in_whom_the_secret_names(api, managed):
+def test_a_proxy_admits_the_user_in_the_secret(api, managed):
     arn = api.cluster(managed)["MasterUserSecret"]["SecretArn"]
     proxy = create_proxy(api, Auth=[{"AuthScheme": "SECRETS", "SecretArn": arn}])["DBProxyName"]
     try:
@@ -125,7 +125,7 @@ def test_a_proxy_lets_in_whom_the_secret_names(api, managed):
 
 
 def test_a_restored_cluster_gets_a_secret_when_it_is_asked_for(api, managed):
-    """Restoring has no parameter for it, at AWS neither: Terraform asks afterwards, while there is no instance yet."""
+    """As on AWS, a restore has no parameter for this. Terraform requests it afterwards, before there is an instance."""
     rds, name = api.rds, api.name()
     rds.create_db_cluster_snapshot(DBClusterIdentifier=managed, DBClusterSnapshotIdentifier=name)
     api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=name)
@@ -186,8 +186,8 @@ def test_refused(api, managed, postgres, service, operation, arguments):
     assert api.cluster(managed)["MasterUserSecret"] == before
 
 
-def test_what_changes_nothing(api, managed):
-    """Terraform repeats what there is."""
+def test_no_op_modifications(api, managed):
+    """Terraform resends the current values."""
     before = told(api, managed)
     api.rds.modify_db_cluster(
         DBClusterIdentifier=managed, ManageMasterUserPassword=True, MasterUserSecretKmsKeyId=DEFAULT_KEY)

@@ -36,7 +36,7 @@ class User:
             service, ONCE, aws_access_key_id=self.key["accessKeyId"], aws_secret_access_key=self.key["secretAccessKey"])
 
     def refusal(self, call, **parameters):
-        """What a call is refused with, for want of a permission."""
+        """Returns the access-denied error of a call."""
         with pytest.raises(ClientError) as error:
             call(**parameters)
         assert code(error) in [
@@ -49,7 +49,7 @@ class User:
 
 @pytest.fixture
 def user(api, tmp_path):
-    """Makes users, who are gone after the test."""
+    """Creates users and deletes them after the test."""
     made = []
 
     def make(*statements):
@@ -71,7 +71,7 @@ def test_a_user_who_only_reads(api, user):
         "rds:CreateDBSubnetGroup action")
     assert "kms:ListKeys on resource: * " in reader.refusal(reader.client("kms").list_keys)
     assert "cloudtrail:LookupEvents" in reader.refusal(reader.client("cloudtrail").lookup_events)
-    # Everybody may ask who he is.
+    # Any caller may query its own identity.
     assert reader.client("sts").get_caller_identity()["Arn"].endswith(f":user/{reader.name}")
 
     [(event, record)] = found(api.client("cloudtrail", ONCE), "ResourceName", name)
@@ -92,20 +92,20 @@ def test_a_user_of_one_cluster(api, user):
     for name in names_of_demo(api):
         assert rds.describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["DBClusterArn"] == arn
     rds.list_tags_for_resource(ResourceName=arn)
-    # Whether there is another one he does not hear.
+    # The error does not reveal whether another cluster exists.
     assert f"{arn}-2 " in owner.refusal(rds.describe_db_clusters, DBClusterIdentifier="demo-2")
     assert ":cluster:* " in owner.refusal(rds.describe_db_clusters)
-    # All that a call names has to be allowed.
+    # Every resource that a call names must be allowed.
     assert ":db:demo-1 " in owner.refusal(
         rds.failover_db_cluster, DBClusterIdentifier="demo", TargetDBInstanceIdentifier="demo-1")
     assert f"{arn}-2 " in owner.refusal(
         rds.modify_db_cluster, DBClusterIdentifier="demo", NewDBClusterIdentifier="demo-2")
-    # SQL is run as a secret's user, so that one has to be readable.
+    # SQL runs as a secret's user, so the caller must be able to read the secret.
     assert "secretsmanager:GetSecretValue" in owner.refusal(
         owner.client("rds-data").execute_statement, resourceArn=arn, secretArn="nobody/of/them", sql="SELECT 1")
 
 
-def test_what_is_denied_explicitly(api, user):
+def test_explicit_deny(api, user):
     arn = api.cluster("demo")["DBClusterArn"]
     guest = user(statement("Allow", "*"), statement("Deny", "rds:*", arn))
     rds = guest.client("rds")
@@ -117,7 +117,7 @@ def test_what_is_denied_explicitly(api, user):
     assert all(text.endswith(end) for text in refusals), refusals
 
 
-def test_no_name_leads_past_a_denial(api, user):
+def test_no_alternative_name_bypasses_a_denial(api, user):
     demo = api.cluster("demo")
     guest = user(statement("Allow", "*"), statement("Deny", "*", [
         demo["DBClusterArn"], "arn:aws:cloudwatch:*:*:alarm:prod-*", "arn:aws:iam::*:role/Keeper"]))
@@ -143,7 +143,7 @@ def test_keys_and_secrets(api, user):
         statement("Allow", "secretsmanager:GetSecretValue", f"{arn[:-6]}??????"))
     mine = app.client("kms")
     sealed = mine.encrypt(KeyId=alias, Plaintext=b"x")["CiphertextBlob"]
-    # The key is in the ciphertext.
+    # The ciphertext identifies the key.
     assert mine.decrypt(CiphertextBlob=sealed)["Plaintext"] == b"x"
     other = kms.encrypt(KeyId=keys[1]["KeyId"], Plaintext=b"x")["CiphertextBlob"]
     assert keys[1]["Arn"] in app.refusal(mine.decrypt, CiphertextBlob=other)

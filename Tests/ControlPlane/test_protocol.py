@@ -65,7 +65,7 @@ def test_who_am_i(api):
     assert identity["Arn"] == "arn:aws:iam::123456789012:root"
 
 
-def test_the_keys_are_private_and_stay(api):
+def test_access_keys_are_private_and_persistent(api):
     path = api.region.directory / "keys/access.json"
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     text = api.region.command("env").stdout

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""DB proxies through boto3: made, led to a cluster, used, changed, deleted; and what is refused."""
+"""DB proxies through boto3: creation, target registration, use, modification, deletion and errors."""
 
 import json
 
@@ -43,7 +43,7 @@ def connect(host, **more):
                            connect_timeout=10, **more)
 
 
-def test_a_proxy_from_its_making_to_its_end(api):
+def test_proxy_lifecycle(api):
     rds = api.rds
     cluster = api.create()
     made = create(api)
@@ -57,13 +57,13 @@ def test_a_proxy_from_its_making_to_its_end(api):
         with connect(host) as c:
             assert c.execute("SELECT 1 + 1").fetchone()[0] == 2
             assert c.execute("SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()").fetchone()[0]
-            # Through a proxy, not past it: its own database answers.
+            # The proxy's own database responds, which proves that the connection goes through the proxy.
         with psycopg.connect(host=host, port=5432, user="app", password=PASSWORD, dbname="borealis", autocommit=True,
                              cursor_factory=psycopg.ClientCursor) as console:
             assert console.execute("SHOW TARGETS").fetchall()
         with connect(host, sslmode="require") as c:
             assert c.execute("SELECT 3").fetchone()[0] == 3
-        # Whoever else listens at an instance's port is not told the master user's password.
+        # An impostor listening on an instance's port is not sent the master user's password.
         run = api.region.directory / "run"
         settings = json.loads((run / f"proxy-{made['DBProxyArn'].split(':')[-1]}.json").read_text())
         assert settings["groups"][0]["target_ca"].endswith("/tls/authority.pem")
@@ -90,7 +90,7 @@ def test_a_proxy_from_its_making_to_its_end(api):
             with connect(host) as c:
                 return c.execute("SHOW work_mem").fetchone()[0] == "7MB"
         until("the initial query holds", lambda: answers(host) and initialised(), 30)
-        # Clients stay through every change of the proxy's settings.
+        # Clients stay connected through every change to the proxy's settings.
         assert stays.execute("SHOW lock_timeout").fetchone()[0] == "9s"
 
         endpoint = f"{name}-ro"
@@ -117,8 +117,8 @@ def test_a_proxy_from_its_making_to_its_end(api):
     api.delete(cluster)
 
 
-def test_a_proxy_with_nothing_to_lead_to_can_be_changed(api):
-    """Its target has no instance, so that no process runs; an endpoint can be deleted before it is made."""
+def test_a_proxy_without_target_instances_can_be_modified(api):
+    """Its target has no instance, so no process runs. An endpoint can be deleted before its creation completes."""
     rds = api.rds
     cluster, name = api.name(), create(api)["DBProxyName"]
     rds.create_db_cluster(DBClusterIdentifier=cluster, Engine="aurora-postgresql", MasterUsername="app",
@@ -158,7 +158,7 @@ def gone(api, name):
         return True
 
 
-def test_what_is_refused(api):
+def test_invalid_requests_are_refused(api):
     rds = api.rds
     refused("DBProxyNotFoundFault", rds.describe_db_proxies, DBProxyName="none")
     refused("InvalidParameterValue", rds.create_db_proxy, DBProxyName="p", EngineFamily="SQLSERVER", RoleArn=ROLE,
@@ -184,8 +184,9 @@ def test_what_is_refused(api):
     until("the proxy is gone", lambda: gone(api, name), 30)
 
 
-def test_a_failover_keeps_idle_clients_and_runs_what_waits(api):
-    """Idle clients stay with what they have set, requests wait for the new writer, a transaction under way gets an error."""
+def test_a_failover_keeps_idle_clients_and_runs_queued_requests(api):
+    """Idle clients keep their connections and settings, requests wait for the new writer, and an open transaction
+    fails."""
     rds = api.rds
     cluster = api.create()
     name = create(api)["DBProxyName"]
@@ -210,7 +211,7 @@ def test_a_failover_keeps_idle_clients_and_runs_what_waits(api):
         assert info.value.sqlstate is None or info.value.sqlstate[:2] in ("57", "08", "25"), info.value.sqlstate
 
         def moved(c):
-            """The old writer may be about to end sessions that it has not ended yet."""
+            """The old writer may still be closing sessions."""
             try:
                 return c.execute("SELECT inet_server_addr()").fetchone()[0] != before
             except psycopg.errors.AdminShutdown:
@@ -286,7 +287,7 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
         assert not gets_in(host, "batch", "batch-1", sslmode="require")
         assert not gets_in(host, "web", token, sslmode="require")
 
-        # With another key's token, the policy of that key's user says whom it logs in.
+        # For a token signed with another key, the policy of that key's user decides which database users can log in.
         def allow(user):
             policy = tmp_path / "policy.json"
             policy.write_text(json.dumps({"Statement": {

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a failover is to clients of a DB proxy: idle ones stay, and the pause is the cluster's own and a little more.
+"""Failover as seen by DB proxy clients: idle ones stay connected, and the proxy adds little to the cluster's pause.
 
-Two clients write all the time: one at the instances, which finds the new writer by itself as fast as it can, and one through
-the proxy. The first's longest pause is the cluster's failover time. BOREALIS_FAILOVERS asks for more than two.
+Two clients write continuously. One connects directly to the instances and finds the new writer as fast as it can; the
+other uses the proxy. The first client's longest pause is the cluster's failover time. Set BOREALIS_FAILOVERS to run
+more than two failovers.
 """
 
 import contextlib
@@ -19,7 +20,7 @@ from harness.region import until
 from test_proxies import available, create, gone
 from test_readers import wait_settled
 
-# The proxy may add 0.3 s on a machine that has nothing else to do; here ten processes share two processors with other tests.
+# The proxy may add 0.3 s on an idle machine. Here, ten processes share two CPUs with other tests.
 ADDED_SECONDS = 1.5
 FAILOVERS = int(os.environ.get("BOREALIS_FAILOVERS", "2"))
 
@@ -76,7 +77,7 @@ class Maria:
 
 
 class Beat(threading.Thread):
-    """A client that writes every few milliseconds, and comes back when it is hung up on."""
+    """A client that writes every few milliseconds and reconnects when disconnected."""
 
     def __init__(self, engine, addresses):
         super().__init__(daemon=True)
@@ -102,7 +103,8 @@ class Beat(threading.Thread):
                 self.engine.run(connection, "INSERT INTO shop.beats VALUES (1)")
                 self.answered.append(time.monotonic())
             except self.engine.lost:
-                # An error is no end: the driver tells whether the connection is, and the next answer whose it is.
+                # An error need not be a disconnect. The driver knows whether the connection is closed, and the next
+                # response shows whether it reaches the writer.
                 if not self.is_alive_still(connection):
                     self.hung_up += 1
                     connection = None
@@ -161,7 +163,7 @@ def test_the_pause_of_a_failover(api, engine, record_property):
             rds.failover_db_cluster(DBClusterIdentifier=cluster)
 
             def moved():
-                # A question that is under way when its server ends gets the server's error, and the session goes on.
+                # A query in flight when its server stops gets the server's error, and the session continues.
                 with contextlib.suppress(engine.lost):
                     return engine.run(idle[0], engine.server) != before
             until("another instance answers", moved, 90)

@@ -17,7 +17,7 @@ from test_resources import refused
 
 @pytest.fixture(scope="module")
 def trio(api):
-    """A cluster with two readers, of which tests may move the writer."""
+    """A cluster with two readers. Tests may change which instance is the writer."""
     name = api.create(DatabaseName="shop")
     ask(api.cluster(name)["Endpoint"], "CREATE TABLE t AS SELECT generate_series(1, 1000) n")
     for number, tier in [(2, 0), (3, 15)]:
@@ -43,7 +43,7 @@ def address(api, instance):
 
 
 def settled(api, cluster):
-    """Everything is available, and the writer is one."""
+    """Every instance is available and exactly one is the writer."""
     found = api.cluster(cluster)
     members = found["DBClusterMembers"]
     return found["Status"] == "available" and sum(m["IsClusterWriter"] for m in members) == 1 and all(
@@ -84,8 +84,8 @@ def test_readers_have_the_data(api, trio):
         ask(cluster["ReaderEndpoint"], "INSERT INTO t VALUES (1) RETURNING n")
 
 
-def test_readers_check_whom_they_follow(api, trio):
-    """The writer's certificate has to be of the region's authority and to name the address."""
+def test_readers_verify_the_writers_certificate(api, trio):
+    """The writer's certificate must be signed by the region's authority and name the writer's address."""
     for number in (2, 3):
         def told(host=address(api, f"{trio}-{number}")):
             return ask(host, "SELECT string_agg(conninfo, '') FROM pg_stat_wal_receiver WHERE status = 'streaming'")
@@ -140,14 +140,14 @@ def test_failover_on_request(api, trio):
     assert ask(host, "SELECT pg_is_in_recovery()") is True
 
 
-def test_failover_by_itself(api, trio):
+def test_automatic_failover(api, trio):
     """SIGKILL for the writer's engine: a client that waits at the endpoint is served by another instance."""
     endpoint, old = api.cluster(trio)["Endpoint"], writer(api, trio)
     ask(endpoint, "INSERT INTO t VALUES (4713) RETURNING n")
     before = api.messages(trio, "db-cluster")
     pid = next(c["writer"]["pid"] for c in api.region.status()["clusters"] if c["id"] == trio)
     kill(pid)
-    # What was acknowledged is there, whoever answers.
+    # Acknowledged commits are present, whichever instance responds.
     def count():
         with contextlib.suppress(psycopg.Error):
             return ask(endpoint, "SELECT count(*) FROM t WHERE n = 4713")
@@ -168,7 +168,7 @@ def test_failover_by_itself(api, trio):
         ({"TargetDBInstanceIdentifier": "demo-1"}, "InvalidDBInstanceState"),
         ({"TargetDBInstanceIdentifier": "WRITER"}, "InvalidDBInstanceState"),
     ])
-def test_failovers_that_cannot_be(api, trio, arguments, expected):
+def test_invalid_failovers_are_refused(api, trio, arguments, expected):
     arguments = {"DBClusterIdentifier": trio, **arguments}
     if arguments.get("TargetDBInstanceIdentifier") == "WRITER":
         arguments["TargetDBInstanceIdentifier"] = writer(api, trio)
@@ -212,7 +212,7 @@ def test_deleting_the_writer_promotes_a_reader(api):
     assert writer(api, name) == f"{name}-2"
     assert ask(endpoint, "INSERT INTO kept VALUES (8) RETURNING n") == 8
     assert ask(endpoint, "SELECT sum(n) FROM kept") == 15
-    # A reader of its own accord, and then everything at once.
+    # Delete a reader on its own, then everything at once.
     add(api, name, 3)
     api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-3")
     api.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-3")
@@ -229,15 +229,15 @@ def test_deleting_the_writer_promotes_a_reader(api):
         ({"DBInstanceClass": "db.huge"}, "InvalidParameterValue"),
         ({"DBInstanceIdentifier": "demo-1"}, "DBInstanceAlreadyExists"),
     ])
-def test_readers_that_cannot_be(api, trio, changes, expected):
+def test_invalid_readers_are_refused(api, trio, changes, expected):
     arguments = {
         "DBInstanceIdentifier": "x", "DBClusterIdentifier": trio, "Engine": "aurora-postgresql",
         "DBInstanceClass": "db.r6g.large", **changes}
     refused(api.rds.create_db_instance, expected, **arguments)
 
 
-def test_a_reader_finishes_its_statements_before_it_goes(api, trio):
-    """Endpoints lead nobody new to it at once; what runs on it may go on."""
+def test_a_reader_finishes_its_statements_before_deletion(api, trio):
+    """Endpoints immediately stop routing new clients to the reader, but running statements may finish."""
     add(api, trio, 4)
     api.wait("db_instance_available", DBInstanceIdentifier=f"{trio}-4")
     host, reader = address(api, f"{trio}-4"), api.cluster(trio)["ReaderEndpoint"]
@@ -254,7 +254,7 @@ def test_a_reader_finishes_its_statements_before_it_goes(api, trio):
 
 
 def test_failover_prefers_another_zone(api):
-    """Two readers alike, and the one with the lower name is in the writer's zone."""
+    """The two readers are equivalent, and the one that sorts first by name is in the writer's zone."""
     name = api.create(DatabaseName="shop", zone="us-east-1b")
     for number, zone in [(2, "us-east-1b"), (3, "us-east-1c")]:
         add(api, name, number, AvailabilityZone=zone)
@@ -264,7 +264,7 @@ def test_failover_prefers_another_zone(api):
     until("the other zone has the writer", lambda: writer(api, name) == f"{name}-3", 60, context=api.region.describe)
     wait_settled(api, name)
     assert f"Started cross AZ failover to DB instance: {name}-3" in api.messages(name, "db-cluster")
-    # Within a zone it is another event.
+    # A failover within a zone emits a different event.
     api.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-3")
     api.wait("db_instance_deleted", DBInstanceIdentifier=f"{name}-3")
     wait_settled(api, name)

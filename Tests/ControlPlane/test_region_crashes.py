@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The supervisor, and the control plane with it, ends between any two steps of create, failover and delete: the outcome is the
-same, with each place that the control plane's state can be in."""
+"""The supervisor and the control plane crash between any two steps of create, failover and delete. The outcome is the
+same, with any state store."""
 
 import contextlib
 import os
@@ -18,9 +18,10 @@ from test_clusters import ask
 
 CREATE = ["cluster-inserted", "cluster-recorded", "cluster-prepared", "instance-recorded", "instance-told", "volume-filled",
           "cluster-filled"]
-# Whoever starts after "instance-recorded" prepares the instance with all the rest.
+# A supervisor that starts after "instance-recorded" prepares the instance along with all the others.
 ADD_READER = ["instance-prepared"]
-# Whoever starts after "decided" is at "new-told" at once: `test_failover.py` ends there and at the steps between.
+# A supervisor that starts after "decided" goes straight to "new-told". `test_failover.py` crashes there and at the
+# steps in between.
 FAILOVER = ["before-decision", "decided", "new-available", "completed"]
 DELETE = ["instance-stopping", "instance-released", "instance-emptied", "instance-forgotten", "cluster-forgotten",
           "volume-told", "volume-erased"]
@@ -28,7 +29,7 @@ DELETE_BACKUPS = ["retention-ended"]
 
 
 class MortalRegion:
-    """Its supervisor ends at each step that it is told, once, and is started again whenever it has ended."""
+    """A region whose supervisor crashes once at each given step and is restarted every time."""
 
     def __init__(self, base, *arguments):
         self.crash_file = base / "crash"
@@ -36,7 +37,7 @@ class MortalRegion:
         self.region = Region(base / "r", arguments=["--no-demo", "--api-port", free_port(), "--group-bytes", "64M", *arguments])
         self.up()
         self.api = API(self.region, base / "unused")
-        # Who asks again is `insist`.
+        # `insist` does the retries.
         self.api.rds = self.api.client("rds", ONCE)
 
     def up(self):
@@ -50,7 +51,7 @@ class MortalRegion:
         return self.crash_file.read_text().split()
 
     def insist(self, what, act, done=()):
-        """Until `act` gives something true, whoever dies meanwhile. A refusal with one of the codes `done` will do as well."""
+        """Retries `act` across crashes until it returns a truthy value or fails with one of the codes in `done`."""
         def attempt():
             if self.region.supervisor() is None:
                 self.up()
@@ -67,8 +68,8 @@ class MortalRegion:
         return until(what, attempt, context=self.region.describe)
 
     def settle(self, what, done):
-        """Until `done` is true and every step has been gone through, each with one death."""
-        # In this order: the last step is crossed off a moment before the death.
+        """Waits until `done` is true and the supervisor has crashed once at every step."""
+        # Order matters: the last step is crossed off just before the crash.
         self.insist(what, lambda: not self.steps_left and done() and self.region.status())
 
 
@@ -91,7 +92,7 @@ def volumes(region):
 
 
 @pytest.mark.long("etcd")
-def test_the_region_ends_between_any_two_steps(mortal):
+def test_the_region_crashes_between_any_two_steps(mortal):
     api, rds = mortal.api, mortal.api.rds
 
     def instance_available(name):
@@ -126,7 +127,7 @@ def test_the_region_ends_between_any_two_steps(mortal):
         return cluster["Status"] == "available" and writer == "mortal-2" and instance_available("mortal-1")
     mortal.settle("the failover is done", failed_over)
     assert ask(api, "mortal", "SELECT n FROM kept", password="Mortal#pass1") == 7
-    # Once, however often somebody had to start.
+    # Exactly once, however many restarts there were.
     messages = api.messages("mortal", "db-cluster")
     assert [m.split()[0] for m in messages].count("Started") == 1, messages
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A deleted cluster's space comes back on every storage node, also on those that were down when it was deleted."""
+"""A deleted cluster's space is reclaimed on every storage node, including those that were down at the time."""
 
 import pytest
 
@@ -23,7 +23,7 @@ def volume_of(region, name):
     return next(cluster["volume"] for cluster in region.status()["clusters"] if cluster["id"] == name)
 
 
-def test_space_comes_back_also_where_a_zone_was_down(zones):
+def test_space_is_reclaimed_in_a_zone_that_was_down(zones):
     region = zones.region
     other = zones.create(DatabaseName="shop")
     name = zones.create(DatabaseName="shop")
@@ -34,13 +34,13 @@ def test_space_comes_back_also_where_a_zone_was_down(zones):
     region.fault("kill-az", "c")
     zones.delete(name)
     until("zones a and b are free of it", lambda: nodes_with(region, volume) == {"c1", "c2"})
-    # Somebody still has it, so it is not forgotten, not even by the next supervisor.
+    # Some nodes still have the volume, so it stays on record, even across a supervisor restart.
     assert volume in volumes(region)[1]
     region.crash()
     region.up()
     until("zone c is free of it", lambda: nodes_with(region, volume) == set())
     until("it is forgotten", lambda: volumes(region)[1] == [kept])
-    # The nodes' journals have entries of it still.
+    # The nodes' journals still have entries for the volume.
     region.down()
     region.up()
     region.wait_nodes()

@@ -62,7 +62,7 @@ def test_subnet_groups(api):
 
 
 @pytest.mark.parametrize("level", ["db_cluster_parameter_group", "db_parameter_group"])
-def test_parameter_group_life(api, level):
+def test_parameter_group_lifecycle(api, level):
     rds, name = api.rds, api.name("pg")
     noun = "DBClusterParameterGroup" if "cluster" in level else "DBParameterGroup"
     key = noun + "Name"
@@ -183,7 +183,7 @@ def test_event_categories(api):
     assert "failover" in found[0]["EventCategories"]
     types = {m["SourceType"] for m in api.rds.describe_event_categories()["EventCategoriesMapList"]}
     assert types == set(api.rds.meta.service_model.shape_for("SourceType").enum)
-    # Of what a region has none of there are no events, which may be subscribed to all the same.
+    # Source types that a region lacks emit no events, but can still be subscribed to.
     name = api.name("sub")
     api.rds.create_event_subscription(SubscriptionName=name, SnsTopicArn="arn:aws:sns:us-east-1:123456789012:t")
     for kind in sorted(types - {"db-cluster", "db-cluster-snapshot", "db-instance", "db-parameter-group", "db-proxy"}):
@@ -216,7 +216,7 @@ def test_event_categories(api):
         ({"DBClusterParameterGroupName": "default.aurora-mysql10.11"}, "InvalidParameterCombination"),
         ({"BacktrackWindow": 60}, "InvalidParameterCombination"),
     ])
-def test_clusters_that_cannot_be(api, changes, expected):
+def test_invalid_clusters_are_refused(api, changes, expected):
     arguments = {
         "DBClusterIdentifier": "x", "Engine": "aurora-postgresql", "MasterUsername": "app",
         "MasterUserPassword": "long enough".replace(" ", "-"), **changes}
@@ -231,7 +231,7 @@ def test_clusters_that_cannot_be(api, changes, expected):
         ({"Engine": "aurora-mysql"}, "InvalidParameterCombination"),
         ({"MasterUsername": "x"}, "InvalidParameterCombination"),
     ])
-def test_instances_that_cannot_be(api, changes, expected):
+def test_invalid_instances_are_refused(api, changes, expected):
     arguments = {
         "DBInstanceIdentifier": "x", "DBClusterIdentifier": "demo", "Engine": "aurora-postgresql",
         "DBInstanceClass": "db.r6g.large", **changes}

@@ -11,7 +11,7 @@ def refused(code, call, **parameters):
     assert info.value.response["Error"]["Code"] == code, info.value.response["Error"]
 
 
-def test_a_secret_from_its_making_to_its_end(api):
+def test_secret_lifecycle(api):
     secrets = api.client("secretsmanager")
     name = api.name("app/db")
     made = secrets.create_secret(Name=name, SecretString="one", Description="the first",
@@ -34,7 +34,7 @@ def test_a_secret_from_its_making_to_its_end(api):
     assert sorted(s for stages in described["VersionIdsToStages"].values() for s in stages) == ["AWSCURRENT", "AWSPREVIOUS"]
     assert name in [s["Name"] for s in secrets.list_secrets(Filters=[{"Key": "name", "Values": [name[:8]]}])["SecretList"]]
 
-    # Nothing of it is in the region's files in clear text.
+    # The value never appears in the region's files in plaintext.
     secrets.update_secret(SecretId=name, SecretString="a value nobody else has")
     stored = b"".join(p.read_bytes() for p in api.region.directory.glob("control.sqlite*"))
     assert name.encode() in stored and b"a value nobody else has" not in stored
@@ -52,7 +52,7 @@ def test_a_secret_from_its_making_to_its_end(api):
 
 
 def test_a_request_that_is_repeated_makes_no_second_secret(api):
-    """A client that did not hear the answer sends the same token again."""
+    """A client that missed the response resends the same token."""
     secrets, name = api.client("secretsmanager"), api.name("app/db")
     request = {"Name": name, "SecretString": "one", "ClientRequestToken": "a-token-of-thirty-two-letters-or-more"}
     made = secrets.create_secret(**request)
@@ -67,7 +67,7 @@ def test_a_request_that_is_repeated_makes_no_second_secret(api):
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
 
 
-def test_a_list_ends_although_its_rest_is_gone(api):
+def test_paging_ends_when_the_remaining_secrets_are_deleted(api):
     secrets, prefix = api.client("secretsmanager"), api.name("list")
     for letter in "ab":
         secrets.create_secret(Name=f"{prefix}/{letter}")
@@ -80,7 +80,7 @@ def test_a_list_ends_although_its_rest_is_gone(api):
     secrets.delete_secret(SecretId=f"{prefix}/a", ForceDeleteWithoutRecovery=True)
 
 
-def test_tags_and_the_policy_that_none_has(api):
+def test_tags_and_the_absent_resource_policy(api):
     """Terraform asks for the policy whenever it reads a secret."""
     secrets, name = api.client("secretsmanager"), api.name("app/db")
     arn = secrets.create_secret(Name=name, Tags=[{"Key": "a", "Value": "1"}])["ARN"]
@@ -95,7 +95,7 @@ def test_tags_and_the_policy_that_none_has(api):
     secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
 
 
-def test_what_is_refused(api):
+def test_invalid_requests_are_refused(api):
     secrets = api.client("secretsmanager")
     refused("ResourceNotFoundException", secrets.get_secret_value, SecretId="none")
     refused("InvalidParameterException", secrets.create_secret, Name="a b", SecretString="x")
@@ -106,7 +106,7 @@ def test_what_is_refused(api):
 
 
 def test_only_managed_secrets_rotate(api):
-    """All others would need a function of their user's; `test_managed_passwords.py` has those that do."""
+    """Other secrets would need a user-supplied function. `test_managed_passwords.py` covers managed ones."""
     secrets, name = api.client("secretsmanager"), api.name("app/db")
     secrets.create_secret(Name=name, SecretString="x")
     refused("InvalidRequestException", secrets.rotate_secret, SecretId=name)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Security groups with boto3. Clients have addresses of their own, 127.0.0.2 and so on: they are let in, or hung up on."""
+"""Security groups through boto3. Each client has its own address (127.0.0.2 and so on) and is admitted or disconnected.
+"""
 
 import contextlib
 import socket
@@ -26,7 +27,7 @@ def rule(source):
 
 
 def connection(host, source):
-    """A client's, after PostgreSQL has answered that it speaks TLS; None if the client was hung up on."""
+    """A client connection on which PostgreSQL has agreed to TLS, or None if the client was disconnected."""
     client = socket.create_connection((host, 5432), 30, source_address=(source, 0))
     with contextlib.suppress(ConnectionResetError, BrokenPipeError):
         client.sendall(struct.pack("!II", 8, 80877103))  # SSLRequest
@@ -52,7 +53,7 @@ def ec2(api):
 
 @pytest.fixture(scope="module")
 def group(api, ec2):
-    """Lets one client in."""
+    """A security group that admits one client."""
     name = ec2.create_security_group(GroupName=api.name("office"), Description="one client")["GroupId"]
     ec2.authorize_security_group_ingress(GroupId=name, IpPermissions=rule(FRIEND))
     yield name
@@ -61,7 +62,7 @@ def group(api, ec2):
 
 @pytest.fixture(scope="module")
 def guarded(api, group):
-    """A cluster in that group, which nobody else has got into while it was made."""
+    """A cluster in that group. No other client was admitted during its creation."""
     name = api.create(
         VpcSecurityGroupIds=[group], ManageMasterUserPassword=True, EnableHttpEndpoint=True, wait=False)
     host = until("it has an address", lambda: api.cluster(name).get("Endpoint"), 30)
@@ -75,7 +76,7 @@ def guarded(api, group):
     api.delete(name)
 
 
-def test_rules_are_for_who_comes_next(api, ec2, group, guarded):
+def test_rules_apply_to_new_connections(api, ec2, group, guarded):
     cluster = api.cluster(guarded)
     assert [g["VpcSecurityGroupId"] for g in cluster["VpcSecurityGroups"]] == [group]
     for host in cluster["Endpoint"], cluster["ReaderEndpoint"]:
@@ -84,7 +85,7 @@ def test_rules_are_for_who_comes_next(api, ec2, group, guarded):
     ec2.revoke_security_group_ingress(GroupId=group, IpPermissions=rule(FRIEND))
     ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=rule(STRANGER))
     until("they have changed places", lambda: admits(host, STRANGER) and not admits(host, FRIEND), 30)
-    # Who was there goes on, and is let in to TLS.
+    # An existing connection survives and can complete its TLS handshake.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with context.wrap_socket(stays) as encrypted:
@@ -105,8 +106,9 @@ def test_rules_hold_without_a_control_plane(api, guarded):
     api.wait_answers()
 
 
-def test_groups_do_not_concern_the_region_itself(api, group, guarded):
-    """Neither the Data API nor a proxy, whose way to the cluster is its own; its clients are another matter."""
+def test_groups_do_not_apply_to_the_region_itself(api, group, guarded):
+    """Groups do not restrict the Data API or a proxy's own connections to the cluster, but do restrict the proxy's
+    clients."""
     with pytest.raises(psycopg.OperationalError):
         ask(api, guarded, "SELECT 1", password=told(api, guarded), dbname="postgres")
     cluster = api.cluster(guarded)
@@ -120,7 +122,7 @@ def test_groups_do_not_concern_the_region_itself(api, group, guarded):
         host = available(api, name)["Endpoint"]
         until("the proxy lets its client in", lambda: admits(host, FRIEND), 60)
         assert admits(host, STRANGER) is False
-        # The default group is for everybody.
+        # The default group admits everyone.
         api.rds.modify_db_proxy(DBProxyName=name, SecurityGroups=[])
         until("the proxy lets everybody in", lambda: admits(host, STRANGER), 30)
         with psycopg.connect(
@@ -144,8 +146,8 @@ def test_the_default_group_can_be_changed(api, ec2, postgres):
     until("everybody is let in", lambda: admits(host, STRANGER), 30)
 
 
-def test_the_network_is_there_to_be_found(api, ec2):
-    """As data sources of Terraform and templates of others look for it."""
+def test_the_network_is_discoverable(api, ec2):
+    """Looks it up the way Terraform data sources and other tools' templates do."""
     [vpc] = ec2.describe_vpcs(Filters=[{"Name": "isDefault", "Values": ["true"]}])["Vpcs"]
     assert vpc["CidrBlock"] and vpc["State"] == "available"
     by_vpc = [{"Name": "vpc-id", "Values": [vpc["VpcId"]]}]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters that nobody uses have no engine, and are back for whoever comes."""
+"""Idle clusters run no engine, and resume when a client connects."""
 
 import contextlib
 import json
@@ -40,7 +40,7 @@ def money(url):
         return connection.execute("SELECT money FROM account").fetchone()[0]
 
 
-def test_a_cluster_is_back_for_whoever_comes(lazy):
+def test_a_cluster_resumes_when_a_client_connects(lazy):
     region = lazy.region
     with region.connect() as connection:
         connection.execute("CREATE TABLE account AS SELECT 100 AS money")
@@ -73,7 +73,7 @@ def test_a_serverless_instance_is_paused(lazy):
     assert lazy.cluster(name)["ServerlessV2ScalingConfiguration"] == {
         "MinCapacity": 0.0, "MaxCapacity": 1.0, "SecondsUntilAutoPause": 300}
     region.wait("the region knows when to pause it", lambda status: find(status, name).get("pauseSeconds") == 300, 30)
-    # As the control plane says it, but sooner than anybody can ask for at the API.
+    # The same order that the control plane sends, but with a shorter delay than the API allows.
     assert region.order("setPause", cluster=name, pauseSeconds=1)
     wait_paused(region, name)
 

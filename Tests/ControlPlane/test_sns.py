@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""SNS's topics and their HTTP subscribers. What a receiver gets of events, and when it is tried again: test_event_delivery.py."""
+"""SNS topics and their HTTP subscribers. See test_event_delivery.py for event contents and retries."""
 
 import contextlib
 import json
@@ -45,7 +45,7 @@ def texts(receiver):
     return [message["Message"] for status, _, _, message in list(receiver.received) if status == 200]
 
 
-def test_a_topic_is_told_as_it_was_asked_for(api, sns):
+def test_a_topic_is_described_as_it_was_created(api, sns):
     name, tags = api.name("topic"), [{"Key": "Team", "Value": "web"}]
     arn = sns.create_topic(Name=name, Attributes={"DisplayName": "Shop"}, Tags=tags)["TopicArn"]
     assert arn == ACCOUNT + name == sns.create_topic(Name=name)["TopicArn"]
@@ -63,14 +63,14 @@ def test_a_topic_is_told_as_it_was_asked_for(api, sns):
         sns.get_topic_attributes(TopicArn=arn)
 
 
-def test_nobody_gets_anything_before_he_has_confirmed(sns, topic, receiver):
+def test_nothing_is_delivered_before_confirmation(sns, topic, receiver):
     arn, question = ask(sns, topic, receiver)
     assert (question["Type"], question["TopicArn"]) == ("SubscriptionConfirmation", topic)
     [listed] = sns.list_subscriptions_by_topic(TopicArn=topic)["Subscriptions"]
     assert listed["SubscriptionArn"] == "PendingConfirmation"
     with pytest.raises(urllib.error.HTTPError, match="400"):
         urllib.request.urlopen(question["SubscribeURL"].replace(question["Token"], "0" * 64), timeout=30)
-    # No other call goes without a signature.
+    # Every other call requires a signature.
     with pytest.raises(urllib.error.HTTPError, match="403"):
         urllib.request.urlopen(question["SubscribeURL"].replace("ConfirmSubscription", "DeleteTopic"), timeout=30)
     sns.publish(TopicArn=topic, Message="early")
@@ -85,7 +85,7 @@ def test_nobody_gets_anything_before_he_has_confirmed(sns, topic, receiver):
     assert headers["x-amz-sns-subscription-arn"] == arn
 
 
-def test_a_receiver_that_is_away_holds_up_no_other_and_misses_nothing(api, sns, topic, receiver):
+def test_an_unreachable_receiver_blocks_no_other_and_misses_nothing(api, sns, topic, receiver):
     with contextlib.closing(Receiver()) as away:
         subscribe(sns, topic, receiver)
         subscribe(sns, topic, away)
@@ -131,7 +131,7 @@ def test_events_and_alarms_reach_subscribers(api, sns, topic, receiver, group):
     api.rds.delete_event_subscription(SubscriptionName=name)
 
 
-def test_a_password_in_an_address_is_for_its_receiver_alone(api, sns, topic, receiver):
+def test_a_password_in_a_url_is_revealed_only_to_its_receiver(api, sns, topic, receiver):
     password = api.name("password")
     arn = subscribe(sns, topic, receiver, address=receiver.address.replace("//", f"//user:{password}@"))
     shown = sns.get_subscription_attributes(SubscriptionArn=arn)["Attributes"]["Endpoint"]
@@ -175,6 +175,6 @@ def test_who_may_publish(sns, topic, user):
     ("publish", {"TopicArn": ACCOUNT + "none", "Message": "x"}, "NotFound"),
     ("publish", {"TopicArn": None, "Message": "x" * (256 * 1024 + 1)}, "too long"),
     ("publish", {"PhoneNumber": "+15555550100", "Message": "x"}, "PhoneNumber is not supported")])
-def test_what_is_refused(sns, topic, call, parameters, said):
+def test_invalid_requests_are_refused(sns, topic, call, parameters, said):
     with pytest.raises(ClientError, match=said):
         getattr(sns, call)(**{name: value or topic for name, value in parameters.items()})

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What Terraform's AWS provider asks for a cluster with its groups and instances: the same calls in the same order, with
-the arguments that it sends for a plain configuration, and the answers that it insists on."""
+"""Replays the Terraform AWS provider's calls for a cluster with its groups and instances: the same order, the arguments
+that it sends for a plain configuration, and the responses that it requires."""
 
 import json
 
@@ -11,7 +11,7 @@ from harness.region import until
 from test_clusters import ask
 from test_resources import refused
 
-# While it waits, any other status than these and the one that it waits for is an error to it.
+# While waiting, the provider treats any status other than these and the target status as an error.
 CLUSTER_CREATED = {"backing-up", "creating", "migrating", "modifying", "preparing-data-migration", "rebooting",
                    "resetting-master-credentials"}
 CLUSTER_UPDATED = {"backing-up", "configuring-iam-database-auth", "configuring-enhanced-monitoring", "modifying",
@@ -86,7 +86,7 @@ class Provider:
         wait(f"{name} is deleted", INSTANCE_DELETED, lambda: self.instance_status(name))
 
     def security_group(self, name):
-        """Creates a group in the default VPC, takes back what it has from the start, and adds a rule of its own."""
+        """Creates a group in the default VPC, revokes its initial rules, and adds a new one."""
         [vpc] = self.ec2.describe_vpcs(Filters=[{"Name": "isDefault", "Values": ["true"]}])["Vpcs"]
         for attribute in ("enableDnsHostnames", "enableDnsSupport", "enableNetworkAddressUsageMetrics"):
             assert self.ec2.describe_vpc_attribute(VpcId=vpc["VpcId"], Attribute=attribute)["VpcId"] == vpc["VpcId"]
@@ -106,14 +106,15 @@ class Provider:
         return made
 
     def delete_security_group(self, name):
-        """Not before no network interface is left of what was in it."""
+        """Deletes the group once its former members have no network interfaces left."""
         filters = [{"Name": "group-id", "Values": [name]}]
         assert self.ec2.describe_network_interfaces(Filters=filters)["NetworkInterfaces"] == []
         self.ec2.delete_security_group(GroupId=name)
         refused(self.ec2.describe_security_groups, "InvalidGroup.NotFound", GroupIds=[name])
 
     def group(self, level, name, family, parameters):
-        """Creates a parameter group, sets its parameters and reads it; those of the class are the system's."""
+        """Creates a parameter group, sets its parameters and reads it back. Class-derived parameters have source
+        "system"."""
         key = f"{'DBClusterParameterGroup' if level == 'db_cluster' else 'DBParameterGroup'}"
         made = getattr(self.rds, f"create_{level}_parameter_group")(
             **{f"{key}Name": name, "DBParameterGroupFamily": family, "Description": "Managed by Terraform", "Tags": TAGS})
@@ -142,7 +143,7 @@ class Provider:
      "aurora-mysql10.11"),
 ])
 def test_apply_change_and_destroy(api, request, engine, parameter, family):
-    request.getfixturevalue("postgres" if engine == "aurora-postgresql" else "maria")  # The parameters are known then.
+    request.getfixturevalue("postgres" if engine == "aurora-postgresql" else "maria")  # Makes the parameters known.
     provider, rds, name = Provider(api), api.rds, api.name("tf")
     # The data sources that configurations begin with.
     version = rds.describe_db_engine_versions(Engine=engine, DefaultOnly=True, IncludeAll=False)["DBEngineVersions"]
@@ -179,7 +180,7 @@ def test_apply_change_and_destroy(api, request, engine, parameter, family):
     cluster = lasting(provider.read_cluster(name))
     assert sorted(m["DBInstanceIdentifier"] for m in cluster["DBClusterMembers"]) == [f"{name}-1", f"{name}-2"]
 
-    # The same again changes nothing; what is changed is there when the wait is over.
+    # Resending the same values changes nothing. Real changes are in effect when the wait ends.
     rds.modify_db_cluster(
         DBClusterIdentifier=name, ApplyImmediately=False, BackupRetentionPeriod=5, EngineVersion=before["EngineVersion"],
         DBClusterParameterGroupName=name, DeletionProtection=False, CopyTagsToSnapshot=False,
@@ -199,7 +200,7 @@ def test_apply_change_and_destroy(api, request, engine, parameter, family):
         DBInstanceIdentifier=f"{name}-2", ApplyImmediately=True, PromotionTier=3, DBInstanceClass="db.t4g.medium")
     wait("its class is changed", INSTANCE_AVAILABLE, lambda: provider.instance_status(f"{name}-2"), "available")
     assert api.instance(f"{name}-2")["DBInstanceClass"] == "db.t4g.medium"
-    # A change that only a major upgrade has is what the provider leaves out then.
+    # After this error, the provider omits the change, which is only valid in a major upgrade.
     said = refused(
         rds.modify_db_cluster, "InvalidParameterCombination", DBClusterIdentifier=name, DBInstanceParameterGroupName=name)
     assert "db-instance-parameter-group-name can only be specified for a major" in said["Error"]["Message"]
@@ -218,8 +219,8 @@ def test_apply_change_and_destroy(api, request, engine, parameter, family):
     provider.delete_security_group(security_group)
 
 
-def test_a_snapshot_and_a_cluster_that_is_made_of_it(api, postgres):
-    """What a restore does not take the provider sets afterwards, while there is no instance yet."""
+def test_a_snapshot_and_a_cluster_restored_from_it(api, postgres):
+    """The provider applies settings that a restore does not accept afterwards, before there is an instance."""
     provider, rds, name = Provider(api), api.rds, api.name("tf")
 
     def snapshot():
@@ -244,7 +245,7 @@ def test_a_snapshot_and_a_cluster_that_is_made_of_it(api, postgres):
     provider.delete_instance(f"{name}-1")
     rds.delete_db_cluster(DBClusterIdentifier=name, DeleteAutomatedBackups=True, SkipFinalSnapshot=True)
     wait(f"{name} is deleted", CLUSTER_DELETED, lambda: provider.cluster_status(name))
-    # It does not wait for this one.
+    # The provider does not wait for this deletion.
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
 
 
@@ -280,12 +281,12 @@ def test_a_key_and_its_alias(api):
     kms.delete_alias(AliasName=alias)
     kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
     assert kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "PendingDeletion"
-    # With this text it takes the key for deleted.
+    # The provider treats this message as meaning that the key is deleted.
     said = refused(kms.schedule_key_deletion, "KMSInvalidStateException", KeyId=key)
     assert "is pending deletion" in said["Error"]["Message"]
 
 
-def test_what_a_region_has_none_of(api):
+def test_features_that_a_region_lacks(api):
     rds = api.rds
     assert rds.describe_global_clusters()["GlobalClusters"] == []
     refused(rds.describe_global_clusters, "GlobalClusterNotFoundFault", GlobalClusterIdentifier="nobody")

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Terraform itself, with AWS's provider, on Examples/terraform: `make terraform`. Most of its minutes are the provider's own pauses.
+"""Runs real Terraform with the AWS provider on Examples/terraform: `make terraform`. The provider's own delays take
+most of the time.
 
-$BOREALIS_TERRAFORM is the program; $BOREALIS_TERRAFORM_PLUGINS has the provider, if that is not to come from Terraform's registry."""
+$BOREALIS_TERRAFORM is the executable. $BOREALIS_TERRAFORM_PLUGINS optionally supplies the provider instead of
+Terraform's registry.
+"""
 
 import contextlib
 import json
@@ -22,7 +25,7 @@ pytestmark = [pytest.mark.long, pytest.mark.skipif(not PROGRAM, reason="`make te
 
 
 class Example:
-    """A copy of the example, and a Terraform that knows of the region what `borealis env` prints."""
+    """A copy of the example, with Terraform configured from the output of `borealis env`."""
 
     def __init__(self, api, directory):
         self.api = api
@@ -42,7 +45,7 @@ class Example:
     def apply(self, **variables):
         self.variables |= variables
         self.run("apply", "-auto-approve")
-        # Fails if the region tells of anything otherwise than it was asked for.
+        # Fails if the region describes anything differently from how it was requested.
         self.run("plan", "-detailed-exitcode")
         self.outputs = {name: output["value"] for name, output in json.loads(self.run("output", "-json")).items()}
 

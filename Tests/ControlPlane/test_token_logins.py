@@ -35,7 +35,7 @@ def token(client, host, user="jane", port=5432):
 
 
 def postgres_refusal(host, user, password, **more):
-    """What the server says to somebody whom it does not let in; None: it does."""
+    """The server's error for a refused login, or None if the login succeeds."""
     try:
         with psycopg.connect(host=host, port=5432, user=user, password=password, dbname="postgres",
                              connect_timeout=20, **{"sslmode": "require", **more}) as connection:
@@ -46,7 +46,7 @@ def postgres_refusal(host, user, password, **more):
 
 @contextlib.contextmanager
 def signer(api, tmp_path, cluster):
-    """Another access key's client, and how to say whom its tokens let in."""
+    """A client for another access key, and a function that sets which users its tokens can log in as."""
     name, resource = api.name("signer"), api.cluster(cluster)["DbClusterResourceId"]
 
     def policy(user):
@@ -71,7 +71,7 @@ def session(api, answer):
 
 @contextlib.contextmanager
 def role(api, *statements):
-    """How to assume a role that has a policy; then it is gone."""
+    """Provides a way to assume a role with a policy. The role is deleted afterwards."""
     iam, name = api.client("iam"), api.name("role")
     trust = {"Statement": {"Effect": "Allow", "Principal": {"AWS": "123456789012"}, "Action": "sts:AssumeRole"}}
     arn = iam.create_role(RoleName=name, AssumeRolePolicyDocument=json.dumps(trust))["Role"]["Arn"]
@@ -85,7 +85,7 @@ def may_connect(user):
     return statement("Allow", "rds-db:connect", f"arn:aws:rds-db:*:*:dbuser:*/{user}")
 
 
-def test_sessions_from_before_a_moment_can_be_revoked(api):
+def test_sessions_older_than_a_given_time_can_be_revoked(api):
     for moment, is_revoked in (("2001-01-01T00:00:00Z", False), ("2999-01-01T00:00:00Z", True)):
         revocation = statement("Deny", "*", condition={"DateLessThan": {"aws:TokenIssueTime": moment}})
         with role(api, statement("Allow", "rds:*"), revocation) as assume:
@@ -120,7 +120,7 @@ def test_users_of_postgresql(api, postgres, tmp_path):
             assert said and "token" not in said, said
         assert "the token was signed with a different key" in "".join(
             log.read_text() for log in api.region.directory.glob("logs/storage*.log"))
-        # Who does not have the role has his password, and so has the master user whatever he has.
+        # Users without the role log in by password. So does the master user, regardless of roles.
         run("GRANT rds_iam TO app")
         assert not postgres_refusal(writer, "carl", "carl-1") and not postgres_refusal(writer, "app", PASSWORD)
         assert not postgres_refusal(writer, "app", token(rds, writer, "app"))
@@ -160,7 +160,7 @@ def test_users_of_mariadb(api, maria):
             cursor.execute(statement)
 
     def user(password, **more):
-        """Who one is then, or the error."""
+        """Returns the logged-in user, or the error."""
         try:
             with pymysql.connect(host=host, user="jane", password=password, connect_timeout=20, **more) as c:
                 with c.cursor() as cursor:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PrivateLink with boto3: a way to one service of the API, with security groups and a policy of its own."""
+"""PrivateLink through boto3: an endpoint for one API service, with its own security groups and policy."""
 
 import contextlib
 import http.client
@@ -34,7 +34,7 @@ def refusal(call, **parameters):
 
 
 class Endpoint:
-    """One for RDS in a VPC of its own, whose default group lets in 127.0.0.1."""
+    """An RDS endpoint in its own VPC, whose default group admits 127.0.0.1."""
 
     def __init__(self, api):
         self.api, self.ec2 = api, api.client("ec2", ONCE)
@@ -58,7 +58,7 @@ class Endpoint:
         return contextlib.closing(http.client.HTTPConnection(self.address, timeout=30, source_address=(source, 0)))
 
     def status(self, source="127.0.0.1", path="/"):
-        """Of the answer to a request that nobody has signed; None if there is none."""
+        """The HTTP status of an unsigned request, or None if there is no response."""
         with self.connection(source) as connection, contextlib.suppress(ConnectionError):
             connection.request("GET", path)
             return connection.getresponse().status
@@ -78,7 +78,7 @@ def endpoint(api):
     made.ec2.delete_vpc(VpcId=made.vpc)
 
 
-def test_it_leads_to_its_service_and_to_nothing_else(api, endpoint):
+def test_an_endpoint_reaches_only_its_service(api, endpoint):
     assert endpoint.client().describe_db_clusters(DBClusterIdentifier="demo")["DBClusters"]
     assert "serves only rds" in refusal(endpoint.client("kms").list_keys)
     assert "serves only rds" in refusal(endpoint.client("sts").get_caller_identity)
@@ -86,7 +86,7 @@ def test_it_leads_to_its_service_and_to_nothing_else(api, endpoint):
     assert RDS in endpoint.ec2.describe_vpc_endpoint_services()["ServiceNames"]
 
 
-def test_its_security_groups_say_who_may_connect(endpoint):
+def test_security_groups_control_who_may_connect(endpoint):
     assert endpoint.status() and not endpoint.status(STRANGER)
     endpoint.ec2.authorize_security_group_ingress(GroupId=endpoint.group, IpPermissions=https_from(STRANGER))
     assert endpoint.status(STRANGER)
@@ -94,7 +94,7 @@ def test_its_security_groups_say_who_may_connect(endpoint):
     assert not endpoint.status()
 
 
-def test_its_policy_limits_everybody_and_gives_nobody_more(api, endpoint, user):
+def test_the_policy_restricts_everyone_and_grants_nothing(api, endpoint, user):
     nobody = user(statement("Allow", "kms:ListKeys"))
     assert "no identity-based policy" in refusal(endpoint.client(user=nobody).describe_db_clusters)
     first = endpoint.client()
@@ -108,7 +108,7 @@ def test_its_policy_limits_everybody_and_gives_nobody_more(api, endpoint, user):
     assert first.describe_db_clusters(DBClusterIdentifier="demo")["DBClusters"]
 
 
-def test_its_policy_may_name_who_comes_through(endpoint, user):
+def test_the_policy_can_name_principals(endpoint, user):
     named, other = user(statement("Allow", "rds:*")), user(statement("Allow", "rds:*"))
     arn = named.client("sts").get_caller_identity()["Arn"]
     endpoint.change(PolicyDocument=policy({**statement("Allow", "*"), "Principal": {"AWS": arn}}))
@@ -116,7 +116,7 @@ def test_its_policy_may_name_who_comes_through(endpoint, user):
     assert "no VPC endpoint policy allows" in refusal(endpoint.client(user=other).describe_db_clusters)
 
 
-def test_the_key_that_rds_uses_for_a_caller_is_no_matter_of_its_policy(api, endpoint):
+def test_the_policy_does_not_apply_to_keys_that_rds_uses_for_a_caller(api, endpoint):
     key = api.client("kms").create_key()["KeyMetadata"]["Arn"]
     endpoint.change(PolicyDocument=policy(statement("Allow", "rds:*")))
     name = api.name()
@@ -128,7 +128,7 @@ def test_the_key_that_rds_uses_for_a_caller_is_no_matter_of_its_policy(api, endp
 
 
 @pytest.mark.parametrize("key", ["aws:SourceVpce", "aws:SourceVpc", "aws:VpcSourceIp"])
-def test_a_user_may_be_held_to_it(endpoint, user, key):
+def test_a_user_can_be_restricted_to_an_endpoint(endpoint, user, key):
     condition = {
         "aws:SourceVpce": {"StringNotEquals": {key: endpoint.id}}, "aws:SourceVpc": {"StringNotEquals": {key: endpoint.vpc}},
         "aws:VpcSourceIp": {"NotIpAddress": {key: "127.0.0.1"}}}[key]
@@ -137,7 +137,7 @@ def test_a_user_may_be_held_to_it(endpoint, user, key):
     assert "explicit deny in an identity-based policy" in refusal(held.client("rds").describe_db_clusters)
 
 
-def test_the_audit_trail_tells_which_way_a_call_came(api, endpoint):
+def test_the_audit_trail_records_the_endpoint_of_a_call(api, endpoint):
     name = api.name("subnets")
     endpoint.client().create_db_subnet_group(DBSubnetGroupName=name, DBSubnetGroupDescription="d", SubnetIds=SUBNETS)
     api.rds.delete_db_subnet_group(DBSubnetGroupName=name)
@@ -146,7 +146,7 @@ def test_the_audit_trail_tells_which_way_a_call_came(api, endpoint):
         "CreateDBSubnetGroup": endpoint.id, "DeleteDBSubnetGroup": None}
 
 
-def test_it_keeps_its_port_and_says_so_while_another_program_has_that(api, endpoint):
+def test_an_endpoint_keeps_its_port_and_reports_a_conflict(api, endpoint):
     host, port = endpoint.address.split(":")
 
     def take():
@@ -162,7 +162,7 @@ def test_it_keeps_its_port_and_says_so_while_another_program_has_that(api, endpo
     assert "LastError" not in endpoint.described() and endpoint.client().describe_db_clusters()["DBClusters"]
 
 
-def test_when_it_is_deleted_its_connections_end(endpoint):
+def test_deleting_an_endpoint_closes_its_connections(endpoint):
     with endpoint.connection() as connection:
         connection.request("GET", "/")
         connection.getresponse().read()

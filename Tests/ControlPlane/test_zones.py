@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The same in the layout `zones`, where every instance is a process of its own, and without clusters of `borealis up`."""
+"""The API in the `zones` layout, where each instance has its own process, without the clusters that `borealis up`
+creates."""
 
 import pytest
 
@@ -15,7 +16,7 @@ def zones():
         yield api
 
 
-def test_a_cluster_lives_in_zones(zones):
+def test_cluster_lifecycle_in_zones(zones):
     assert zones.rds.describe_db_clusters()["DBClusters"] == []
     name = zones.create(DatabaseName="shop")
     ask(zones, name, "CREATE TABLE t AS SELECT generate_series(1, 1000) n")

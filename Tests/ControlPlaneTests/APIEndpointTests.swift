@@ -39,7 +39,7 @@ import Testing
     }
 
     deinit {
-        // What has been refused is written down soon, or now.
+        // Refused calls are logged in the background, so flush them before removing the directory.
         try? audit.flush()
         try? FileManager.default.removeItem(at: directory)
     }

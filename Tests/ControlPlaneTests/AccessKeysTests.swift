@@ -5,7 +5,7 @@ import ControlPlane
 import Foundation
 import Testing
 
-/// What `borealis access-key` asks for, and the users that earlier versions had in a file.
+/// The operations behind `borealis access-key`, and the users that earlier versions kept in a file.
 @Suite struct AccessKeysTests {
     private static let reading = #"{"Statement": {"Effect": "Allow", "Action": "rds:Describe*", "Resource": "*"}}"#
 
@@ -22,7 +22,7 @@ import Testing
         return users?.first { $0["name"]?.string == user }?["rights"]?.string
     }
 
-    @Test func `a user may do everything until he has a policy, which outlives his keys`() async throws {
+    @Test func `a user has full access until given a policy, which outlives the user's keys`() async throws {
         let made = try await service.perform("CreateKey", ["userName": "ci"])
         #expect(try await rights(of: "ci") == "everything")
         _ = try await service.perform("SetPolicy", ["userName": "ci", "policy": .string(Self.reading)])
@@ -36,7 +36,7 @@ import Testing
         #expect(try await rights(of: "ci") == nil)
     }
 
-    @Test func `a user of IAM's API may do nothing, and a key changes that not`() async throws {
+    @Test func `a user created through the IAM API has no permissions, even with a key`() async throws {
         _ = try await fixture.iam.perform("CreateUser", ["UserName": "new"])
         _ = try await service.perform("CreateKey", ["userName": "new"])
         #expect(try await rights(of: "new") == "nothing")
@@ -49,7 +49,7 @@ import Testing
         #expect(fixture.keeper.state.identities.isEmpty)
     }
 
-    @Test func `users of an earlier version are taken over once`() async throws {
+    @Test func `users from an earlier version are imported only once`() async throws {
         let box = SecretBox(key: Data(repeating: 7, count: 32))
         var fields = try #require(
             JSONSerialization.jsonObject(with: JSONEncoder().encode(AccessKeys.make(endpoint: ""))) as? [String: Any])

@@ -46,7 +46,7 @@ import Testing
         #expect(instance.generation == before + 1)
         let resource = try #require(fixture.keeper.state.clusters["c"]?.resourceID)
         #expect(instance.applied?.settings[ActivityIdentity.setting] == "\(resource)/\(instance.resourceID)")
-        // One that comes later tells from the start.
+        // An instance added later reports activity from its first start.
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("j", "c"))
         try await settle()
         #expect(fixture.keeper.state.instances["j"]?.generation == 1)
@@ -61,8 +61,8 @@ import Testing
             events.filter { ["RDS-EVENT-0179", "RDS-EVENT-0180"].contains($0) } == ["RDS-EVENT-0179", "RDS-EVENT-0180"])
     }
 
-    @Test func `who is not in a hurry waits for the maintenance window`() async throws {
-        /// Two hours that begin so many seconds from now.
+    @Test func `without ApplyImmediately a stream waits for the maintenance window`() async throws {
+        /// Sets a two-hour window that starts `offset` seconds from now.
         func setWindow(_ offset: Int64) async throws {
             let days = ["thu", "fri", "sat", "sun", "mon", "tue", "wed"]
             func text(_ seconds: Int64) -> String {
@@ -83,8 +83,8 @@ import Testing
 
     // MARK: - Streams
 
-    /// That it is the public format says `test_activity_streams.py`, with Amazon's own reader.
-    @Test func `only an unchanged message opens, and under its key`() throws {
+    /// `test_activity_streams.py` checks compatibility with the public format, using Amazon's own reader.
+    @Test func `a message decrypts only if it is unmodified and the key is right`() throws {
         let (plain, key) = (Data("what somebody did".utf8), Data(repeating: 7, count: 32))
         let message = try EncryptedMessage.seal(plain, under: key)
         #expect(try EncryptedMessage.open(message, under: key) == plain)
@@ -97,7 +97,7 @@ import Testing
         }
     }
 
-    @Test func `records have the place in their stream for a number`() throws {
+    @Test func `a record's sequence number is its position in the stream`() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/streams-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -107,7 +107,7 @@ import Testing
         let texts = (0..<9).map { "{\"a\": \"record \($0)\"}" }
         var store = open()
         for text in texts { try store.append([(key: "db-I", data: Data(text.utf8))], to: "s") }
-        // A crash has left a part of a record.
+        // A crash has left a partial record.
         let files = try FileManager.default.contentsOfDirectory(atPath: "\(directory)/s").sorted()
         #expect(files.count > 2)
         let name = try #require(files.last)
@@ -131,7 +131,7 @@ import Testing
         for record in found { #expect(try store.read("s", from: record.number, count: 1).records == [record]) }
         #expect(try store.number(at: .distantPast, in: "s") == found[0].number)
 
-        // Where there is no room for all, the newest stay.
+        // When space runs out, the newest records are kept.
         store = open(bytesMax: 100)
         try store.append([(key: "db-I", data: Data("new".utf8))], to: "s")
         let rest = try store.read("s", from: 0, count: 100).records

@@ -23,7 +23,7 @@ import Testing
     ]
 
     @Test(arguments: threeOfThree)
-    func `three of three`(points: String, expected: [AlarmRecord.State?]) {
+    func `a three-of-three alarm treats missing data as AWS does`(points: String, expected: [AlarmRecord.State?]) {
         #expect(Self.treatments.map { Self.evaluate(points, 3, $0).state } == expected)
     }
 
@@ -34,11 +34,11 @@ import Testing
     ]
 
     @Test(arguments: twoOfThree)
-    func `two of three`(points: String, expected: [AlarmRecord.State?]) {
+    func `a two-of-three alarm treats missing data as AWS does`(points: String, expected: [AlarmRecord.State?]) {
         #expect(Self.treatments.map { Self.evaluate(points, 2, $0).state } == expected)
     }
 
-    @Test func `the newest that exist are counted`() {
+    @Test func `the newest available datapoints are counted`() {
         let verdict = Self.evaluate("X 0 - X -", 2, .missing)
         #expect(verdict.state == .alarm && verdict.breaching == 2 && verdict.counted == [1, 3, 4])
     }
@@ -49,7 +49,7 @@ import Testing
     ]
 
     @Test(arguments: comparisons)
-    func `thresholds are beyond, or reached`(comparison: AlarmRule.Comparison, expected: [Bool]) {
+    func `comparisons include or exclude the threshold`(comparison: AlarmRule.Comparison, expected: [Bool]) {
         let rule = AlarmRule(
             comparison: comparison, threshold: 5, evaluationPeriods: 1, datapointsToAlarm: 1, missingData: .missing)
         #expect([4, 5, 6].map { rule.isBreaching($0) } == expected)

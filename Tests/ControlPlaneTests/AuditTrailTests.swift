@@ -29,7 +29,7 @@ import Testing
             try FileManager.default.contentsOfDirectory(atPath: log.directory).sorted()
         }
 
-        /// Changes a file's text as somebody might who is not the writer.
+        /// Tampers with a file, bypassing the writer.
         func edit(_ file: String, _ change: (inout [Substring]) -> Void) throws {
             let url = URL(fileURLWithPath: "\(log.directory)/\(file)")
             let text = try String(contentsOf: url, encoding: .utf8)
@@ -61,7 +61,7 @@ import Testing
         return String(decoding: try encoder.encode(value), as: UTF8.self)
     }
 
-    // MARK: - What a record says
+    // MARK: - Record contents
 
     @Test func `secrets are hidden the way each service does it`() throws {
         let cluster: AWSValue = [
@@ -81,12 +81,12 @@ import Testing
                 """)
     }
 
-    @Test func `a number that JSON lacks is a text`() throws {
+    @Test func `a number that JSON cannot represent is recorded as a string`() throws {
         let value = AuditValue(["MinCapacity": .double(.infinity)], as: "ServerlessV2ScalingConfiguration", of: .rds)
         #expect(try Self.json(value) == #"{"minCapacity":"inf"}"#)
     }
 
-    @Test func `what a key seals or opens is nowhere, and its context is as it was given`() throws {
+    @Test func `KMS plaintext is never recorded, but the encryption context is`() throws {
         let input: AWSValue = [
             "KeyId": "alias/shop", "Plaintext": .blob(Array("for nobody".utf8)),
             "EncryptionContext": ["App": "shop", "Password": "none"],
@@ -104,7 +104,8 @@ import Testing
         }
     }
 
-    /// So that no list of names has to be kept, for operations that the region lacks as well: their parameters are recorded, too.
+    /// Using the models avoids maintaining a list of names. It also covers unsupported operations, whose parameters are
+    /// recorded too.
     @Test(
         arguments: [
             (.rds, "ConnectionPoolConfiguration", "InitQuery"), (.rds, "OptionSetting", "Value"),
@@ -112,12 +113,12 @@ import Testing
             (.rds, "ModifyDBInstanceMessage", "TdeCredentialPassword"),
             (.kms, "XksProxyAuthenticationCredentialType", "RawSecretAccessKey"), (.sts, "Credentials", "SessionToken"),
         ] as [(ServiceModel, String, String)])
-    func `what Amazon's models call sensitive is hidden`(model: ServiceModel, shape: String, member: String) throws {
+    func `members marked sensitive by Amazon are hidden`(model: ServiceModel, shape: String, member: String) throws {
         let text = try Self.json(AuditValue([member: "for nobody"], as: shape, of: model))
         #expect(text.contains("*") || text.contains("HIDDEN"))
     }
 
-    @Test func `only changes have an answer, and RDS's is without its wrapper`() throws {
+    @Test func `only mutating calls record a response, and RDS responses are unwrapped`() throws {
         let answer: AWSValue = ["DBCluster": ["Status": "creating"]]
         var change = Self.call("CreateDBCluster")
         change.complete(answer, of: .rds)
@@ -127,7 +128,7 @@ import Testing
         #expect(try Self.json(read).contains(#""responseElements":null"#))
     }
 
-    @Test func `of a call of the Data API there is neither its statement nor what became of it`() throws {
+    @Test func `a Data API record contains neither the statement nor its result`() throws {
         let request = HTTPRequestMessage(method: "POST", path: "/Execute", query: "", headers: [], body: [])
         var record = AuditRecord(request, from: CallOrigin(address: "127.0.0.1"), to: .rdsData, in: Account())
         let input: AWSValue = [
@@ -159,7 +160,7 @@ import Testing
         #expect(check.records == 3 && check.breaks.isEmpty)
     }
 
-    @Test func `files are removed after 90 days, and the rest is still in order`() throws {
+    @Test func `files are removed after 90 days, and the rest still verify`() throws {
         let trail = Trail()
         for day in ["2026-01-01", "2026-03-01", "2026-04-01"] { try trail.add(at: day) }
         #expect(try trail.files().count == 3)
@@ -168,7 +169,7 @@ import Testing
         #expect(try trail.log.check().breaks.isEmpty)
     }
 
-    @Test func `the oldest files make room for new ones, which is told`() throws {
+    @Test func `the oldest files are removed to make room, and the writer reports it`() throws {
         // Each record has more than 512 bytes, and two have less than 4096.
         let trail = Trail(fileBytesMax: 1, bytesMax: 4096)
         #expect(try !trail.add(at: "2026-12-20T00:00:00Z"))
@@ -179,7 +180,7 @@ import Testing
         #expect(check.last == "2026-12-20T00:00:29Z")
     }
 
-    @Test func `what a crash has left of a record is cut off`() throws {
+    @Test func `a partial record left by a crash is truncated`() throws {
         let trail = Trail()
         try trail.add(at: "2026-12-20T01:00:00Z")
         try trail.edit("2026-12-20.001.jsonl") { $0[1] = #"{"eventTime":"2026"# }
@@ -189,7 +190,7 @@ import Testing
         #expect(check.records == 2 && check.breaks.isEmpty)
     }
 
-    @Test func `a trail goes on where another writer has left it`() throws {
+    @Test func `a writer continues the trail where another left off`() throws {
         let trail = Trail()
         try trail.add(at: "2026-12-20T01:00:00Z")
         let first = trail.writer
@@ -206,7 +207,7 @@ import Testing
     enum Forgery: CaseIterable { case changed, removed, repeated, swapped }
 
     @Test(arguments: Forgery.allCases)
-    func `a record that was changed, taken out or put in shows`(forgery: Forgery) throws {
+    func `a changed, removed, duplicated or reordered record is detected`(forgery: Forgery) throws {
         let trail = Trail()
         for second in 0..<4 { try trail.add(at: "2026-12-20T00:00:0\(second)Z") }
         #expect(try trail.log.check().breaks.isEmpty)
@@ -221,7 +222,7 @@ import Testing
         #expect(try !trail.log.check().breaks.isEmpty)
     }
 
-    @Test func `a trail that was made anew lacks the hash that was noted`() throws {
+    @Test func `a rebuilt trail does not contain a previously saved hash`() throws {
         let trail = Trail()
         try trail.add(at: "2026-12-20T01:00:00Z")
         let hash = try #require(try trail.log.check().hash)
@@ -233,9 +234,9 @@ import Testing
         #expect(check.hasHash == false && check.breaks.isEmpty)
     }
 
-    // MARK: - Finding
+    // MARK: - Searching
 
-    @Test func `records are found by what they say, the newest first`() throws {
+    @Test func `records are found by attribute and time, newest first`() throws {
         let trail = Trail(fileBytesMax: 1)
         try trail.add(Self.call("CreateDBCluster"), at: "2026-12-20T01:00:00Z")
         try trail.add(Self.call(), at: "2026-12-20T02:00:00Z")
@@ -251,7 +252,7 @@ import Testing
         #expect(try trail.log.newest(9, query).isEmpty)
     }
 
-    @Test func `a master key is found from its making on`() throws {
+    @Test func `a search for a master key includes its creation`() throws {
         let trail = Trail()
         var making = Self.call("CreateKey", of: .kms)
         making.complete(["KeyMetadata": ["KeyId": "k1", "Enabled": true]], of: .kms)
@@ -266,9 +267,9 @@ import Testing
         #expect(try trail.log.newest(9, query).map(\.eventName) == ["DisableKey", "CreateKey"])
     }
 
-    // MARK: - On their way
+    // MARK: - Queueing
 
-    @Test func `what finds no room is counted, and the count takes its place`() throws {
+    @Test func `records that overflow the queue are replaced by a count`() throws {
         var queue = AuditQueue()
         let call = Self.call()
         for _ in 0..<AuditQueue.recordsMax + 3 { _ = queue.add(call, at: Self.noon) }
@@ -282,7 +283,7 @@ import Testing
         #expect(try Self.json(records[0]).contains(#""serviceEventDetails":{"omitted":3}"#))
     }
 
-    @Test func `padding hides nothing, and takes little room where the call is not allowed`() throws {
+    @Test func `an oversized parameter hides no others, and a denied call's record stays small`() throws {
         var record = Self.stranger()
         let padding = AWSValue.string(String(repeating: "x", count: 1 << 20))
         record.begin("DisableAlarmActions", ["AlarmNames": [padding, "shop-lag"]], of: .cloudWatch)
@@ -292,19 +293,19 @@ import Testing
         #expect(try Self.json(record).contains("shop-lag") && Self.json(record).utf8.count < 4 << 10)
     }
 
-    @Test func `strangers cannot fill the disk by being refused`() {
+    @Test func `unauthenticated callers cannot fill the disk with refused calls`() {
         var queue = AuditQueue()
         for _ in 0...AuditQueue.strangersPerHourMax { _ = queue.add(Self.stranger(), at: Self.noon) }
         #expect(queue.count == AuditQueue.strangersPerHourMax && queue.omitted == 1)
         #expect(queue.untold == AuditQueue.strangersPerHourMax + 1)
-        // Others are not kept out: theirs comes with the count.
+        // Authenticated calls are still recorded, along with the count of omitted ones.
         _ = queue.add(Self.call(), at: Self.noon)
         #expect(queue.count == AuditQueue.strangersPerHourMax + 2)
         _ = queue.add(Self.stranger(), at: Timestamp(seconds: Self.noon.seconds + 3600))
         #expect(queue.count == AuditQueue.strangersPerHourMax + 3)
     }
 
-    @Test func `without reads, those that were refused are still there`() throws {
+    @Test func `refused reads are recorded even when read logging is off`() throws {
         let scratch = Trail()
         let trail = AuditTrail(
             directory: scratch.log.directory, hasReads: false,

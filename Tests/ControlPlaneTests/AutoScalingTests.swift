@@ -15,7 +15,7 @@ import Testing
         TargetTracking(readers: count, removable: removable, allowed: range).change(for: demands)?.readers
     }
 
-    @Test func `there are as many readers as bring the average to the value`() {
+    @Test func `the reader count is chosen to bring the average to the target`() {
         #expect(readers(Demand(ratio: 1.3, high: "")) == 6)
         #expect(readers(Demand(ratio: 0.3, low: "")) == 2)
         #expect(readers(Demand(ratio: 0.8, low: "")) == nil)
@@ -30,14 +30,14 @@ import Testing
         #expect(readers(Demand(ratio: 2, low: "")) == nil)
     }
 
-    @Test func `one policy is enough for more, and it takes all for fewer`() {
+    @Test func `any policy can scale out, but all must agree to scale in`() {
         #expect(readers(Demand(ratio: 0.1, low: ""), Demand(ratio: 1.5, high: "")) == 6)
         #expect(readers(Demand(ratio: 0.1, low: ""), Demand(ratio: 0.5)) == nil)
         #expect(readers(Demand(ratio: 0.1, low: ""), Demand(ratio: 0.7, low: "")) == 3)
         #expect(readers(Demand(ratio: 0.1, low: ""), Demand(ratio: 0.5, scalesIn: false)) == 2)
     }
 
-    @Test func `the limits hold, but for readers that somebody else has made`() {
+    @Test func `capacity limits are enforced, but manually created readers are not removed`() {
         #expect(readers(in: 5...8) == 5)
         #expect(readers(in: 0...0) == 0)
         #expect(readers(removable: 1, in: 0...0) == 3)
@@ -76,7 +76,7 @@ import Testing
         #expect(try await readers(at: 0) == 1)
     }
 
-    /// Has a sample taken and an alarm raised, and all done that follows.
+    /// Records a sample, raises an alarm and runs the resulting scaling activity to completion.
     private func readers(at minute: Int64, connections: Double? = nil, alarm: String = "none") async throws -> Int {
         var sample = MetricStore.Sample("DatabaseConnections", "Count", connections ?? 0)
         (sample.cluster, sample.role) = ("c", "READER")
@@ -89,14 +89,14 @@ import Testing
                 state.clusters["c"]?.status == .available
                     && state.instances.values.allSatisfy { $0.status == .available }
             }
-            // Each step by another one, as after a crash.
+            // Each step uses a new scaler, as after a crash.
             try await ReaderScaler(rds: fixture.service, metrics: metrics, logger: ServiceFixture.logger)
                 .step("c", now: Timestamp(seconds: (Self.start + minute) * 60 + 1))
         } while activities.contains { $0.ended == nil }
         return fixture.keeper.state.instances.count - 1
     }
 
-    @Test func `readers come and go with their load, no sooner than the cooldown`() async throws {
+    @Test func `readers are added and removed with load, but not during the cooldown`() async throws {
         #expect(try await readers(at: 4, connections: 25, alarm: "High") == 1)
         #expect(try await readers(at: 5, connections: 25, alarm: "High") == 3)
         #expect(try await readers(at: 9, connections: 1, alarm: "Low") == 3)
@@ -105,7 +105,7 @@ import Testing
         #expect(fixture.keeper.state.instances["w"] != nil)
     }
 
-    @Test func `an activity ends when the most readers allowed become fewer than it is after`() async throws {
+    @Test func `a scaling activity fails when MaxCapacity drops below its target`() async throws {
         try await fixture.keeper.update { state in
             state.scalableTargets["c"]?.activities[0].readers = 5
             state.scalableTargets["c"]?.activities[0].ended = nil
@@ -115,7 +115,7 @@ import Testing
         #expect(activities.map(\.failure) == ["MaxCapacity has been lowered."])
     }
 
-    @Test func `a sample of the readers that there were before counts for nothing`() async throws {
+    @Test func `a sample taken before the reader count changed is ignored`() async throws {
         try await fixture.keeper.update { $0.scalableTargets["c"]?.policies[0].outCooldownSeconds = 0 }
         #expect(try await readers(at: 1, connections: 20, alarm: "High") == 2)
         #expect(try await readers(at: 2, alarm: "High") == 2)

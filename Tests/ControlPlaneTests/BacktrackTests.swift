@@ -5,7 +5,7 @@ import ControlPlane
 import Foundation
 import Testing
 
-/// Clusters of Aurora MySQL that go back to an earlier moment.
+/// Backtracking of Aurora MySQL clusters.
 @Suite struct BacktrackTests {
     let fixture: ServiceFixture
     let plane = ScriptedPlane()
@@ -48,7 +48,7 @@ import Testing
         await #expect(throws: AWSError.self) { _ = try await body() }?.code
     }
 
-    @Test(.mustEnd) func `it goes back within its window, and says so`() async throws {
+    @Test(.mustEnd) func `a cluster backtracks within its window and reports the status`() async throws {
         try await make()
         #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")
         await plane.keepHistory(of: "c", from: Self.past(1800))
@@ -73,7 +73,7 @@ import Testing
         #expect(found?.first?["BacktrackedFrom"] != nil)
     }
 
-    @Test(.mustEnd) func `what the data plane refuses has failed, and the cluster goes on`() async throws {
+    @Test(.mustEnd) func `a backtrack that the data plane refuses fails, and the cluster recovers`() async throws {
         try await make()
         await plane.keepHistory(of: "c", from: Self.past(3500))
         try await fixture.reconcile(plane) { $0.clusters["c"]?.backtrackFrom != nil }
@@ -81,12 +81,12 @@ import Testing
         _ = try await goBack(60)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
         #expect(fixture.keeper.state.backtracks.values.map(\.status) == [.failed])
-        // A snapshot that is asked for first has what was before.
+        // A pending snapshot must capture the state before the backtrack.
         _ = try await perform("CreateDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "before"])
         #expect(await refusal { try await goBack(60) } == "InvalidDBClusterStateFault")
     }
 
-    @Test(.mustEnd) func `a window that is shorter than wanted is among the events until it is not`()
+    @Test(.mustEnd) func `events report when the backtrack window falls short and when it recovers`()
         async throws
     {
         func events(_ number: String) -> Int {
@@ -100,7 +100,7 @@ import Testing
         #expect(events("0131") == 1)
     }
 
-    @Test func `who has not asked for it, or has PostgreSQL, cannot go back`() async throws {
+    @Test func `backtrack is refused unless enabled, and cannot be enabled for PostgreSQL`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         #expect(await refusal { try await goBack(1) } == "InvalidDBClusterStateFault")
         for (window, code) in [(3600, "InvalidParameterCombination"), (259_201, "InvalidParameterValue")] {

@@ -41,7 +41,7 @@ import Testing
         await #expect(throws: AWSError.self) { try await fixture.perform(operation, input) }?.code
     }
 
-    @Test func `a cluster and its snapshots tell their key, and the data plane goes by it`() async throws {
+    @Test func `a cluster and its snapshots report their key, and the data plane uses it`() async throws {
         let arn = AWSValue.string("arn:aws:kms:us-east-1:123456789012:key/\(key)")
         for (operation, list) in [
             ("DescribeDBClusters", "DBClusters"), ("DescribeDBInstances", "DBInstances"),
@@ -55,7 +55,7 @@ import Testing
         #expect(plain?["KmsKeyId"] == nil && plain?["StorageEncryptionType"] == "sse-rds")
     }
 
-    @Test func `what is restored or copied has the key of its source, or the one that is named`() async throws {
+    @Test func `a restore or copy inherits its source's key unless another is given`() async throws {
         _ = try await restore("same")
         _ = try await restore("another", ["KmsKeyId": .string(other)])
         _ = try await fixture.perform(
@@ -90,7 +90,7 @@ import Testing
         _ = try await restore("d")
     }
 
-    @Test func `a cluster that waits for its key says so, and comes back by itself`() async throws {
+    @Test func `a cluster reports an inaccessible key and recovers once it is accessible`() async throws {
         func status() async throws -> [AWSValue?] {
             let cluster = try await fixture.perform("DescribeDBClusters", [:])["DBClusters"]?.list?.first?["Status"]
             let instance = try await fixture.perform("DescribeDBInstances", [:])["DBInstances"]?.list?.first
@@ -102,7 +102,7 @@ import Testing
         #expect(try await status() == [locked, locked])
         let code = await refusal("ModifyDBCluster", ["DBClusterIdentifier": "c", "BackupRetentionPeriod": 3])
         #expect(code == "InvalidDBClusterStateFault")
-        // As at AWS one asks for it when the key can be used again.
+        // As on AWS, the user starts the cluster once the key is usable again.
         _ = try await fixture.perform("StartDBCluster", ["DBClusterIdentifier": "c"])
         await plane.lock(false)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.isLocked == nil }

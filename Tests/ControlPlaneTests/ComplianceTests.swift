@@ -6,7 +6,7 @@ import Foundation
 import NetworkModel
 import Testing
 
-/// What takes months, or other machines, in a real region.
+/// Rules that would take months or several machines to test in a real region.
 @Suite struct ComplianceTests {
     private static func judge(
         _ name: String, _ state: DesiredState, _ observed: [ObservedCluster] = [], inDays days: Int64 = 0
@@ -17,7 +17,7 @@ import Testing
         return try #require(ComplianceRule.all.first { $0.name == name }).findings(facts).map(\.isCompliant)
     }
 
-    /// One cluster, and how its data plane has it.
+    /// One cluster, as desired and as observed by the data plane.
     private static func cluster() async throws -> (DesiredState, ObservedCluster) {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("shop"))
@@ -29,7 +29,7 @@ import Testing
         return (state, observed)
     }
 
-    @Test func `an access key grows old`() async throws {
+    @Test func `an access key becomes noncompliant after 90 days`() async throws {
         let (fixture, rule) = (try await ServiceFixture(), "access-keys-rotated")
         _ = try await fixture.iam.perform("CreateUser", ["UserName": "ada"])
         #expect(try Self.judge(rule, fixture.keeper.state, inDays: 92) == [])
@@ -38,7 +38,7 @@ import Testing
         #expect(try Self.judge(rule, fixture.keeper.state, inDays: 92) == [false])
     }
 
-    @Test func `backups that have stalled do not count, unless the cluster has stopped as well`() async throws {
+    @Test func `stalled backups are noncompliant unless the cluster is stopped`() async throws {
         var (state, observed) = try await Self.cluster()
         let rule = "aurora-last-backup-recovery-point-created"
         state.clusters["shop"]?.restorable = RestoreWindow(volume: "vol-1", earliest: .now, latest: .now)
@@ -48,7 +48,7 @@ import Testing
         #expect(try Self.judge(rule, state, [observed], inDays: 2) == [])
     }
 
-    @Test func `a cluster that lets everybody in fails where other machines reach it`() async throws {
+    @Test func `an unrestricted cluster is noncompliant if other machines can reach it`() async throws {
         let (state, open) = try await Self.cluster()
         let rule = "rds-cluster-clients-restricted"
         var observed = open

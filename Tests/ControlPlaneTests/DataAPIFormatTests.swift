@@ -34,7 +34,7 @@ import Testing
             ["name": "p", "value": ["arrayValue": ["longValues": [1]]]], ["name": "p", "value": [:]], ["name": "p"],
             ["name": "p", "value": ["stringValue": "x"], "typeHint": "COLOUR"],
         ] as [AWSValue])
-    func `other parameters are refused`(parameter: AWSValue) {
+    func `unsupported or incomplete parameters are refused`(parameter: AWSValue) {
         let error = #expect(throws: AWSError.self) { try DataAPIFormat.parameter(parameter) }
         #expect(error?.code == "ValidationException")
     }
@@ -51,18 +51,18 @@ import Testing
             (.array([.decimal("1.0")], of: .text), ["arrayValue": ["stringValues": ["1.0"]]]),
             (.array([], of: .boolean), ["arrayValue": ["booleanValues": []]]),
         ] as [(SQLValue, AWSValue)])
-    func `a value has its member`(value: SQLValue, expected: AWSValue) throws {
+    func `each SQL value maps to the matching field member`(value: SQLValue, expected: AWSValue) throws {
         #expect(try Self.format().field(value) == expected)
     }
 
-    @Test func `clients choose what numbers become`() throws {
+    @Test func `clients choose how numbers are returned`() throws {
         #expect(try Self.format(text: true).field(.integer(7)) == ["stringValue": "7"])
         #expect(try Self.format(rounds: true).field(.decimal("7")) == ["longValue": 7])
         #expect(try Self.format(rounds: true).field(.decimal("7.5")) == ["doubleValue": .double(7.5)])
     }
 
     @Test(arguments: [.double(.infinity), .array([.null], of: .text)] as [SQLValue])
-    func `what no member can hold is refused`(value: SQLValue) {
+    func `a value that no field member can represent is refused`(value: SQLValue) {
         let error = #expect(throws: AWSError.self) { try Self.format().field(value) }
         #expect(error?.code == "UnsupportedResultException")
     }

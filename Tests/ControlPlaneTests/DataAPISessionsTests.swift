@@ -6,9 +6,9 @@ import Dispatch
 import SQLClient
 import Testing
 
-/// Whose session lasts how long, without an engine and without waiting for minutes.
+/// Session ownership and timeouts, tested without an engine and with short limits.
 @Suite struct DataAPISessionsTests {
-    /// Says what happens to it. A statement runs until somebody ends the session or opens the gate.
+    /// Reports its events. A statement blocks until the session is ended or the gate is opened.
     private final class Session: SQLSession {
         let (events, feed) = AsyncStream<String>.makeStream()
         let gate = DispatchSemaphore(value: 0)
@@ -48,7 +48,7 @@ import Testing
         _ = try session.run("", [], bytesMax: 0, hasColumns: false)
     }
 
-    /// The code of what a call in a transaction is refused with.
+    /// The error code of a refused call in a transaction.
     private func refusal(
         _ sessions: DataAPISessions, _ transaction: String, _ owner: DataAPISessions.Owner = DataAPISessionsTests.owner
     ) async -> String? {
@@ -57,7 +57,7 @@ import Testing
         }?.code
     }
 
-    @Test func `a transaction that nobody calls is closed`() async throws {
+    @Test func `an idle transaction is closed`() async throws {
         let session = Session()
         let sessions = DataAPISessions(Self.limits { $0.pause = .milliseconds(1) })
         let id = try await sessions.begin(for: Self.owner) { session }
@@ -65,7 +65,7 @@ import Testing
         #expect(await refusal(sessions, id) == "TransactionNotFoundException")
     }
 
-    @Test func `a transaction does not outlive its time, whatever it does`() async throws {
+    @Test func `a transaction is closed at its maximum lifetime`() async throws {
         let session = Session()
         let sessions = DataAPISessions(Self.limits { $0.transaction = .milliseconds(1) })
         _ = try await sessions.begin(for: Self.owner) { session }
@@ -86,7 +86,7 @@ import Testing
         #expect(Set(events) == ["runs", "ended"])
     }
 
-    @Test func `a statement goes on if the client wants that`() async throws {
+    @Test func `a statement continues after a timeout if the client requests it`() async throws {
         let session = Session()
         let sessions = DataAPISessions(Self.limits { $0.call = .milliseconds(1) })
         let open: @Sendable () throws -> any SQLSession = { session }
@@ -99,7 +99,7 @@ import Testing
         #expect(await session.nextEvent == "closed")
     }
 
-    @Test func `a transaction is its owner's, and does one thing at a time`() async throws {
+    @Test func `a transaction accepts only its owner's calls, one at a time`() async throws {
         let session = Session()
         let sessions = DataAPISessions()
         let id = try await sessions.begin(for: Self.owner) { session }
@@ -132,7 +132,7 @@ import Testing
         #expect(await refusal(sessions, id) == "TransactionNotFoundException")
     }
 
-    @Test func `there are only so many sessions`() async throws {
+    @Test func `the number of sessions is limited`() async throws {
         let sessions = DataAPISessions(Self.limits { $0.sessions = 1 })
         _ = try await sessions.begin(for: Self.owner) { Session() }
         let error = await #expect(throws: AWSError.self) {

@@ -4,10 +4,10 @@ import AWSProtocol
 import ControlPlane
 import Testing
 
-/// Custom endpoints that are still being made, which with a data plane lasts for a moment only, or that are not there.
+/// Custom endpoints that are missing or in transitional states, which are brief with a real data plane.
 @Suite struct EndpointStateTests {
     @Test(arguments: ["ModifyDBClusterEndpoint", "DeleteDBClusterEndpoint"])
-    func `an endpoint that is being made is neither modified nor deleted`(operation: String) async throws {
+    func `an endpoint that is being created cannot be modified or deleted`(operation: String) async throws {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         try await fixture.keeper.update { $0.clusters["c"]?.status = .available }
@@ -21,7 +21,7 @@ import Testing
         #expect(error?.code == "InvalidDBClusterEndpointStateFault")
     }
 
-    /// It is, for a moment, whenever an instance of its lists comes or goes.
+    /// An endpoint is briefly in this state whenever an instance in its lists is added or removed.
     @Test func `an endpoint that is being changed can be deleted`() async throws {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
@@ -34,8 +34,8 @@ import Testing
         #expect(deleted["Status"]?.string == "deleting")
     }
 
-    /// Terraform waits for that after a deletion, and gives up at an error.
-    @Test func `an endpoint that is not there is an empty list`() async throws {
+    /// Terraform waits for the empty list after a deletion, and gives up on an error.
+    @Test func `describing a missing endpoint returns an empty list`() async throws {
         let fixture = try await ServiceFixture()
         let found = try await fixture.perform("DescribeDBClusterEndpoints", ["DBClusterEndpointIdentifier": "e"])
         #expect(found["DBClusterEndpoints"]?.list?.isEmpty == true)

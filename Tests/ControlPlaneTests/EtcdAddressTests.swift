@@ -4,7 +4,7 @@ import ControlPlane
 import Testing
 
 @Suite struct EtcdAddressTests {
-    @Test func `it names servers, a part of the keys, and whether there is TLS`() throws {
+    @Test func `an address specifies the servers, the key prefix and whether to use TLS`() throws {
         let plain = try #require(EtcdAddress("etcd://a,b:2400/east/one"))
         #expect(plain.servers.map { "\($0.host):\($0.port)" } == ["a:2379", "b:2400"])
         #expect(plain.prefix == "/borealis/east/one/")
@@ -16,5 +16,5 @@ import Testing
     }
 
     @Test(arguments: ["", "etcd://", "http://a", "etcd://a:0", "etcd://a:x", "https://a,,b", "a:2379"])
-    func `other texts are none`(text: String) { #expect(EtcdAddress(text) == nil) }
+    func `invalid addresses are refused`(text: String) { #expect(EtcdAddress(text) == nil) }
 }

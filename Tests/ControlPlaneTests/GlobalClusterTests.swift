@@ -7,7 +7,7 @@ import Testing
 @Suite struct GlobalClusterTests {
     private static let (here, there, far) = ("us-east-1", "eu-west-1", "ap-south-1")
 
-    /// One whose primary cluster is `here`, with a secondary one in each of the others that replicates.
+    /// A global cluster with its primary in `here` and a replicating secondary in each of the other regions.
     private func global(_ others: String...) async throws -> GlobalClusterRecord {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"])
@@ -17,7 +17,7 @@ import Testing
         return record
     }
 
-    @Test func `a cluster becomes the primary one of a global cluster, and cannot be deleted as long as it is`()
+    @Test func `a cluster cannot be deleted while it is the primary of a global cluster`()
         async throws
     {
         let fixture = try await ServiceFixture()
@@ -62,7 +62,7 @@ import Testing
         #expect(try await fixture.perform("DescribeGlobalClusters", [:])["GlobalClusters"]?.list?.isEmpty == true)
     }
 
-    @Test func `a switchover changes the primary cluster only when the old one gives it away`() async throws {
+    @Test func `a switchover changes the primary only after the old primary hands over`() async throws {
         var global = try await global(Self.there)
         try global.perform(.switchOver(to: Self.there))
         #expect(global.isHandingOver && global.decider == Self.here)
@@ -70,7 +70,7 @@ import Testing
         let before = global
         global.handOver()
         #expect(!global.isHandingOver && global.decider == Self.there && global.isNewer(than: before))
-        #expect(global.lossTerm == 0, "nobody has to be filled anew")
+        #expect(global.lossTerm == 0, "no member needs a fresh copy")
     }
 
     @Test func `only a secondary cluster that replicates can be switched to`() async throws {
@@ -81,7 +81,7 @@ import Testing
         #expect(throws: GlobalRefusal.self) { try global.perform(.switchOver(to: Self.there)) }
     }
 
-    @Test func `a region that was deposed loses against its successor, whatever it decided meanwhile`() async throws {
+    @Test func `a deposed region's record loses to its successor's, despite later changes`() async throws {
         let shared = try await global(Self.there)
         var (old, new) = (shared, shared)
         new.takeOver(in: Self.there)
@@ -91,10 +91,10 @@ import Testing
         state.learn([new])
         state.learn([old])
         #expect(state.globalClusters[new.id] == new)
-        #expect(new.lossTerm > shared.lossTerm, "what only the old one has is thrown away")
+        #expect(new.lossTerm > shared.lossTerm, "writes that only the old primary has are discarded")
     }
 
-    @Test func `of two regions that take over at the same time all know the same one`() async throws {
+    @Test func `when two regions take over at once, all agree on the winner`() async throws {
         let shared = try await global(Self.there, Self.far)
         var (one, other) = (shared, shared)
         one.takeOver(in: Self.there)
@@ -103,10 +103,10 @@ import Testing
         first.learn([one, other])
         second.learn([other, one])
         #expect(first.globalClusters == second.globalClusters)
-        #expect(one.lossTerm != other.lossTerm, "what the other one has written meanwhile is thrown away")
+        #expect(one.lossTerm != other.lossTerm, "the loser's writes since the takeover are discarded")
     }
 
-    @Test func `an invitation is good for one region`() {
+    @Test func `an invitation admits only one region`() {
         var known = KnownRegions()
         let invitation = known.invite(from: Self.here, endpoint: "https://10.0.0.1:4566", authority: "")
         func peer(_ region: String, key: String) -> KnownRegions.Peer {

@@ -5,7 +5,7 @@ import ControlPlane
 import Testing
 
 @Suite struct HTTPEndpointTests {
-    @Test func `the Data API's endpoint is on or off while nothing else is done to a cluster`() async throws {
+    @Test func `the Data API endpoint can be toggled only while the cluster is available`() async throws {
         let fixture = try await ServiceFixture()
         let made = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         let name = try #require(made["DBCluster"]?["DBClusterArn"])

@@ -4,7 +4,7 @@ import AWSProtocol
 import ControlPlane
 import Testing
 
-/// IAM's operations, and what follows from them for those who call.
+/// IAM operations and their effect on callers.
 @Suite struct IAMTests {
     private static let account = "arn:aws:iam::123456789012"
     private static let readOnly = "arn:aws:iam::aws:policy/AmazonRDSReadOnlyAccess"
@@ -28,7 +28,7 @@ import Testing
         )
     }
 
-    /// Makes a user with a key, and tells who he is when he calls.
+    /// Creates a user with a key, and returns a function that resolves the key to its principal.
     private func caller(_ name: String) async throws -> @Sendable () -> Principal? {
         try await perform("CreateUser", ["UserName": .string(name)])
         let made = try await perform("CreateAccessKey", ["UserName": .string(name)])
@@ -38,7 +38,7 @@ import Testing
         return { callers.principal(of: signer) }
     }
 
-    /// Whom the resource's policy names and with which effect, the effect of ada's own policy, and what comes of it.
+    /// The resource policy's owner, principal and effect, the effect of ada's own policy, and the expected result.
     private static let meetings: [(ResourcePolicy.Owner, String, String, String?, Refusal?)] = [
         (.key, "root", "Allow", "Allow", nil), (.key, "root", "Allow", nil, .notAllowedByIdentity),
         (.key, "user/ada", "Allow", nil, nil), (.key, "user/ada", "Allow", "Deny", .forbiddenByIdentity),
@@ -53,7 +53,7 @@ import Testing
     ]
 
     @Test(arguments: meetings)
-    func `a resource's policy and a user's go together as at AWS`(
+    func `resource and identity policies combine as on AWS`(
         owner: ResourcePolicy.Owner, named: String, effect: String, own: String?, expected: Refusal?
     ) async throws {
         let ada = try await caller("ada")
@@ -70,7 +70,7 @@ import Testing
         #expect(policy.refusal(of: request, to: try #require(ada()), in: Account()) == expected)
     }
 
-    @Test func `all policies of a user and his groups hold together`() async throws {
+    @Test func `the policies of a user and the user's groups all apply`() async throws {
         let ada = try await caller("ada")
         #expect(ada()?.decide("rds:DescribeDBClusters") == .notAllowed)
         try await perform("AttachUserPolicy", ["UserName": "ada", "PolicyArn": .string(Self.readOnly)])
@@ -87,7 +87,7 @@ import Testing
         #expect(ada()?.decide("kms:DescribeKey") == .notAllowed)
     }
 
-    @Test func `of a managed policy the default version holds`() async throws {
+    @Test func `the default version of a managed policy applies`() async throws {
         let ada = try await caller("ada")
         let made = try await perform("CreatePolicy", ["PolicyName": "own", "PolicyDocument": Self.policy("rds:*")])
         let arn = try #require(made["Policy"]?["Arn"])
@@ -102,11 +102,11 @@ import Testing
         for _ in 3...5 { try await perform("CreatePolicyVersion", second) }
         #expect(await refusal("CreatePolicyVersion", second) == "LimitExceeded")
         try await perform("DeletePolicyVersion", ["PolicyArn": arn, "VersionId": "v5"])
-        // A number is not used again.
+        // Version numbers are not reused.
         #expect(try await perform("CreatePolicyVersion", second)["PolicyVersion"]?["VersionId"] == "v6")
     }
 
-    @Test func `a key that is inactive, or whose user is gone, is nobody's`() async throws {
+    @Test func `an inactive key does not authenticate, and must be deleted before its user`() async throws {
         let ada = try await caller("ada")
         let keys = try await perform("ListAccessKeys", ["UserName": "ada"])["AccessKeyMetadata"]?.list
         let key = try #require(keys?.first?["AccessKeyId"])
@@ -159,14 +159,14 @@ import Testing
                 "MalformedPolicyDocument"
             ),
         ] as [(String, AWSValue, String)])
-    func `what cannot be has AWS's code`(operation: String, input: AWSValue, code: String) async throws {
+    func `invalid requests fail with AWS's error codes`(operation: String, input: AWSValue, code: String) async throws {
         try await perform("CreateUser", ["UserName": "ada"])
         let before = fixture.keeper.version
         #expect(await refusal(operation, input) == code)
         #expect(fixture.keeper.version == before)
     }
 
-    @Test func `a user has two keys, ten groups and ten attached policies`() async throws {
+    @Test func `a user is limited to two keys, ten groups and ten attached policies`() async throws {
         try await perform("CreateUser", ["UserName": "ada"])
         for _ in 0..<2 { try await perform("CreateAccessKey", ["UserName": "ada"]) }
         #expect(await refusal("CreateAccessKey", ["UserName": "ada"]) == "LimitExceeded")
@@ -187,7 +187,7 @@ import Testing
         }
     }
 
-    @Test func `lists come in pages, each once`() async throws {
+    @Test func `pagination returns each user exactly once`() async throws {
         let names = (0..<5).map { "u\($0)" }
         for name in names.shuffled() { try await perform("CreateUser", ["UserName": .string(name)]) }
         var (found, marker): ([String], AWSValue?) = ([], nil)
@@ -201,7 +201,7 @@ import Testing
         #expect(found == names)
     }
 
-    @Test func `a policy says whom a token logs in`() async throws {
+    @Test func `a policy determines which database users a token can log in as`() async throws {
         let names = ["app", "ada", "web"]
         let ada = try await caller("ada")
         for (resource, expected) in [
@@ -215,7 +215,7 @@ import Testing
         }
     }
 
-    @Test func `somebody's policies can be asked before he calls`() async throws {
+    @Test func `a principal's policies can be simulated`() async throws {
         try await perform("CreateUser", ["UserName": "ada", "Path": "/team/"])
         try await perform(
             "PutUserPolicy", ["UserName": "ada", "PolicyName": "p", "PolicyDocument": Self.policy("rds:Describe*")])

@@ -13,7 +13,7 @@ import Testing
         return session
     }
 
-    @Test func `rare statements lose their text, and no sum changes`() {
+    @Test func `rare statements lose their text, but totals are preserved`() {
         var load = Load()
         load.add(Array(repeating: Self.session("SELECT 'often'"), count: 5), at: 0)
         load.add((0..<1000).map { Self.session("UPDATE t SET x = \($0)", waits: true) }, at: 0)
@@ -25,7 +25,7 @@ import Testing
         #expect(load.shares(by: [.digest]).contains { $0.values == ["UPDATE t SET x = ?"] && $0.total == 1000 })
     }
 
-    @Test func `every period has the same looks, for as long as its series is kept`() async throws {
+    @Test func `every period aggregates the same samples until its series expires`() async throws {
         let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         let insights: [String: AWSValue] = [
@@ -47,7 +47,7 @@ import Testing
         await plane.have([Self.session("SELECT 1")])
         for second in [-1, 0, 59, 60] { await recorder.look(at: instance, second: midnight + second) }
         #expect(try await counts(1) == [-1: 1, 0: 1, 59: 1, 60: 1])
-        // These are added to chunks that there are.
+        // These are added to existing chunks.
         for second in [61, 3600] { await recorder.look(at: instance, second: midnight + second) }
         #expect(try await counts(60) == [-60: 1, 0: 2, 60: 2, 3600: 1])
         #expect(try await counts(300) == [-300: 1, 0: 4, 3600: 1])

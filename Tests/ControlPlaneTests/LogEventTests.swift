@@ -21,12 +21,12 @@ import Testing
     ]
 
     @Test(arguments: patterns)
-    func `a pattern is terms`(pattern: String, isMatch: Bool) throws {
+    func `a filter pattern matches by terms`(pattern: String, isMatch: Bool) throws {
         #expect(try LogFilter(pattern).admits("[7] ERROR: duplicate key in orders") == isMatch)
     }
 
     @Test(arguments: ["{ $.a = 1 }", "[ip, user]", "%ERR.R%", "\"open"])
-    func `other patterns are refused, not taken for terms`(pattern: String) {
+    func `unsupported patterns are refused, not treated as terms`(pattern: String) {
         #expect(throws: AWSError.self) { try LogFilter(pattern) }
     }
 }

@@ -5,7 +5,7 @@ import ControlPlane
 import Foundation
 import Testing
 
-/// Master passwords that the region makes, and the secrets that tell them.
+/// Master passwords that the region generates, and the secrets that hold them.
 @Suite(.mustEnd) struct ManagedPasswordTests {
     private static let cluster: AWSValue = [
         "DBClusterIdentifier": "c", "Engine": "aurora-postgresql", "MasterUsername": "app",
@@ -23,7 +23,7 @@ import Testing
         return found?.list?.first?["MasterUserSecret"]?["SecretStatus"]?.string
     }
 
-    @Test func `a secret tells what the data plane was given, and goes with the cluster`() async throws {
+    @Test func `a secret holds the data plane's password and is deleted with the cluster`() async throws {
         let fixture = try await ServiceFixture()
         let made = try await fixture.perform("CreateDBCluster", Self.cluster)["DBCluster"]
         #expect(made?["MasterUserSecret"]?["SecretStatus"] == "creating")
@@ -36,7 +36,7 @@ import Testing
         #expect(fixture.keeper.state.secrets.isEmpty)
     }
 
-    @Test func `a secret's status follows from what there is`() async throws {
+    @Test func `a secret's status reflects its rotation and the cluster's state`() async throws {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", Self.cluster)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
@@ -47,7 +47,7 @@ import Testing
         try await fixture.keeper.update { $0.secrets[name]?.pending?.created = Self.past }
         #expect(try await status(fixture) == "impaired")
         #expect(try fixture.secretPassword(of: "c") == first)
-        // Without an engine nobody contradicts the new one, which the next writer gets.
+        // With no engine running, the new password takes effect at once and is applied to the next writer.
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
         #expect(try await status(fixture) == "active")
         #expect(try fixture.secretPassword(of: "c") != first)
@@ -56,7 +56,7 @@ import Testing
         #expect(try await status(fixture) == "impaired")
     }
 
-    @Test func `a secret names its cluster, whatever that is called`() async throws {
+    @Test func `a secret's tags follow a cluster rename`() async throws {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", Self.cluster)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
@@ -66,8 +66,8 @@ import Testing
         #expect(tags.map(\.value) == ["rds", "arn:aws:rds:us-east-1:123456789012:cluster:d"])
     }
 
-    /// The control plane ends after the engine has been given the new password, and before it has noted that.
-    @Test func `a password that is a week old is changed, and its secret follows`() async throws {
+    /// The control plane stops after giving the engine the new password, but before recording that it did.
+    @Test func `a week-old password is rotated and its secret updated`() async throws {
         let clients = try MasterPasswordTests.makeClients()
         defer { try? FileManager.default.removeItem(at: clients) }
         let fixture = try await ServiceFixture { _ in clients.path }
@@ -78,7 +78,7 @@ import Testing
         let name = try #require(fixture.keeper.state.clusters["c"]?.masterSecret)
         try await fixture.keeper.update { $0.secrets[name]?.current?.created = Self.past }
 
-        // What was decided is stored; what comes of it is not.
+        // The decision to rotate is stored, but its result is not.
         await fixture.store.refuse(after: 1)
         while await plane.passwords["c"] == first { try await fixture.reconcile(plane, for: .milliseconds(50)) }
         let kept = try DesiredState(try await fixture.store.load())

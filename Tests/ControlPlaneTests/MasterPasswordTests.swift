@@ -6,9 +6,9 @@ import Engines
 import Foundation
 import Testing
 
-/// Engines write statements into logs that can be downloaded, so no statement has a password.
+/// Engines write statements to downloadable logs, so no statement may contain a password.
 @Suite struct MasterPasswordTests {
-    /// A directory of client programs that note their statements. The engine does not let `another-one` in.
+    /// A directory of fake client programs that record their statements. They reject the password `another-one`.
     static func makeClients() throws -> URL {
         let directory = FileManager.default.temporaryDirectory.appending(path: "\(UUID())")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
@@ -35,7 +35,7 @@ import Testing
                 "ALTER USER 'app'@'%' IDENTIFIED VIA mysql_native_password USING '*1EEF2235F64E6D31AB227996F05BFF83EDEDBF4B'"
             ),
         ])
-    func `a new password is in no statement`(engine: String, statement: String) async throws {
+    func `a new password never appears in a statement`(engine: String, statement: String) async throws {
         let clients = try Self.makeClients()
         defer { try? FileManager.default.removeItem(at: clients) }
         let fixture = try await ServiceFixture { _ in clients.path }
@@ -53,7 +53,7 @@ import Testing
     }
 
     /// Password and salt of RFC 7677.
-    @Test func `PostgreSQL is given what it would make of a password itself`() throws {
+    @Test func `the SCRAM verifier matches the one PostgreSQL would compute`() throws {
         let salt = try #require(Data(base64Encoded: "W22ZaJ0SNY7soEsUEjb6gQ=="))
         #expect(
             PostgresEngine.passwordVerifier(of: "pencil", salt: Array(salt))

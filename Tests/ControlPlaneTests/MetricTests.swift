@@ -14,16 +14,16 @@ import Testing
     ]
 
     @Test(arguments: statistics)
-    func `a statistic is of all samples of a period`(name: String, expected: Double) throws {
+    func `a statistic covers all samples in a period`(name: String, expected: Double) throws {
         let value = try #require(MetricStatistic(name)?.value(of: [10, 2, 3, 1, 4]))
         #expect(abs(value - expected) < 1e-9)
         #expect(MetricStatistic(name)?.value(of: []) == nil)
     }
 
     @Test(arguments: ["average", "p101", "p", "p-1", "tm90", "IQM", "p1e1"])
-    func `other texts are none`(name: String) { #expect(MetricStatistic(name) == nil) }
+    func `invalid statistic names are refused`(name: String) { #expect(MetricStatistic(name) == nil) }
 
-    @Test func `what grows is told by how much it has grown`() {
+    @Test func `counters are reported as rates or increments`() {
         func readings(_ value: Double, _ counter: String = "a") -> [MetricReading] {
             [
                 MetricReading(.instance("i"), "Level", "Count", value),
@@ -34,7 +34,7 @@ import Testing
         var meter = Meter()
         #expect(meter.samples(of: readings(100), after: 0).map(\.value) == [100])
         #expect(meter.samples(of: readings(220), after: 60).map(\.value) == [220, 2, 120])
-        // It has begun anew, once with another name and once without.
+        // The counter resets twice: first under a new name, then under the same one.
         #expect(meter.samples(of: readings(300, "b"), after: 60).map(\.value) == [300])
         #expect(meter.samples(of: readings(6, "b"), after: 60).map(\.value) == [6])
         #expect(meter.samples(of: readings(12, "b"), after: 60).map(\.value) == [12, 0.1, 6])
@@ -48,7 +48,7 @@ import Testing
         return sample
     }
 
-    @Test func `instances are found by themselves, by role and together`() async throws {
+    @Test func `samples can be queried by instance, role and cluster`() async throws {
         let store = try MetricStore(path: nil, logger: Self.logger)
         let samples = [
             Self.sample(1, "c-1", "WRITER"), Self.sample(2, "c-2", "READER"), Self.sample(4, "c-3", "READER"),
@@ -71,7 +71,7 @@ import Testing
             ])
     }
 
-    @Test func `the oldest samples go when there are too many, and after 15 days`() async throws {
+    @Test func `the oldest samples are dropped when there are too many, or after 15 days`() async throws {
         let metric = MetricName("CPUUtilization", .cluster("c"))
         let store = try MetricStore(path: nil, samplesMax: 6, logger: Self.logger)
         for minute in Int64(1)...10 {
@@ -86,7 +86,7 @@ import Testing
         #expect(try await large.samples(of: metric, in: 0..<100_000).count == 2)
     }
 
-    @Test func `samples outlive the process, and a damaged file`() async throws {
+    @Test func `samples survive a restart, and a damaged file does not disable the store`() async throws {
         let path = FileManager.default.temporaryDirectory.appending(path: "\(UUID()).sqlite").path
         defer { for end in ["", "-wal", "-shm"] { try? FileManager.default.removeItem(atPath: path + end) } }
         let metric = MetricName("CPUUtilization", .instance("c-1"))

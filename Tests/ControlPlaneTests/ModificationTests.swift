@@ -4,7 +4,7 @@ import AWSProtocol
 import ControlPlane
 import Testing
 
-/// What a change leaves behind, where that does not take an engine.
+/// The effects of modifications that need no engine.
 @Suite struct ModificationTests {
     private let fixture: ServiceFixture
 
@@ -15,7 +15,7 @@ import Testing
         try await rest()
     }
 
-    /// What is under way is done.
+    /// Marks all clusters and instances as available.
     private func rest() async throws {
         try await fixture.keeper.update { state in
             for id in state.clusters.keys { state.clusters[id]?.status = .available }
@@ -47,14 +47,14 @@ import Testing
         [instance["DBInstanceClass"]?.string, instance["PendingModifiedValues"]?["DBInstanceClass"]?.string]
     }
 
-    @Test func `a class that waits goes when the one that there is is asked for`() async throws {
+    @Test func `requesting the current class cancels a pending class change`() async throws {
         var found = try await modifyInstance(["DBInstanceClass": "db.t4g.large"])
         #expect(Self.classes(found) == ["db.r6g.large", "db.t4g.large"])
         found = try await modifyInstance(["DBInstanceClass": "db.r6g.large"])
         #expect(Self.classes(found) == ["db.r6g.large", nil] && found["DBInstanceStatus"] == "available")
     }
 
-    @Test func `a class that waits comes with a request that does not`() async throws {
+    @Test func `ApplyImmediately applies a pending class change`() async throws {
         _ = try await modifyInstance(["DBInstanceClass": "db.t4g.large"])
         var found = try await modifyInstance(["PromotionTier": 3])
         #expect(Self.classes(found) == ["db.r6g.large", "db.t4g.large"])
@@ -71,7 +71,7 @@ import Testing
         return ["PreferredBackupWindow", "PreferredMaintenanceWindow"].map { made["DBCluster"]?[$0]?.string }
     }
 
-    @Test func `a window that was not asked for is not in the other one's way`() async throws {
+    @Test func `a default window does not overlap the one that was specified`() async throws {
         #expect(try await windows("d", [:]) == ["03:00-03:30", "sun:05:00-sun:05:30"])
         #expect(
             try await windows("e", ["PreferredBackupWindow": "04:45-06:15"]) == ["04:45-06:15", "sun:06:15-sun:06:45"])
@@ -89,14 +89,14 @@ import Testing
         ["PreferredBackupWindow": "04:45-05:15"], ["PreferredMaintenanceWindow": "mon:03:29-mon:03:59"],
         ["PreferredBackupWindow": "23:30-00:30", "PreferredMaintenanceWindow": "mon:00:00-mon:00:30"],
     ])
-    func `windows do not overlap`(members: [String: String]) async throws {
+    func `overlapping windows are refused`(members: [String: String]) async throws {
         let input = AWSValue.structure(["DBClusterIdentifier": "c"]).with(members.mapValues(AWSValue.string))
         let error = await refusal("ModifyDBCluster", input)
         #expect(error?.message == "The backup window and maintenance window must not overlap.")
         #expect(error?.code == "InvalidParameterValue")
     }
 
-    @Test func `windows that lie over each other since earlier are left alone`() async throws {
+    @Test func `windows that already overlap are left alone`() async throws {
         try await fixture.keeper.update { $0.clusters["c"]?.backupWindow = "05:00-06:00" }
         #expect(try await modify(["BackupRetentionPeriod": 3])["PreferredBackupWindow"] == "05:00-06:00")
     }
@@ -105,7 +105,7 @@ import Testing
         ("PreferredBackupWindow", "05:00-05:29"), ("PreferredBackupWindow", "05:00-05:00"),
         ("PreferredMaintenanceWindow", "sun:05:00-sun:05:00"), ("PreferredMaintenanceWindow", "sun:05:00-mon:05:01"),
     ])
-    func `a window has half an hour to a day`(name: String, text: String) async throws {
+    func `a window must last between 30 minutes and a day`(name: String, text: String) async throws {
         let error = await refusal("ModifyDBCluster", .structure(["DBClusterIdentifier": "c", name: .string(text)]))
         #expect(error?.code == "InvalidParameterValue")
     }
@@ -116,7 +116,7 @@ import Testing
         ("aurora-postgresql", ["iam-db-auth-error", "instance", "postgresql"]),
         ("aurora-mysql", ["audit", "error", "general", "iam-db-auth-error", "instance", "slowquery"]),
     ])
-    func `a cluster has the types of logs that it has at AWS`(engine: String, types: [String]) async throws {
+    func `a cluster supports the same log types as on AWS`(engine: String, types: [String]) async throws {
         let made = try await fixture.perform(
             "CreateDBCluster",
             ServiceFixture.cluster("d").with([
@@ -127,11 +127,11 @@ import Testing
 
     // MARK: - Storage
 
-    @Test func `a cluster becomes optimized for input and output once a month`() async throws {
+    @Test func `a cluster can switch to I/O-Optimized storage once a month`() async throws {
         #expect(try await modify(["StorageType": "aurora"])["IOOptimizedNextAllowedModificationTime"] == nil)
         let changed = try await modify(["StorageType": "aurora-iopt1"])
         let next = try #require(changed["IOOptimizedNextAllowedModificationTime"]?.timestamp)
-        // The same again is no change, and back it goes at any time.
+        // Repeating the request changes nothing, and switching back is always allowed.
         _ = try await modify(["StorageType": "aurora-iopt1"])
         let back = try await modify(["StorageType": "aurora"])
         #expect(back["StorageType"] == "aurora")
@@ -142,7 +142,7 @@ import Testing
         #expect(try await modify(["StorageType": "aurora-iopt1"])["StorageType"] == "aurora-iopt1")
     }
 
-    @Test func `a cluster that is made as one may become one once more`() async throws {
+    @Test func `creating a cluster as I/O-Optimized does not start the waiting period`() async throws {
         let made = try await fixture.perform(
             "CreateDBCluster", ServiceFixture.cluster("d").with(["StorageType": "aurora-iopt1"]))
         #expect(made["DBCluster"]?["StorageType"] == "aurora-iopt1")
@@ -152,13 +152,13 @@ import Testing
     // MARK: - Names
 
     @Test(arguments: ["aurora-postgresql", "aurora-mysql"], ["rdsadmin", "rdsrepladmin", "Borealis"])
-    func `the region's own accounts are nobody's master user`(engine: String, name: String) async throws {
+    func `the region's reserved accounts cannot be the master user`(engine: String, name: String) async throws {
         let input = ServiceFixture.cluster("d").with(["Engine": .string(engine), "MasterUsername": .string(name)])
         #expect(await refusal("CreateDBCluster", input)?.code == "InvalidParameterValue")
     }
 
     @Test(arguments: [("aurora-postgresql", 63), ("aurora-mysql", 64)])
-    func `a database has a name that its engine does not cut off`(engine: String, lengthMax: Int) async throws {
+    func `a database name must fit the engine's length limit`(engine: String, lengthMax: Int) async throws {
         func input(_ length: Int) -> AWSValue {
             ServiceFixture.cluster("d").with([
                 "Engine": .string(engine), "DatabaseName": .string(String(repeating: "x", count: length)),
@@ -174,7 +174,7 @@ import Testing
             ServiceFixture.subscription(name).with(["SourceType": .string(type), "SourceIds": [.string(source)]]))
     }
 
-    @Test func `subscriptions follow what is renamed`() async throws {
+    @Test func `subscriptions follow renamed sources`() async throws {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
         try await fixture.keeper.update { $0.proxies["p"]?.status = .available }
         try await sources("clusters", "db-cluster", "c")
@@ -189,8 +189,8 @@ import Testing
         #expect(subscriptions["proxies"]?.sources == ["q"])
     }
 
-    /// Terraform would take out an entry that nobody has asked for, with every plan anew.
-    @Test(arguments: [0, 1]) func `a proxy tells as many entries of Auth as it was given`(count: Int) async throws {
+    /// Terraform would try to remove an unrequested entry in every plan.
+    @Test(arguments: [0, 1]) func `a proxy reports as many Auth entries as it was given`(count: Int) async throws {
         let entries = AWSValue.list(Array(repeating: ["AuthScheme": "SECRETS"], count: count))
         let made = try await fixture.perform(
             "CreateDBProxy", ServiceFixture.proxy("p").with(["DefaultAuthScheme": "IAM_AUTH", "Auth": entries]))
@@ -200,7 +200,7 @@ import Testing
         #expect(changed["DBProxy"]?["Auth"]?.list?.count == count)
     }
 
-    @Test func `an instance tells what it has from its cluster`() async throws {
+    @Test func `an instance reports the attributes it inherits from its cluster`() async throws {
         let moment = Timestamp(seconds: 1_800_000_000)
         _ = try await modify(["EngineLifecycleSupport": "open-source-rds-extended-support-disabled"])
         try await fixture.keeper.update { $0.clusters["c"]?.automaticRestart = moment }

@@ -3,7 +3,7 @@
 import Testing
 
 extension Trait where Self == TimeLimitTrait {
-    /// Names a test that waits for ever; it says nothing of speed. Where tests are run side by side, each one's clock also counts its
-    /// wait for the others.
+    /// Catches a test that hangs; it is not a performance limit. When tests run in parallel, each one's time includes
+    /// waiting for the others.
     static var mustEnd: Self { .timeLimit(.minutes(30)) }
 }

@@ -9,7 +9,7 @@ import Testing
 
     init() async throws { fixture = try await ServiceFixture() }
 
-    /// All pages of a list, twenty a page, with what happens between them.
+    /// Fetches all pages of a list, twenty items each, and calls `between` after each page.
     private func pages(
         _ operation: String, _ list: String, _ name: String, between: () async throws -> Void = {}
     ) async throws -> [[String]] {
@@ -28,7 +28,7 @@ import Testing
 
     private static func names(_ count: Int, _ prefix: String) -> [String] { (0..<count).map { "\(prefix)\($0 + 100)" } }
 
-    @Test func `clusters and their instances come in pages`() async throws {
+    @Test func `clusters and instances are paginated`() async throws {
         for name in Self.names(41, "c") {
             _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster(name))
         }
@@ -38,13 +38,13 @@ import Testing
         for (number, name) in Self.names(40, "i").enumerated() {
             _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance(name, "c\(100 + number / 16)"))
         }
-        // A last page that is full is the last one all the same.
+        // A full last page is not followed by an empty one.
         let instances = try await pages("DescribeDBInstances", "DBInstances", "DBInstanceIdentifier")
         #expect(instances.map(\.count) == [20, 20])
         #expect(instances.flatMap { $0 } == Self.names(40, "i"))
     }
 
-    @Test func `what comes and goes between two pages moves nothing`() async throws {
+    @Test func `creating or deleting items between pages does not shift the results`() async throws {
         for name in Self.names(45, "g") {
             _ = try await fixture.perform("CreateDBSubnetGroup", ServiceFixture.subnetGroup(name, 2))
         }
@@ -52,7 +52,7 @@ import Testing
         let found = try await pages("DescribeDBSubnetGroups", "DBSubnetGroups", "DBSubnetGroupName") {
             guard isFirst else { return }
             isFirst = false
-            // `default` and g100 to g118 have been seen; the last of them goes, and one comes before them.
+            // `default` and g100 to g118 have been listed. Delete the last, and add one that sorts first.
             _ = try await fixture.perform("DeleteDBSubnetGroup", ["DBSubnetGroupName": "g118"])
             _ = try await fixture.perform("CreateDBSubnetGroup", ServiceFixture.subnetGroup("a", 2))
         }
@@ -60,7 +60,7 @@ import Testing
     }
 
     @Test(arguments: ["DBClusterParameterGroup", "DBParameterGroup"])
-    func `parameter groups come in pages, those by default among them`(noun: String) async throws {
+    func `parameter groups are paginated, including the default ones`(noun: String) async throws {
         for name in Self.names(25, "g") {
             _ = try await fixture.perform("Create\(noun)", ServiceFixture.parameterGroup(noun, name))
         }
@@ -69,7 +69,7 @@ import Testing
         #expect(Set(found.flatMap { $0 }).count == 27)
     }
 
-    @Test func `a filter goes before the pages`() async throws {
+    @Test func `filters are applied before pagination`() async throws {
         for name in Self.names(30, "c") {
             _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster(name))
         }
@@ -83,7 +83,7 @@ import Testing
         #expect(answer["Marker"] == nil)
     }
 
-    @Test func `endpoints of proxies come in pages whatever the proxies are called`() async throws {
+    @Test func `proxy endpoints paginate even if one proxy's name is a prefix of another's`() async throws {
         for (proxy, count) in [("p", 10), ("p-ro", 20)] {
             _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy(proxy))
             try await fixture.keeper.update { $0.proxies[proxy]?.status = .available }

@@ -14,31 +14,31 @@ import Testing
         ("GREATEST({log(DBInstanceClassMemory/805306368,2)*45},{log(DBInstanceClassMemory/8187281408,2)*1000})", 1069),
         ("{DBInstanceVCPU*4}", 8),
     ])
-    func `formulas have the value of the instance's class`(text: String, value: Int) throws {
+    func `formulas are evaluated with the instance class's variables`(text: String, value: Int) throws {
         #expect(ParameterFormula.isFormula(text))
         #expect(try #require(ParameterFormula(text)).value(variables) == value)
     }
 
     @Test(arguments: ["", "{", "{}", "LEAST(", "LEAST()", "LEAST(1,)", "{1", "1}", "{1+2}", "{1 2}", "x(1)(2)"])
-    func `what is no formula is refused`(text: String) { #expect(ParameterFormula(text) == nil) }
+    func `malformed formulas are refused`(text: String) { #expect(ParameterFormula(text) == nil) }
 
     @Test(arguments: [
         "{1/0}", "{Nothing}", "PLUS(1,2)", "IF(1,2)", "log(0)", "{AllocatedStorage*AllocatedStorage*AllocatedStorage}",
     ])
-    func `what has no value has none`(text: String) throws {
+    func `a formula that cannot be evaluated yields nil`(text: String) throws {
         #expect(try #require(ParameterFormula(text)).value(variables) == nil)
     }
 
-    @Test func `depth has a limit`() {
+    @Test func `nesting depth is limited`() {
         #expect(ParameterFormula(String(repeating: "{", count: 100_000)) == nil)
     }
 
-    @Test func `length has a limit`() {
+    @Test func `formula length is limited`() {
         let factors = Array(repeating: "1", count: 300_000).joined(separator: "*")
         #expect(ParameterFormula("{\(factors)}") == nil)
     }
 
-    @Test func `plain text is no formula`() {
+    @Test func `plain text is not a formula`() {
         for text in ["5000", "on", "a,b", "8MB", ""] { #expect(!ParameterFormula.isFormula(text)) }
     }
 }

@@ -11,7 +11,7 @@ import Testing
         {"name": "TimeZone", "value": "GMT", "dataType": "string", "isDynamic": true, "isModifiable": true}]}
         """
 
-    @Test(.mustEnd) func `a parameter has no capitals, whatever its engine writes`() async throws {
+    @Test(.mustEnd) func `parameter names are lowercase regardless of the engine's spelling`() async throws {
         let fixture = try await ServiceFixture()
         let catalog = try JSONDecoder().decode(ParameterCatalogRecord.self, from: Data(Self.catalog.utf8))
         try await fixture.keeper.update { $0.catalogs[catalog.id] = catalog }

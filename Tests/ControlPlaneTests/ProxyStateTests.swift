@@ -4,7 +4,7 @@ import AWSProtocol
 import ControlPlane
 import Testing
 
-/// What is refused of a proxy that is on its way, which with a data plane lasts for a moment only.
+/// Operations on a proxy in transitional states, which are brief with a real data plane.
 @Suite struct ProxyStateTests {
     private let fixture: ServiceFixture
 
@@ -21,7 +21,7 @@ import Testing
         await #expect(throws: AWSError.self) { try await fixture.perform(operation, input) }?.code
     }
 
-    @Test func `a proxy that is being made is not changed`() async throws {
+    @Test func `a proxy that is being created cannot be modified`() async throws {
         #expect(await refusal("ModifyDBProxy", ["DBProxyName": "p"]) == "InvalidDBProxyStateFault")
         #expect(await refusal("CreateDBProxyEndpoint", Self.endpoint) == "InvalidDBProxyStateFault")
         let group: AWSValue = ["DBProxyName": "p", "TargetGroupName": "default"]
@@ -43,8 +43,8 @@ import Testing
         #expect(await refusal("RegisterDBProxyTargets", target) == "InvalidDBProxyStateFault")
     }
 
-    /// One whose proxy cannot come to run could not be got rid of otherwise.
-    @Test func `an endpoint that is being made is not modified but may be deleted, once`() async throws {
+    /// Otherwise an endpoint whose proxy cannot start could never be removed.
+    @Test func `an endpoint that is being created cannot be modified, but can be deleted once`() async throws {
         try await fixture.keeper.update { $0.proxies["p"]?.status = .available }
         _ = try await fixture.perform("CreateDBProxyEndpoint", Self.endpoint)
         let name: AWSValue = ["DBProxyEndpointName": "e"]

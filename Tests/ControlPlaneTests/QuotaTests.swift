@@ -4,7 +4,7 @@ import AWSProtocol
 import ControlPlane
 import Testing
 
-/// Limits, without a data plane: nobody carries out what is asked for here.
+/// Quotas. There is no data plane, so requests are recorded but not carried out.
 @Suite struct QuotaTests {
     private let fixture: ServiceFixture
 
@@ -27,13 +27,13 @@ import Testing
         return try #require(found?["Max"]?.integer)
     }
 
-    @Test func `a region has so many clusters and no more`() async throws {
+    @Test func `the cluster quota is enforced`() async throws {
         let (count, code) = try await count("CreateDBCluster") { ServiceFixture.cluster("c-\($0)") }
         #expect(code == "DBClusterQuotaExceededFault")
         #expect(count == (try await quota("DBClusters")))
     }
 
-    @Test func `a snapshot that has inherited too many tags gets no more, and loses any`() async throws {
+    @Test func `a snapshot that inherited too many tags allows removing tags but not adding them`() async throws {
         let tags = { (prefix: String) in AWSValue.list((0..<30).map { ["Key": .string("\(prefix)\($0)")] }) }
         let cluster = ServiceFixture.cluster("c").with(["CopyTagsToSnapshot": true, "Tags": tags("own")])
         _ = try await fixture.perform("CreateDBCluster", cluster)
@@ -50,7 +50,7 @@ import Testing
         #expect(try await fixture.perform("ListTagsForResource", named)["TagList"]?.list?.count == 59)
     }
 
-    @Test func `a cluster has a writer and fifteen readers, a region so many instances`() async throws {
+    @Test func `instances are limited to sixteen per cluster and by the region's quota`() async throws {
         let all = try await quota("DBInstances")
         var made = 0
         for number in 0... {
@@ -66,7 +66,7 @@ import Testing
     }
 
     @Test(arguments: ["DBClusterParameterGroup", "DBParameterGroup"])
-    func `there are so many parameter groups of a level`(noun: String) async throws {
+    func `the parameter group quota is enforced at each level`(noun: String) async throws {
         let (count, code) = try await count("Create\(noun)") { ServiceFixture.parameterGroup(noun, "g-\($0)") }
         #expect(code == "DBParameterGroupQuotaExceeded")
         #expect(count == (try await quota("\(noun)s")))
@@ -78,7 +78,7 @@ import Testing
         #expect(copy == (0, "DBParameterGroupQuotaExceeded"))
     }
 
-    @Test func `there are so many subnet groups, with so many subnets`() async throws {
+    @Test func `the quotas on subnet groups and subnets per group are enforced`() async throws {
         let (count, code) = try await count("CreateDBSubnetGroup") { ServiceFixture.subnetGroup("g-\($0)", 2) }
         #expect(code == "DBSubnetGroupQuotaExceeded")
         #expect(count == (try await quota("DBSubnetGroups")))
@@ -90,7 +90,7 @@ import Testing
         #expect(error?.code == "DBSubnetQuotaExceededFault")
     }
 
-    @Test func `there are so many snapshots`() async throws {
+    @Test func `the snapshot quota is enforced`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         try await fixture.keeper.update { state in
             state.clusters["c"]?.status = .available
@@ -103,7 +103,7 @@ import Testing
         #expect(count == (try await quota("ManualClusterSnapshots")))
     }
 
-    @Test func `there are so many event subscriptions`() async throws {
+    @Test func `the event subscription quota is enforced`() async throws {
         let (count, code) = try await count("CreateEventSubscription") {
             ServiceFixture.subscription("s-\($0)")
         }
@@ -111,7 +111,7 @@ import Testing
         #expect(count == (try await quota("EventSubscriptions")))
     }
 
-    @Test func `a resource has fifty tags`() async throws {
+    @Test func `a resource is limited to fifty tags`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         let (count, code) = try await count("AddTagsToResource") {
             [
@@ -132,7 +132,7 @@ import Testing
         } catch let error as AWSError { #expect(error.code == code) }
     }
 
-    @Test func `there are so many proxies, with so many endpoints`() async throws {
+    @Test func `the quotas on proxies and endpoints per proxy are enforced`() async throws {
         let proxies = try await count("CreateDBProxy") { ServiceFixture.proxy("p-\($0)") }
         #expect(proxies == (20, "DBProxyQuotaExceededFault"))
         try await fixture.keeper.update { $0.proxies["p-0"]?.status = .available }
@@ -145,7 +145,7 @@ import Testing
         #expect(endpoints == (20, "DBProxyEndpointQuotaExceededFault"))
     }
 
-    @Test func `a name that both levels know is one for events`() async throws {
+    @Test func `a parameter group name that exists at both levels is a valid event source`() async throws {
         let made: AWSValue = [
             "SubscriptionName": "s", "SnsTopicArn": "arn:aws:sns:us-east-1:123456789012:t",
             "SourceType": "db-parameter-group", "SourceIds": ["default.aurora-mysql10.11"],

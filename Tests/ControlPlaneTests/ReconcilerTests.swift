@@ -31,11 +31,11 @@ import Testing
         fixture.keeper.state.events.values.filter { $0.event == "RDS-EVENT-\(number)" }
     }
 
-    @Test(.mustEnd) func `the first instance that is asked for is the writer`()
+    @Test(.mustEnd) func `the first instance requested becomes the writer`()
         async throws
     {
         try await make("c", ["zeta"])
-        // Another millisecond.
+        // Ensures a later creation time.
         try await Task.sleep(for: .milliseconds(5))
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("alpha", "c"))
         try await settle("c")
@@ -45,7 +45,7 @@ import Testing
         #expect(members.map { $0["IsClusterWriter"]?.boolean } == [false, true])
     }
 
-    @Test(.mustEnd) func `whose tokens are good is told where that is wanted, and taken back`()
+    @Test(.mustEnd) func `the data plane has token logins only while IAM authentication is enabled`()
         async throws
     {
         try await make("plain", ["p"])
@@ -64,7 +64,7 @@ import Testing
         _ = try await fixture.perform(
             "ModifyDBCluster", ["DBClusterIdentifier": "c", "EnableIAMDatabaseAuthentication": false])
         while await !plane.logins.isEmpty { try await fixture.reconcile(plane, for: .milliseconds(50)) }
-        // A control plane that starts does not know what the last one has told.
+        // A new control plane does not know what the previous one sent.
         let changes = await plane.loginChanges
         while await plane.loginChanges == changes { try await fixture.reconcile(plane, for: .milliseconds(50)) }
         #expect(await plane.logins.isEmpty)
@@ -78,7 +78,7 @@ import Testing
         _ = try await fixture.perform(
             "ModifyDBCluster", ["DBClusterIdentifier": "c", "MasterUserPassword": "another-one"])
         #expect(fixture.keeper.state.clusters["c"]?.status == .resettingMasterCredentials)
-        // Also before it has settled, an instance may be created.
+        // An instance can be created even before the cluster settles.
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
         _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
         try await settle("c")
@@ -87,7 +87,7 @@ import Testing
         #expect(fixture.keeper.state.clusters["c"]?.password != nil)
     }
 
-    @Test(.mustEnd) func `what was stopped for too long is started as a whole or not at all`()
+    @Test(.mustEnd) func `the automatic restart of a long-stopped cluster is atomic`()
         async throws
     {
         try await make("c", ["i", "j"])
@@ -95,7 +95,7 @@ import Testing
         _ = try await fixture.perform("StopDBCluster", ["DBClusterIdentifier": "c"])
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
         try await fixture.keeper.update { $0.clusters["c"]?.automaticRestart = Self.past }
-        // The store takes one change more and then none: what it has then is what the next control plane begins with.
+        // The store accepts one more change and then fails. The next control plane would start from that state.
         await fixture.store.refuse(after: 1)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.status != .stopped }
         let kept = try DesiredState(try await fixture.store.load())
@@ -107,7 +107,7 @@ import Testing
     }
 
     @Test(.mustEnd, arguments: ["stopping", "stopped", "starting"])
-    func `a writer stays as long as nobody can take over`(status: String) async throws {
+    func `a writer cannot be deleted while its readers cannot take over`(status: String) async throws {
         try await make("c", ["i"])
         try await Task.sleep(for: .milliseconds(5))
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("j", "c"))
@@ -117,13 +117,13 @@ import Testing
             try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
         }
         #expect(error?.code == "InvalidDBClusterStateFault")
-        // Readers go, and then the last one.
+        // Readers can be deleted, and then the last instance.
         for id in ["j", "i"] {
             _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": .string(id)])
         }
     }
 
-    @Test(.mustEnd) func `a failover that does not begin has failed after a minute`() async throws {
+    @Test(.mustEnd) func `a failover that does not start fails after a minute`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
         await plane.refuseFailovers()
@@ -135,18 +135,18 @@ import Testing
         #expect(events("0069").count == 1 && fixture.keeper.state.clusters["c"]?.failoverWish == nil)
     }
 
-    @Test(.mustEnd) func `a step that fails is tried less and less often`() async throws {
+    @Test(.mustEnd) func `a failing step is retried with backoff`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
         await plane.refuseFailovers()
         _ = try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"])
         let began = ContinuousClock.now
         while await plane.refusals == 0 { try await fixture.reconcile(plane, for: .seconds(1)) }
-        // Four a second at most, where there are twenty passes.
+        // At most four attempts per second, out of twenty reconciler passes.
         #expect(await Double(plane.refusals) <= 8 * (began.duration(to: .now) / .seconds(1)))
     }
 
-    @Test(.mustEnd) func `a writer that is promoted again is told of as such`() async throws {
+    @Test(.mustEnd) func `promoting the previous writer again raises its own event`() async throws {
         try await make("c", ["i"])
         try await settle("c")
         await plane.promoteAgain("i", in: "c")
@@ -156,10 +156,10 @@ import Testing
         #expect(events("0071").isEmpty)
     }
 
-    @Test(.mustEnd) func `a newer package of the same major version is seen on what runs`() async throws {
+    @Test(.mustEnd) func `running instances report a newer installed minor version`() async throws {
         try await make("c", ["i"])
         try await fixture.keeper.update { $0.clusters["c"]?.engineVersion = "15.3" }
-        // Until something runs it is what was asked for, which instances may be asked for as well.
+        // Until an engine runs, the cluster keeps the requested version, which instances may also specify.
         _ = try await fixture.perform(
             "CreateDBInstance", ServiceFixture.instance("j", "c").with(["EngineVersion": "15.3"]))
         await #expect(throws: AWSError.self) {
@@ -205,7 +205,7 @@ import Testing
         #expect(try await groupStatus() == "in-sync")
     }
 
-    @Test(.mustEnd) func `an instance that was given up and serves after all is available`() async throws {
+    @Test(.mustEnd) func `an instance marked as failed becomes available if it recovers`() async throws {
         try await make("c", ["i"])
         try await settle("c")
         await plane.obstruct("the engine ended with signal 9: it recovers")
@@ -216,7 +216,7 @@ import Testing
         try await settle("c")
     }
 
-    @Test(.mustEnd) func `a cluster does not wait for an instance that was given up`() async throws {
+    @Test(.mustEnd) func `a cluster does not wait for an instance marked as failed`() async throws {
         try await make("c", ["i"])
         try await settle("c")
         await plane.obstruct("the engine ended with signal 9: it does not like its parameters")
@@ -232,9 +232,9 @@ import Testing
         #expect(fixture.keeper.state.instances["i"]?.status == .incompatibleParameters)
     }
 
-    /// Without TLS, PostgreSQL's log-in shows that the server is no impostor, and MariaDB's does not.
+    /// Without TLS, PostgreSQL's login still authenticates the server, but MariaDB's does not.
     @Test(.mustEnd, arguments: [("postgresql", "prefer"), ("mysql", "verify-full")])
-    func `a proxy insists on the certificates that its engines have`(engine: String, without: String) async throws {
+    func `a proxy verifies certificates unless PostgreSQL has TLS off`(engine: String, without: String) async throws {
         let kind: [String: AWSValue] = ["Engine": .string("aurora-\(engine)")]
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(kind))
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c").with(kind))
@@ -254,7 +254,7 @@ import Testing
         while try await mode() != without {}
     }
 
-    @Test(.mustEnd) func `a proxy is shown where other machines reach it, as long as it is there`()
+    @Test(.mustEnd) func `a proxy reports its network address and releases it on deletion`()
         async throws
     {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
@@ -267,7 +267,7 @@ import Testing
         #expect(await plane.networkOwners.isEmpty)
     }
 
-    @Test(.mustEnd) func `an endpoint leads nowhere while its static members are gone`() async throws {
+    @Test(.mustEnd) func `an endpoint has no targets while its static members do not exist`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")
         func members() async throws -> [[String]?] {

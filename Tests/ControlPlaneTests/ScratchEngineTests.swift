@@ -17,7 +17,7 @@ import Testing
         return answer["EngineDefaults"]?["Parameters"]?.list?.first
     }
 
-    @Test func `engines that have not run yet tell their parameters`() async throws {
+    @Test func `an engine's parameters can be described before it has run`() async throws {
         let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
         let expected: [(String, String, String, String, String?)] = [
             ("aurora-postgresql15", "work_mem", "integer", "dynamic", "64-2147483647"),
@@ -55,7 +55,7 @@ import Testing
 
     private static let families = ["aurora-postgresql15": EngineKind.postgres, "aurora-mysql10.11": .mariadb]
 
-    @Test(arguments: families.keys.sorted()) func `pages leave nothing out and have nothing twice`(family: String)
+    @Test(arguments: families.keys.sorted()) func `pagination neither skips nor repeats parameters`(family: String)
         async throws
     {
         let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test(arguments: families.keys.sorted()) func `what depends on the class is the system's, as a formula`(
+    @Test(arguments: families.keys.sorted()) func `class-dependent defaults are system formulas`(
         family: String
     )
         async throws
@@ -87,7 +87,7 @@ import Testing
             return found.reduce(into: [:]) { $0[$1["ParameterName"]?.string ?? ""] = $1["ParameterValue"]?.string }
         }
         let shown = try await formulas("system")
-        // They are those that an instance gets, with the same values.
+        // They evaluate to the settings that an instance gets.
         let oneClass = try #require(InstanceClass.named("db.r6g.large"))
         let variables = ParameterFormula.Variables(memoryBytes: 16 << 30, processors: 2, port: 0)
         #expect(

@@ -6,7 +6,7 @@ import Foundation
 import Keyring
 import NetworkModel
 
-/// A data plane whose instances do at once what they are told, and on which tests make happen what seldom does.
+/// A fake data plane that applies requests immediately and lets tests trigger rare conditions.
 actor ScriptedPlane: DataPlane {
     private struct Refusal: Error {}
 
@@ -14,56 +14,56 @@ actor ScriptedPlane: DataPlane {
     private var instances: [InstanceWish] = []
     private var failovers: [String: ObservedCluster.Failover] = [:]
     private var refusesFailovers = false
-    /// How often it refused one.
+    /// The number of refused failovers.
     private(set) var refusals = 0
     private var obstacle: String?
     private var isLocked = false
     private var sessions: [ActiveSession] = []
-    /// The custom endpoints that it was told, by name.
+    /// The custom endpoints it was given, by name.
     private(set) var endpoints: [String: EndpointWish] = [:]
     /// Proxies' endpoints that have an address for other machines.
     private(set) var networkOwners: Set<String> = []
-    /// The newest configuration that a proxy was told.
+    /// The latest configuration given to a proxy.
     private(set) var proxyConfiguration: Data?
-    /// The master passwords that it was told, by cluster.
+    /// The master passwords it was given, by cluster.
     private(set) var passwords: [String: String] = [:]
-    /// Where the clusters that it was told of have their data from, by name.
+    /// The source of each cluster's data, by cluster name.
     private(set) var origins: [String: ClusterOrigin] = [:]
     private(set) var backupDays: [String: Int] = [:]
-    /// Which clients clusters let in that do not let in everybody, and how often it was told others than at first.
+    /// The allowed clients of each restricted cluster, and the number of updates since creation.
     private(set) var allowed: [String: [AddressRange]] = [:]
     private(set) var allowedChanges = 0
-    /// Who logs in with tokens, and how often it was told so.
+    /// Each cluster's token logins, and the number of updates.
     private(set) var logins: [String: TokenLogins] = [:]
     private(set) var loginChanges = 0
-    /// When clusters are to be paused, as it was told.
+    /// The idle time after which each cluster pauses.
     private(set) var pauseSeconds: [String: Int] = [:]
     private(set) var isPaused = false
-    /// For how long clusters are to be able to go back, as it was told, and since when they can.
+    /// Each cluster's requested backtrack window, and the earliest time it can backtrack to.
     private(set) var backtrackWindows: [String: Int] = [:]
     private var backtrackFrom: [String: Date] = [:]
-    /// The moments that it was asked to go back to, by what tells them from others.
+    /// The requested backtrack times, by backtrack id.
     private(set) var backtracks: [String: Date] = [:]
     private var refusesBacktracks = false
-    /// What clusters are in global ones, as it was told.
+    /// Each cluster's role in its global cluster.
     private(set) var globalParts: [String: GlobalPart] = [:]
     /// The volumes whose backups it was told to remove.
     private(set) var volumesWithoutBackups: [String] = []
-    /// The master keys that it was told, by cluster or snapshot.
+    /// The master keys it was given, by cluster or snapshot.
     private(set) var masterKeys: [String: String] = [:]
     /// Clusters that have had an instance.
     private var filled: Set<String> = []
     private var windows: [String: RestoreWindow] = [:]
     private var snapshots: [String: ObservedBackups.Snapshot] = [:]
-    /// How often it was asked what there is.
+    /// The number of calls to `observe`.
     private(set) var looks = 0
     private var isStoreSlow = false
     private var isStoreBroken = false
 
-    /// Has restores fail, and the removal of backups.
+    /// Makes restores and backup removals fail.
     func breakStore(_ isBroken: Bool) { isStoreBroken = isBroken }
 
-    /// Has nothing reach the object store, or all that waits for it.
+    /// Stalls uploads to the object store, or completes all pending ones.
     func slowStore(_ isSlow: Bool) {
         isStoreSlow = isSlow
         for name in snapshots.keys { snapshots[name]?.isAvailable = !isSlow }
@@ -77,16 +77,16 @@ actor ScriptedPlane: DataPlane {
     func refuseBacktracks() { refusesBacktracks = true }
     func keepHistory(of cluster: String, from earliest: Date) { backtrackFrom[cluster] = earliest }
 
-    /// Has engines accept no connections, for a reason; nil: they do again.
+    /// Makes engines refuse connections for the given reason; nil restores them.
     func obstruct(_ reason: String?) { obstacle = reason }
 
-    /// Has all clusters paused, as if nobody used them.
+    /// Pauses all clusters, as if they were idle.
     func pause() { isPaused = true }
 
-    /// Has the instances of all clusters wait for their master key.
+    /// Makes all instances wait for their master key.
     func lock(_ isLocked: Bool) { self.isLocked = isLocked }
 
-    /// The writer was lost, and is back as what it was.
+    /// Simulates a lost writer that returns as the writer.
     func promoteAgain(_ instance: String, in cluster: String) {
         failovers[cluster] = ObservedCluster.Failover(
             number: 1, from: instance, to: instance, reason: "lost", isPlanned: false, isComplete: true)

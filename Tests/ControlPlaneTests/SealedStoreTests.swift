@@ -19,7 +19,7 @@ import Testing
         try await store.chunks(of: group, in: 0 ..< .max).map { try $0.value() }
     }
 
-    @Test func `chunks come in their order from any of them on, either way`() async throws {
+    @Test func `chunks are read in order from a given position, in either direction`() async throws {
         let store = try store()
         for text in ["a", "b", "c"] { try await store.append(text, to: series, under: nil) }
         let middle = try await store.chunks(of: "g", in: 0 ..< .max)[1].position
@@ -45,7 +45,7 @@ import Testing
         #expect(try await values(store) == ["a"])
     }
 
-    @Test func `a full store lets go of its oldest`() async throws {
+    @Test func `a full store drops its oldest chunks`() async throws {
         let store = try store(bytesMax: 1 << 20)
         let texts = (0..<20).map { _ in (0..<5000).map { _ in UUID().uuidString }.joined() }
         for text in texts { try await store.append(text, to: series, under: nil) }
@@ -54,7 +54,7 @@ import Testing
         #expect((5...15).contains(left.count) && isNewest)
     }
 
-    @Test func `what is not to be kept goes`() async throws {
+    @Test func `expired chunks and unlisted groups are removed`() async throws {
         let store = try store()
         for time: Int64 in [1, 2] { try await store.update(series, at: time, under: nil) { _ in "\(time)" } }
         try await store.append("x", to: SealedStore.Series("s", of: "other"), under: nil, note: ("place", Data([1])))

@@ -6,7 +6,7 @@ import Foundation
 import NetworkModel
 import Testing
 
-/// Security groups: what can be done with them, and what becomes of their rules.
+/// Security group operations and the effect of their rules.
 @Suite struct SecurityGroupTests {
     private static let standard = "sg-00000000000000000"
 
@@ -59,14 +59,14 @@ import Testing
             (["IpProtocol": "udp", "FromPort": 5432, "ToPort": 5432], []),
             (["IpProtocol": "50"], []),
         ] as [(AWSValue, [String])])
-    func `a rule lets in whom it names, at its TCP ports`(permission: AWSValue, clients: [String]) async throws {
+    func `a rule admits its address range on its TCP ports`(permission: AWSValue, clients: [String]) async throws {
         let id = try await make("g")
         #expect(allowed(id) == [])
         _ = try await allow(permission.with(["IpRanges": [["CidrIp": "10.1.2.3/8"]]]), in: id)
         #expect(allowed(id) == clients)
     }
 
-    @Test func `a group lets in what any of its rules does, and several groups together`() async throws {
+    @Test func `the allowed clients are the union of all rules of all groups`() async throws {
         let one = try await make("one", allowing: "10.1.0.0/16")
         let two = try await make("two", allowing: "10.2.0.0/16")
         _ = try await allow(Self.permission("10.3.0.0/16"), Self.permission("10.4.0.0/16", port: 3306), in: one)
@@ -76,7 +76,7 @@ import Testing
         #expect(allowed(one, Self.standard) == nil)
     }
 
-    @Test func `the members of a group are nobody's clients`() async throws {
+    @Test func `a rule that references a group admits no clients`() async throws {
         let id = try await make("g")
         let pair: AWSValue = ["IpProtocol": "-1", "UserIdGroupPairs": [["GroupId": .string(id)]]]
         let answer = try await allow(pair, in: id)
@@ -84,9 +84,9 @@ import Testing
         #expect(allowed(id) == [])
     }
 
-    @Test func `the default group lets everybody in until somebody changes it`() async throws {
+    @Test func `the default group admits all clients until it is changed`() async throws {
         #expect(allowed(Self.standard) == nil)
-        // So does Terraform with what a group has from the start: ports mean nothing there.
+        // This is how Terraform revokes a group's initial rule. Ports are ignored for protocol -1.
         let all: AWSValue = ["IpProtocol": "-1", "FromPort": 0, "ToPort": 0, "IpRanges": [["CidrIp": "0.0.0.0/0"]]]
         let revoked = try await ec2("RevokeSecurityGroupIngress", ["GroupName": "default", "IpPermissions": [all]])
         #expect(revoked["RevokedSecurityGroupRules"]?.list?.count == 1)
@@ -95,7 +95,7 @@ import Testing
         #expect(await refusal("DeleteSecurityGroup", ["GroupName": "default"]) == "CannotDelete")
     }
 
-    @Test func `a rule is there once, and is changed and revoked by its identifier`() async throws {
+    @Test func `a rule is unique, and can be modified and revoked by its identifier`() async throws {
         let id = try await make("g")
         let answer = try await allow(Self.permission("10.0.0.0/8"), Self.permission("10.0.0.0/8", port: 1), in: id)
         let rules = try #require(answer["SecurityGroupRules"]?.list?.compactMap { $0["SecurityGroupRuleId"] })
@@ -138,12 +138,12 @@ import Testing
             (["IpProtocol": "-1", "UserIdGroupPairs": [["GroupId": "sg-1"]]], "InvalidGroup.NotFound"),
             (["IpProtocol": "-1", "PrefixListIds": [["PrefixListId": "pl-1"]]], "InvalidPrefixListID.NotFound"),
         ] as [(AWSValue, String)])
-    func `what is no rule is refused`(permission: AWSValue, code: String) async throws {
+    func `invalid rules are refused`(permission: AWSValue, code: String) async throws {
         let input: AWSValue = ["GroupId": .string(try await make("g")), "IpPermissions": [permission]]
         #expect(await refusal("AuthorizeSecurityGroupIngress", input) == code)
     }
 
-    @Test func `a group has so many rules`() async throws {
+    @Test func `a group is limited to sixty rules`() async throws {
         let id = try await make("g")
         for number in 0..<60 { _ = try await allow(Self.permission("10.\(number).0.0/16"), in: id) }
         let more: AWSValue = ["GroupId": .string(id), "IpPermissions": [Self.permission("10.60.0.0/16")]]
@@ -152,7 +152,7 @@ import Testing
 
     // MARK: - Groups
 
-    @Test func `names are given once, and reserved ones not at all`() async throws {
+    @Test func `duplicate, reserved and invalid group names are refused`() async throws {
         _ = try await make("Web")
         for (name, code) in [
             ("web", "InvalidGroup.Duplicate"), ("Default", "InvalidParameterValue"), ("sg-1", "InvalidParameterValue"),
@@ -163,7 +163,7 @@ import Testing
         }
     }
 
-    @Test func `lists have filters with wildcards, and pages`() async throws {
+    @Test func `lists support wildcard filters and pagination`() async throws {
         for name in ["a-1", "a-2", "b-1"] {
             let specification: AWSValue = [
                 "ResourceType": "security-group", "Tags": [["Key": "team", "Value": .string(name)]],
@@ -195,7 +195,7 @@ import Testing
         #expect(seen.count == 7 && Set(seen.compactMap { $0["GroupId"]?.string }).count == 7)
     }
 
-    @Test func `tags are of groups and rules`() async throws {
+    @Test func `tags can be added to and removed from a group`() async throws {
         let id = try await make("g", allowing: "10.0.0.0/8")
         let resource: AWSValue = ["Resources": [.string(id)]]
         _ = try await ec2(
@@ -209,7 +209,7 @@ import Testing
         #expect(await refusal("CreateTags", other) == "InvalidID")
     }
 
-    @Test func `every operation of the table is there, and does nothing on a dry run`() async throws {
+    @Test func `every operation in the table is implemented and honors DryRun`() async throws {
         for name in ServiceModel.ec2.operations.keys {
             #expect(await refusal(name, ["DryRun": true]) == "DryRunOperation")
             do { _ = try await ec2(name) } catch let error as AWSError {
@@ -230,7 +230,7 @@ import Testing
 
     // MARK: - Clusters and proxies
 
-    @Test func `clusters and proxies are in groups that there are, which stay as long as they do`() async throws {
+    @Test func `clusters and proxies need existing groups, and a group in use cannot be deleted`() async throws {
         let groups: [String: AWSValue] = ["VpcSecurityGroupIds": ["sg-1"]]
         for (operation, input) in [
             ("CreateDBCluster", ServiceFixture.cluster("c")), ("CreateDBProxy", ServiceFixture.proxy("p")),
@@ -254,7 +254,7 @@ import Testing
         #expect(await refusal("DeleteSecurityGroup", group) == "InvalidGroup.NotFound")
     }
 
-    @Test func `names from before there were groups stand for the default one`() async throws {
+    @Test func `group ids stored before security groups existed map to the default group`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
         try await fixture.keeper.update { state in
@@ -267,7 +267,7 @@ import Testing
     }
 
     @Test(.mustEnd)
-    func `a cluster lets in nobody else from its first moment on, and follows its groups' rules`() async throws {
+    func `a cluster is restricted from its creation, and follows changes to its groups`() async throws {
         let id = try await make("g", allowing: "10.0.0.0/8")
         let input = ServiceFixture.cluster("c").with(["VpcSecurityGroupIds": [.string(id)]])
         _ = try await fixture.perform("CreateDBCluster", input)

@@ -12,7 +12,7 @@ import Testing
 
     init() async throws { fixture = try await ServiceFixture() }
 
-    /// As a member of an input.
+    /// A scaling configuration as an input member.
     private static func scaling(_ minimum: Double?, _ maximum: Double?, pause: Int64? = nil) -> [String: AWSValue] {
         var fields: [String: AWSValue] = [:]
         fields["MinCapacity"] = minimum.map(AWSValue.double)
@@ -47,9 +47,9 @@ import Testing
         fixture.keeper.state.events.values.filter { $0.source == "i" }.sorted { $0.id < $1.id }.map(\.message)
     }
 
-    // MARK: - What is asked for
+    // MARK: - Requests
 
-    @Test func `when it is paused belongs to a minimum of 0`() async throws {
+    @Test func `the auto-pause delay applies only with a minimum capacity of 0`() async throws {
         try await make()
         let found = try await fixture.perform("DescribeDBClusters", [:])["DBClusters"]?.list?.first
         #expect(found?[Self.member] == Self.scaling(0, 4, pause: 300)[Self.member])
@@ -67,7 +67,7 @@ import Testing
         (0, nil, nil, "both MinCapacity and MaxCapacity"),
     ]
 
-    @Test(arguments: refused.indices) func `what cannot be is refused`(index: Int) async throws {
+    @Test(arguments: refused.indices) func `invalid scaling settings are refused`(index: Int) async throws {
         let (minimum, maximum, pause, message) = Self.refused[index]
         let scaling = Self.scaling(minimum, maximum, pause: pause)
         let error = await #expect(throws: AWSError.self) {
@@ -77,7 +77,7 @@ import Testing
         #expect(error?.code == (maximum == nil ? "InvalidParameterCombination" : "InvalidParameterValue"))
     }
 
-    @Test func `an instance is serverless only where its cluster says what it may have`() async throws {
+    @Test func `a serverless instance requires a scaling configuration on its cluster`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         let input = ServiceFixture.instance("i", "c").with(["DBInstanceClass": "db.serverless"])
         let error = await #expect(throws: AWSError.self) { try await fixture.perform("CreateDBInstance", input) }
@@ -87,9 +87,9 @@ import Testing
         #expect(made["DBInstance"]?["DBInstanceClass"] == "db.serverless")
     }
 
-    // MARK: - What becomes of it
+    // MARK: - Effects
 
-    @Test(.mustEnd) func `an instance of another class keeps its cluster awake`() async throws {
+    @Test(.mustEnd) func `a provisioned instance prevents its cluster from pausing`() async throws {
         try await make("i")
         try await settle()
         try await fixture.reconcile(plane) { $0.clusters["c"]?.appliedPauseSeconds == 300 }
@@ -117,7 +117,7 @@ import Testing
             messages().suffix(2) == ["Initiated pause for the DB instance.", "Successfully paused the DB instance."])
     }
 
-    @Test(.mustEnd) func `a cluster is resumed for what takes an engine`() async throws {
+    @Test(.mustEnd) func `a paused cluster resumes for a change that needs an engine`() async throws {
         try await make("i")
         try await settle()
         await plane.pause()

@@ -7,9 +7,9 @@ import Foundation
 import Keyring
 import Logging
 
-/// The RDS operations over a state in memory. Nobody carries out what is asked for, unless a test has it reconciled.
+/// The RDS operations over an in-memory state. Requests are carried out only if a test runs the reconciler.
 struct ServiceFixture {
-    /// A store that can be told to fail after so many changes.
+    /// A store that can be told to fail after a given number of changes.
     actor MemoryStore: StateStore {
         private struct Refusal: Error {}
 
@@ -81,7 +81,7 @@ struct ServiceFixture {
         try await service.perform(operation, input)
     }
 
-    /// The password that a cluster's secret tells; nil: it has none, or that tells nothing yet.
+    /// The password in a cluster's secret, or nil if there is no secret or it has no value yet.
     func secretPassword(of cluster: String) throws -> String? {
         let state = keeper.state
         guard let name = state.clusters[cluster]?.masterSecret, let secret = state.secrets[name],
@@ -93,7 +93,7 @@ struct ServiceFixture {
 
     // MARK: - Reconciling
 
-    /// Lets a reconciler of its own work until something is so.
+    /// Runs a new reconciler until the condition holds.
     func reconcile(_ plane: ScriptedPlane, until isDone: (DesiredState) throws -> Bool) async throws {
         let work = try start(plane)
         defer { work.cancel() }
@@ -102,7 +102,7 @@ struct ServiceFixture {
         await work.value
     }
 
-    /// Lets a reconciler of its own work for a while.
+    /// Runs a new reconciler for the given time.
     func reconcile(_ plane: ScriptedPlane, for time: Duration) async throws {
         let work = try start(plane)
         try await Task.sleep(for: time)
@@ -160,7 +160,7 @@ struct ServiceFixture {
 }
 
 extension AWSValue {
-    /// The same structure with other members as well.
+    /// The same structure with the given members added or replaced.
     func with(_ members: [String: AWSValue]) -> AWSValue {
         .structure((structure ?? [:]).merging(members) { $1 })
     }

@@ -5,7 +5,7 @@ import ControlPlane
 import Foundation
 import Testing
 
-/// Snapshots, retained backups and restoring, as far as that takes no data. The cluster `c` has an instance.
+/// Snapshots, retained backups and restores, without real data. The cluster `c` has an instance.
 @Suite(.mustEnd) struct SnapshotTests {
     private let fixture: ServiceFixture
     private let plane = ScriptedPlane()
@@ -57,7 +57,7 @@ import Testing
         #expect(events.sorted() == ["RDS-EVENT-0074", "RDS-EVENT-0075"])
     }
 
-    @Test func `a cluster goes when its final snapshot is complete`() async throws {
+    @Test func `a cluster is deleted only after its final snapshot is complete`() async throws {
         await plane.slowStore(true)
         try await delete(["FinalDBSnapshotIdentifier": "s"])
         try await fixture.reconcile(plane) { $0.instances.isEmpty }
@@ -68,7 +68,7 @@ import Testing
         #expect(state.snapshots["s"]?.status == .available)
     }
 
-    @Test func `snapshots that somebody else makes and deletes are seen`() async throws {
+    @Test func `snapshots created or deleted outside the API are noticed`() async throws {
         try await plane.ensureSnapshot("other", of: "c")
         try await fixture.reconcile(plane) { $0.snapshots["other"] != nil }
         let found = try await fixture.perform("DescribeDBClusterSnapshots", ["DBClusterIdentifier": "C"])
@@ -77,14 +77,14 @@ import Testing
         try await fixture.reconcile(plane) { $0.snapshots.isEmpty }
     }
 
-    @Test func `one that somebody else has made is not taken for one of its name`() async throws {
+    @Test func `an external snapshot is not mistaken for an API snapshot with the same name`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("d"))
         try await fixture.reconcile(plane) { $0.clusters["d"]?.status == .available }
         try await plane.ensureSnapshot("s", of: "d")
         try await makeSnapshot()
         let name = try #require(state.snapshots["s"]?.planeID)
         #expect(try await plane.backups().snapshots.first { $0.name == name }?.cluster == "c")
-        // Nor is it deleted in its place; it is seen once the name is free.
+        // Nor is it deleted by mistake. It appears once the name is free.
         _ = try await fixture.perform("DeleteDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "s"])
         try await fixture.reconcile(plane) { $0.snapshots["s"]?.cluster.planeID == "d" }
         #expect(try await plane.backups().snapshots.map(\.name) == ["s"])
@@ -120,7 +120,7 @@ import Testing
         _ = try await fixture.perform(
             "RestoreDBClusterFromSnapshot", Self.fromSnapshot.with(["SnapshotIdentifier": name]))
         #expect(state.clusters["d"]?.origin == .backups(of: "c", at: saturday))
-        // A copy stays.
+        // It can be kept by copying it.
         _ = try await fixture.perform(
             "CopyDBClusterSnapshot",
             ["SourceDBClusterSnapshotIdentifier": name, "TargetDBClusterSnapshotIdentifier": "s"])
@@ -130,7 +130,7 @@ import Testing
         #expect(await refusal("DeleteDBClusterSnapshot", input) == "InvalidDBClusterSnapshotStateFault")
     }
 
-    @Test func `tags of a cluster are copied where that is asked for`() async throws {
+    @Test func `a cluster's tags are copied to snapshots on request`() async throws {
         let tags: AWSValue = [["Key": "a", "Value": "1"], ["Key": "b", "Value": "1"]]
         _ = try await fixture.perform(
             "AddTagsToResource", ["ResourceName": "arn:aws:rds:us-east-1:123456789012:cluster:c", "Tags": tags])
@@ -142,7 +142,7 @@ import Testing
         #expect(found["TagList"]?.list?.compactMap { $0["Value"]?.string } == ["1", "2"])
     }
 
-    @Test func `without data there is nothing to keep`() async throws {
+    @Test func `a cluster without data gets no snapshot`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("d"))
         try await fixture.reconcile(plane) { $0.clusters["d"]?.status == .available }
         let cluster: AWSValue = ["DBClusterIdentifier": "d", "DBClusterSnapshotIdentifier": "s"]
@@ -151,14 +151,14 @@ import Testing
             "DeleteDBCluster", ["DBClusterIdentifier": "d", "FinalDBSnapshotIdentifier": "s"])
         try await fixture.reconcile(plane) { $0.clusters["d"] == nil && $0.snapshots.isEmpty }
         #expect(try await plane.backups().snapshots.isEmpty)
-        // Unless there are to be some.
+        // If its data has yet to be restored, a final snapshot is refused instead of skipped.
         _ = try await fixture.perform("RestoreDBClusterToPointInTime", Self.newest)
         try await fixture.reconcile(plane) { $0.clusters["d"]?.status == .available }
         let last: AWSValue = ["DBClusterIdentifier": "d", "FinalDBSnapshotIdentifier": "s"]
         #expect(await refusal("DeleteDBCluster", last) == "InvalidDBClusterStateFault")
     }
 
-    @Test func `who makes a snapshot anew right after its deletion can try again`() async throws {
+    @Test func `reusing the name of a snapshot being deleted fails with a retryable error`() async throws {
         try await plane.ensureSnapshot("other", of: "c")
         try await makeSnapshot()
         _ = try await fixture.perform("DeleteDBClusterSnapshot", ["DBClusterSnapshotIdentifier": "s"])
@@ -170,7 +170,7 @@ import Testing
         #expect(await refusal("CreateDBClusterSnapshot", Self.snapshot) == "DBClusterSnapshotAlreadyExistsFault")
     }
 
-    @Test func `a snapshot that is not there, or that is being restored, is in no state for more`() async throws {
+    @Test func `a snapshot being created, restored or deleted refuses conflicting operations`() async throws {
         _ = try await fixture.perform("CreateDBClusterSnapshot", Self.snapshot)
         let name: AWSValue = ["DBClusterSnapshotIdentifier": "s"]
         let fault = "InvalidDBClusterSnapshotStateFault"
@@ -189,7 +189,7 @@ import Testing
 
     // MARK: - Restoring
 
-    @Test func `a restored cluster has the master user of its source, and what was asked for`() async throws {
+    @Test func `a restored cluster has its source's master user and the requested settings`() async throws {
         try await makeSnapshot()
         let asked = Self.fromSnapshot.with(["BackupRetentionPeriod": 5, "DeletionProtection": true])
         let made = try await fixture.perform("RestoreDBClusterFromSnapshot", asked)["DBCluster"]
@@ -200,7 +200,7 @@ import Testing
         #expect(await plane.passwords["d"] == nil)
     }
 
-    @Test func `a clone is of what a cluster with an instance has now, and in one group with it`() async throws {
+    @Test func `a clone requires a source with an instance, and joins its clone group`() async throws {
         let clone = Self.newest.with(["RestoreType": "copy-on-write"])
         let made = try await fixture.perform("RestoreDBClusterToPointInTime", clone)["DBCluster"]
         let group = try #require(state.clusters["c"]?.cloneGroup)
@@ -217,14 +217,14 @@ import Testing
         #expect(await refusal("RestoreDBClusterToPointInTime", another) == "InvalidDBClusterStateFault")
     }
 
-    @Test func `a cluster that waits for a backup keeps no other one waiting`() async throws {
+    @Test func `a cluster waiting for a backup does not block other clusters`() async throws {
         await plane.slowStore(true)
         _ = try await fixture.perform("RestoreDBClusterToPointInTime", Self.newest)
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("e"))
         let work = Task { [fixture, plane] in try await fixture.reconcile(plane) { $0.clusters["d"] == nil } }
         while state.clusters["e"]?.status != .available { try await Task.sleep(for: .milliseconds(5)) }
         #expect(state.clusters["d"]?.status == .creating)
-        // It is removed when it has been made: what comes after its removal would stay.
+        // Deletion waits for creation to finish, since anything created afterwards would be left behind.
         _ = try await fixture.perform("DeleteDBCluster", ["DBClusterIdentifier": "d", "SkipFinalSnapshot": true])
         try await Task.sleep(for: .milliseconds(200))
         #expect(state.clusters["d"]?.status == .deleting)
@@ -233,7 +233,7 @@ import Testing
         #expect(try await plane.observe().map(\.id).sorted() == ["c", "e"])
     }
 
-    @Test func `why a cluster is not restored is among its events, once`() async throws {
+    @Test func `a failing restore raises only one event`() async throws {
         try await makeSnapshot()
         await plane.breakStore(true)
         _ = try await fixture.perform("RestoreDBClusterFromSnapshot", Self.fromSnapshot)
@@ -248,7 +248,7 @@ import Testing
         try await fixture.reconcile(plane) { $0.clusters["d"]?.status == .available }
     }
 
-    @Test func `a moment is between the first backup and now`() async throws {
+    @Test func `a restore time must be between the first backup and now`() async throws {
         func code(_ members: [String: AWSValue]) async -> String? {
             let input = AWSValue.structure(["DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c"]).with(members)
             do { _ = try await fixture.perform("RestoreDBClusterToPointInTime", input) } catch {
@@ -272,13 +272,13 @@ import Testing
         #expect(await code(["RestoreToTime": ago(1)]) == nil)
     }
 
-    @Test func `the earliest moment that is told can be restored`() async throws {
+    @Test func `the reported earliest restorable time can be restored`() async throws {
         let earliest = Date(timeIntervalSince1970: Date.now.timeIntervalSince1970.rounded(.down) - 60 + 0.001_234)
         await plane.backUp("c", from: earliest, to: .now)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
         let found = try await fixture.perform("DescribeDBClusters", ["DBClusterIdentifier": "c"])
         let told = try #require(found["DBClusters"]?.list?.first?["EarliestRestorableTime"])
-        // As Terraform writes it: no type is an empty one.
+        // Terraform sends an unset restore type as an empty string.
         _ = try await fixture.perform(
             "RestoreDBClusterToPointInTime",
             ["DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c", "RestoreType": "", "RestoreToTime": told])
@@ -287,7 +287,7 @@ import Testing
 
     // MARK: - Backups
 
-    @Test func `the data plane hears of another retention period`() async throws {
+    @Test func `retention period changes propagate to and from the data plane`() async throws {
         _ = try await fixture.perform(
             "ModifyDBCluster",
             ["DBClusterIdentifier": "c", "NewDBClusterIdentifier": "d", "BackupRetentionPeriod": 7])
@@ -301,7 +301,7 @@ import Testing
         #expect(await plane.backupDays == ["c": 1])
     }
 
-    @Test func `a cluster that waits for its last backup is not looked at all the time`() async throws {
+    @Test func `a cluster waiting for its last backup is not polled continuously`() async throws {
         await plane.slowStore(true)
         try await delete(["SkipFinalSnapshot": true, "DeleteAutomatedBackups": false])
         try await fixture.reconcile(plane) { $0.instances.isEmpty }
@@ -310,7 +310,7 @@ import Testing
         #expect(await plane.looks < looks + 10)
     }
 
-    @Test func `a cluster whose backups are kept for no time leaves none`() async throws {
+    @Test func `a cluster with zero retention leaves no backups`() async throws {
         await plane.backUp("c", from: .now.addingTimeInterval(-60), to: .now)
         try await plane.setBackupDays(0, of: "c")
         try await fixture.reconcile(plane) {
@@ -322,13 +322,13 @@ import Testing
         #expect(found["DBClusterAutomatedBackups"]?.list?.isEmpty == true)
     }
 
-    @Test func `backups that a cluster leaves can be restored until their time is over`() async throws {
+    @Test func `a deleted cluster's retained backups can be restored until they expire`() async throws {
         await plane.backUp("c", from: .now.addingTimeInterval(-60), to: .now)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
         let id = try #require(state.clusters["c"]?.resourceID)
         await plane.slowStore(true)
         try await delete(["SkipFinalSnapshot": true, "DeleteAutomatedBackups": false])
-        // Nobody else waits for the last one.
+        // Other clusters do not wait for the last backup.
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("e"))
         try await fixture.reconcile(plane) { $0.instances.isEmpty && $0.clusters["e"]?.status == .available }
         #expect(state.clusters["c"]?.status == .deleting)
@@ -348,7 +348,7 @@ import Testing
         try await fixture.reconcile(plane) { $0.retainedBackups.isEmpty }
     }
 
-    @Test func `backups that somebody deletes are gone, whenever the data plane hears of it`() async throws {
+    @Test func `deleted backups disappear from the API before the data plane removes them`() async throws {
         await plane.backUp("c", from: .now.addingTimeInterval(-60), to: .now)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
         let id = try #require(state.clusters["c"]?.resourceID)
@@ -371,7 +371,7 @@ import Testing
         }
         try await fixture.reconcile(plane, for: .milliseconds(200))
         #expect(state.retainedBackups[id] != nil)
-        // Another control plane goes on with it.
+        // Another control plane finishes the removal.
         await plane.breakStore(false)
         try await fixture.reconcile(plane) { $0.retainedBackups.isEmpty }
         #expect(await plane.volumesWithoutBackups == ["vol-c"])

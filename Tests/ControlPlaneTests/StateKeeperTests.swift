@@ -31,7 +31,7 @@ import Testing
         SubnetGroupRecord(id: name, description: "d", subnets: [.init(id: "subnet-1", zone: "z")], tags: [])
     }
 
-    @Test func `what is written is read again by another`() async throws {
+    @Test func `stored state is read back by another keeper`() async throws {
         let path = FileManager.default.temporaryDirectory.appending(path: "\(UUID()).sqlite").path
         defer { try? FileManager.default.removeItem(atPath: path) }
         let keeper = try await StateKeeper(store: try SQLiteStateStore(path: path))
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test(.mustEnd)
-    func `who waits for a change is woken by it, by the end of patience and by a cancellation`()
+    func `a wait for a change ends on a change, a timeout or cancellation`()
         async throws
     {
         let keeper = try await StateKeeper(store: FragileStore())
@@ -82,7 +82,7 @@ import Testing
         #expect(await store.documents.count == 1)
     }
 
-    @Test func `no change of many at once is lost`() async throws {
+    @Test func `concurrent updates are not lost`() async throws {
         let keeper = try await StateKeeper(store: FragileStore())
         try await keeper.update { $0.subnetGroups["n"] = Self.group("0") }
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -99,14 +99,14 @@ import Testing
         #expect(keeper.state.subnetGroups["n"]?.id == "200")
     }
 
-    @Test func `a damaged document is named`() async throws {
+    @Test func `the error for a damaged document names it`() async throws {
         let store = FragileStore()
         try await store.commit([.put(StoreKey(kind: "subnetGroup", id: "a"), Data("x".utf8))])
         let error = await #expect(throws: ControlError.self) { try await StateKeeper(store: store) }
         #expect(error?.problem.contains("subnetGroup a is damaged") == true)
     }
 
-    @Test func `a proxy of before there were secrets is read`() async throws {
+    @Test func `a proxy record that predates secrets can be read`() async throws {
         let store = FragileStore()
         let text = """
             {"id": "p", "resourceID": "prx-A", "family": "POSTGRESQL", "status": "available", "created": 1,
@@ -121,7 +121,7 @@ import Testing
         #expect(proxy?.defaultsToIAM == false && proxy?.idleClientSeconds == 1800)
     }
 
-    @Test func `a document that lacks something says what`() async throws {
+    @Test func `the error for an incomplete document names the missing field`() async throws {
         let store = FragileStore()
         try await store.commit([.put(StoreKey(kind: "subnetGroup", id: "a"), Data(#"{"id": "a"}"#.utf8))])
         let error = await #expect(throws: ControlError.self) { try await StateKeeper(store: store) }

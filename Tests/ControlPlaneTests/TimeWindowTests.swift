@@ -12,7 +12,7 @@ import Testing
         Timestamp(seconds: monday + day * 86400 + hour * 3600 + minute * 60)
     }
 
-    @Test func `it begins with its first minute and ends before its last`() throws {
+    @Test func `a window includes its start and excludes its end`() throws {
         #expect(Self.moment(0, 0, 0).iso8601 == "2026-11-23T00:00:00.000Z")
         let window = try #require(TimeWindow("wed:04:00-wed:04:30"))
         #expect(!window.contains(Self.moment(2, 3, 59)))
@@ -23,7 +23,7 @@ import Testing
         #expect(window.contains(Self.moment(9, 4, 10)))
     }
 
-    @Test func `it may end in the next week`() throws {
+    @Test func `a window can wrap into the next week`() throws {
         let window = try #require(TimeWindow("sun:23:45-mon:00:15"))
         #expect(window.contains(Self.moment(6, 23, 50)))
         #expect(window.contains(Self.moment(0, 0, 14)))
@@ -31,7 +31,7 @@ import Testing
         #expect(!window.contains(Self.moment(6, 23, 44)))
     }
 
-    @Test func `a daily one begins once a day`() throws {
+    @Test func `a daily window starts once a day`() throws {
         let window = try #require(TimeWindow("03:00-03:30"))
         let all = [Self.moment(0, 3, 0), Self.moment(1, 3, 0), Self.moment(2, 3, 0)]
         #expect(window.beginnings(from: Self.moment(0, 3, 0), to: Self.moment(2, 3, 0)) == all)
@@ -39,7 +39,7 @@ import Testing
         #expect(window.beginnings(from: Self.moment(0, 3, 1), to: Self.moment(1, 2, 59)) == [])
     }
 
-    @Test func `a daily one comes every day`() throws {
+    @Test func `a daily window applies on every day of the week`() throws {
         let window = try #require(TimeWindow("23:45-00:15"))
         #expect(!window.isWeekly)
         for day: Int64 in 0...7 {
@@ -56,14 +56,14 @@ import Testing
         ("00:00-00:30", "sun:23:45-mon:00:15", true), ("23:00-23:45", "sun:23:45-mon:00:15", false),
         ("12:00-12:30", "mon:13:00-tue:12:00", false), ("12:00-12:30", "mon:13:00-tue:12:01", true),
     ])
-    func `two overlap where a minute is in both`(daily: String, weekly: String, expected: Bool) throws {
+    func `two windows overlap if they share a minute`(daily: String, weekly: String, expected: Bool) throws {
         let (one, other) = (try #require(TimeWindow(daily)), try #require(TimeWindow(weekly)))
         #expect(one.overlaps(other) == expected && other.overlaps(one) == expected)
         #expect(one.text == daily && other.text == weekly)
     }
 
     @Test(arguments: ["03:00-03:30", "00:10-23:40", "23:30-00:30", "sun:23:45-mon:00:15", "mon:05:00-tue:04:30"])
-    func `there is room behind a window of up to 23 hours and a half`(text: String) throws {
+    func `a window of up to 23.5 hours does not overlap its successor`(text: String) throws {
         let window = try #require(TimeWindow(text))
         #expect(!window.overlaps(window.successor) && window.successor.isWeekly != window.isWeekly)
     }
@@ -71,5 +71,5 @@ import Testing
     @Test(arguments: [
         "", "wed:04:00", "mon:04:00-04:30", "xyz:04:00-wed:04:30", "04:00-24:00", "4:00-04:30", "-04:00-04:30",
     ])
-    func `other texts are none`(text: String) { #expect(TimeWindow(text) == nil) }
+    func `invalid windows are refused`(text: String) { #expect(TimeWindow(text) == nil) }
 }

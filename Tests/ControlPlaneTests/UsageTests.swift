@@ -6,7 +6,7 @@ import Logging
 import Testing
 
 @Suite struct UsageTests {
-    @Test func `a minute has instances that serve, and what was stored and moved`() async throws {
+    @Test func `a minute's usage covers available instances, storage and throughput`() async throws {
         let fixture = try await ServiceFixture()
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("shop"))
         for id in ["shop-1", "shop-2"] {
@@ -37,7 +37,7 @@ import Testing
             ])
     }
 
-    @Test func `minutes add up by the day, each of them once`() async throws {
+    @Test func `usage is summed by day, counting each minute once`() async throws {
         let path = FileManager.default.temporaryDirectory.appending(path: "\(UUID()).sqlite").path
         defer { for end in ["", "-wal", "-shm"] { try? FileManager.default.removeItem(atPath: path + end) } }
         #expect(try MetricStore.usage(in: 0...9, from: path) == [])

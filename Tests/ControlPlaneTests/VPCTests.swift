@@ -6,7 +6,7 @@ import Foundation
 import NetworkModel
 import Testing
 
-/// VPCs and their subnets: what can be made, what goes together, and what has to go first.
+/// VPCs and subnets: creation, valid combinations and deletion order.
 @Suite struct VPCTests {
     private let fixture: ServiceFixture
     /// 10.0.0.0/16, with a subnet in the zones c and a.
@@ -59,7 +59,7 @@ import Testing
         ("10.0.0.0/15", "InvalidVpc.Range"), ("10.0.0.0/29", "InvalidVpc.Range"), ("ten", "InvalidParameterValue"),
         ("2001:db8::/20", "InvalidParameterValue"),
     ])
-    func `a VPC has a range as AWS's have`(range: String, code: String) async {
+    func `a VPC's address range must meet AWS's limits`(range: String, code: String) async {
         #expect(await refusal("CreateVpc", ["CidrBlock": .string(range)]) == code)
     }
 
@@ -67,25 +67,25 @@ import Testing
         ("10.1.0.0/24", "InvalidSubnet.Range"), ("10.0.3.0/29", "InvalidSubnet.Range"),
         ("10.0.1.128/25", "InvalidSubnet.Conflict"), ("10.0.0.0/20", "InvalidSubnet.Conflict"),
     ])
-    func `a subnet has a part of its VPC that no other has`(range: String, code: String) async {
+    func `a subnet must lie within its VPC and overlap no other subnet`(range: String, code: String) async {
         #expect(await refusal("CreateSubnet", ["VpcId": vpc, "CidrBlock": .string(range)]) == code)
     }
 
-    @Test func `the default VPC stays as it is`() async {
+    @Test func `the default VPC cannot be changed`() async {
         let standard: AWSValue = ["VpcId": "vpc-00000000000000000", "SubnetId": "subnet-0000000000000000a"]
         for operation in ["DeleteVpc", "ModifyVpcAttribute", "CreateSubnet", "DeleteSubnet"] {
             #expect(await refusal(operation, standard.with(["CidrBlock": "127.0.1.0/24"])) == "OperationNotPermitted")
         }
     }
 
-    @Test func `a name alone is that of a group in the default VPC`() async throws {
+    @Test func `a group name without a VPC refers to the default VPC`() async throws {
         let found = try await ec2("DescribeSecurityGroups", ["GroupNames": ["default"]])["SecurityGroups"]
         #expect(found?.list?.map { $0["VpcId"] } == ["vpc-00000000000000000"])
         _ = try await group("g", in: vpc)
         #expect(await refusal("DeleteSecurityGroup", ["GroupName": "g"]) == "InvalidGroup.NotFound")
     }
 
-    @Test func `a subnet group is in one VPC for life, and in its subnets' zones`() async throws {
+    @Test func `a subnet group cannot change VPC, and takes its zones from its subnets`() async throws {
         let twin = try await subnet("10.0.3.0/24", "us-east-1c")
         #expect(
             await refusal("CreateDBSubnetGroup", subnetGroup([subnets[0], twin]))
@@ -97,7 +97,7 @@ import Testing
         #expect(await refusal("ModifyDBSubnetGroup", subnetGroup(["subnet-1", "subnet-2"])) == "InvalidParameterValue")
     }
 
-    @Test func `what is made in a VPC without a group lets no client in`() async throws {
+    @Test func `a resource created in a VPC without a security group admits no clients`() async throws {
         _ = try await fixture.perform("CreateDBCluster", try await cluster("c"))
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p").with(["VpcSubnetIds": .list(subnets)]))
         _ = try await ec2("CreateVpcEndpoint", endpoint)
@@ -112,7 +112,7 @@ import Testing
         }
     }
 
-    @Test func `groups, proxies and clusters of two VPCs do not go together`() async throws {
+    @Test func `groups, proxies and clusters from different VPCs cannot be combined`() async throws {
         let foreign: AWSValue = [try await group("g", in: "vpc-00000000000000000")]
         let own: AWSValue = [try await group("g", in: vpc)]
         let (cluster, mixed) = (try await cluster("c"), "InvalidParameterCombination")
@@ -130,7 +130,7 @@ import Testing
                 == "InvalidParameterValue")
     }
 
-    @Test func `a VPC goes after all that is in it, and leaves nothing`() async throws {
+    @Test func `a VPC can be deleted only when empty, and leaves no records`() async throws {
         let group = try await group("g", in: vpc)
         let made = try #require(try await ec2("CreateVpcEndpoint", endpoint)["VpcEndpoint"]?["VpcEndpointId"])
         _ = try await fixture.perform("CreateDBSubnetGroup", subnetGroup(subnets))
@@ -148,7 +148,7 @@ import Testing
         #expect(try await fixture.store.load().isEmpty)
     }
 
-    @Test func `an endpoint is refused what it cannot have`() async throws {
+    @Test func `invalid endpoint settings are refused`() async throws {
         let twin = try await subnet("10.0.3.0/24", "us-east-1c")
         let wrong: [([String: AWSValue], String)] = [
             (["ServiceName": "com.amazonaws.us-east-1.s3"], "InvalidServiceName"),
@@ -162,7 +162,7 @@ import Testing
         #expect(fixture.keeper.state.vpcEndpoints.isEmpty)
     }
 
-    @Test func `an endpoint that is asked for again is made once, and is pending while nobody listens`() async throws {
+    @Test func `endpoint creation is idempotent, and an endpoint without a listener is pending`() async throws {
         let input = endpoint.with(["ClientToken": "once"])
         let made = try await ec2("CreateVpcEndpoint", input)
         #expect(try await ec2("CreateVpcEndpoint", input) == made)
@@ -172,7 +172,7 @@ import Testing
                 == "IdempotentParameterMismatch")
     }
 
-    @Test func `all of it has tags`() async throws {
+    @Test func `VPCs, subnets and endpoints can be tagged`() async throws {
         let made = try #require(try await ec2("CreateVpcEndpoint", endpoint)["VpcEndpoint"]?["VpcEndpointId"])
         _ = try await ec2("CreateTags", ["Resources": [vpc, subnets[1], made], "Tags": [["Key": "a", "Value": "1"]]])
         let filters: AWSValue = ["Filters": [["Name": "tag:a", "Values": ["1"]]]]
@@ -187,7 +187,7 @@ import Testing
             ])
     }
 
-    @Test func `a group from before there were VPCs is in the default one`() throws {
+    @Test func `a group that predates VPCs belongs to the default VPC`() throws {
         let old = Data(#"{"id":"sg-1","name":"n","description":"d","rules":[],"tags":[]}"#.utf8)
         let state = try DesiredState([StoredDocument(key: StoreKey(kind: "securityGroup", id: "sg-1"), value: old)])
         #expect(state.securityGroups["sg-1"]?.vpc == "vpc-00000000000000000")

@@ -4,7 +4,7 @@ import AWSProtocol
 import ControlPlane
 import Testing
 
-/// What waits for a receiver that takes nothing.
+/// Messages queued for a receiver that is not accepting them.
 @Suite struct WaitingMessageTests {
     private static let topic = "arn:aws:sns:us-east-1:123456789012:t"
     private static let start = Timestamp(seconds: 1_800_000_000)
@@ -18,13 +18,13 @@ import Testing
         state.publish(TopicMessage(date: Self.start, text: text), in: Self.topic, led: led)
     }
 
-    @Test mutating func `of too many the oldest go`() {
+    @Test mutating func `the oldest messages are dropped when the queue is full`() {
         for number in 1...502 { publish("\(number)") }
         #expect(state.waitingMessages.count == 500)
         #expect(state.nextMessage(for: Self.topic)?.message.text == "3")
     }
 
-    @Test mutating func `it goes after an hour`() throws {
+    @Test mutating func `a queued message expires after an hour`() throws {
         publish("late")
         for (seconds, left) in [(3600, 1), (3601, 0)] as [(Int64, Int)] {
             try state.feedTopics(led: led, of: Account(), now: Timestamp(seconds: Self.start.seconds + seconds))
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test mutating func `a late answer settles no other message that has got the same number`() throws {
+    @Test mutating func `a late response does not settle a newer message with the same number`() throws {
         publish("first")
         let first = try #require(state.nextMessage(for: Self.topic))
         state.waitingMessages = [:]

@@ -21,13 +21,13 @@ private let group = MultiThreadedEventLoopGroup.singleton
 
         let name: String
         let mailbox: String
-        /// Whether it is on another machine, as far as the endpoints know: clients come to its port themselves.
+        /// Whether the endpoints treat it as being on another machine, so that client traffic arrives on its port.
         let isAway: Bool
         let descriptor: CInt
         let channel: any Channel
         private let accepted = Accepted()
 
-        /// - Parameter refuses: ends every knock, as an engine that dies does
+        /// - Parameter refuses: closes every knock connection, as a dying engine does
         init(_ name: String, refuses: Bool = false, isAway: Bool = false) async throws {
             let path = FileManager.default.temporaryDirectory.appending(path: "clients-\(UUID())").path
             let (accepted, descriptor) = (accepted, bx_open_mailbox(path))
@@ -59,7 +59,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
             }
         }
 
-        /// The next client; here one thread knocks, so that it is the right one.
+        /// Takes the next client. Only one thread knocks here, so it is the one that matches the knock.
         private static func take(
             from mailbox: CInt, knock: any Channel, _ name: String, accept: @escaping @Sendable (any Channel) -> Void
         ) throws {
@@ -103,7 +103,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         func channelReadComplete(context: ChannelHandlerContext) { context.flush() }
         func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
             guard case ChannelEvent.inputClosed? = event as? ChannelEvent else { return }
-            // The last word comes after the client's end of stream.
+            // The final message is sent after the client's end of stream.
             let channel = context.channel
             context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: "bye\n"))).whenComplete { _ in
                 channel.close(promise: nil)
@@ -111,7 +111,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         }
     }
 
-    /// A client that keeps what it gets.
+    /// A client that records what it receives.
     private final class Client: Sendable {
         private final class Reader: ChannelInboundHandler {
             typealias InboundIn = ByteBuffer
@@ -185,7 +185,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
     }
 
     @Test(arguments: [false, true])
-    func `an engine has all that its client sends, and the other way round, also after a half-close`(
+    func `all data flows between client and engine, even after a half-close`(
         isAway: Bool
     ) async throws {
         let (server, port) = (try await Server("w", isAway: isAway), try await Self.freePort())
@@ -194,9 +194,9 @@ private let group = MultiThreadedEventLoopGroup.singleton
         let client = Client()
         try await client.connect(port)
         try await Self.until("it is served") { client.text == "w\n" }
-        // On this machine it has the client's own connection.
+        // A local engine gets the client's own socket.
         #expect((server.addresses == [client.channel.withLock { $0?.localAddress }]) == !isAway)
-        // More than every buffer between the two holds.
+        // More than all the buffers between them can hold.
         let sent = (0..<(8 << 20)).map { UInt8(truncatingIfNeeded: $0 &* 31) }
         try await client.send(sent)
         try await client.end()
@@ -225,7 +225,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await late.connect(port)
         try await Self.until("the new writer serves") { late.text == "two\n" }
         #expect(one.connections == 1 && two.connections == 1)
-        // Losing sight of the writer for a moment costs nobody a connection.
+        // Briefly losing sight of the writer closes no connections.
         try await service.apply(Self.topology(port, kind: .writer, [one, two], writer: two, down: ["two"]))
         try await late.send(Array("still\n".utf8))
         try await Self.until("the connection is there") { late.text == "two\nstill\n" }
@@ -248,7 +248,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await server.stop()
     }
 
-    @Test func `readers share the clients, and one that does not listen is passed over`() async throws {
+    @Test func `clients are balanced across readers, skipping any that is not listening`() async throws {
         let (one, two, writer) = (try await Server("one"), try await Server("two"), try await Server("w"))
         let port = try await Self.freePort()
         let service = EndpointService(threads: 2, logger: Logger(label: "test"))
@@ -273,7 +273,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await writer.stop()
     }
 
-    @Test func `a client that an engine does not take is led to another`() async throws {
+    @Test func `a client that one engine does not accept is routed to another`() async throws {
         let (dying, two) = (try await Server("a", refuses: true), try await Server("two"))
         let port = try await Self.freePort()
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
@@ -303,7 +303,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await server.stop()
     }
 
-    @Test func `who may not connect is turned away and counted`() async throws {
+    @Test func `disallowed clients are refused and counted`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
         var topology = Self.topology(port, kind: .writer, [server], writer: server)
@@ -317,7 +317,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await Self.until("it is turned away") { stranger.closed }
         #expect(stranger.text.isEmpty && server.connections == 0)
         #expect(service.report.endpoints[0].refused == 3)
-        // A change holds for the next client, and leaves alone who is there.
+        // A change applies to new clients and leaves existing connections alone.
         topology.clusters[0].endpoints[0].allowed = [try #require(AddressRange("127.0.0.0/8"))]
         try await service.apply(topology)
         try await client.connect(port)
@@ -329,7 +329,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await server.stop()
     }
 
-    @Test func `an endpoint is reached at its address of the network as well`() async throws {
+    @Test func `an endpoint also listens on its network address`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
         var topology = Self.topology(port, kind: .writer, [server], writer: server)
@@ -353,7 +353,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await server.stop()
     }
 
-    @Test func `an endpoint tells whether it is in use, and whether whoever comes has to wait`() async throws {
+    @Test func `an endpoint reports whether it is idle and whether new clients must wait`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
         try await service.apply(Self.topology(port, kind: .writer, [server], writer: server))
@@ -373,7 +373,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await server.stop()
     }
 
-    @Test func `who came before an engine took the address over is led to it`() async throws {
+    @Test func `a client that was waiting when an engine took over the address is routed to it`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
         try await service.apply(Self.topology(port, kind: .customAny, [server], writer: server, down: ["w"]))
@@ -391,7 +391,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await server.stop()
     }
 
-    @Test func `an endpoint that is gone does not listen`() async throws {
+    @Test func `a removed endpoint stops listening`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
         try await service.apply(Self.topology(port, kind: .writer, [server], writer: server))

@@ -29,7 +29,7 @@ import Testing
         topology.targets(of: kind.rawValue) { load[$0] ?? 0 }.map(\.id)
     }
 
-    @Test func `the cluster endpoint leads to the writer and to nothing else`() {
+    @Test func `the cluster endpoint routes only to the writer`() {
         #expect(Self.targets(.writer, Self.topology(writer: "i2")) == ["i2"])
         #expect(Self.targets(.writer, Self.topology(writer: "i2", available: ["i1", "i3"])) == [])
         #expect(Self.targets(.writer, Self.topology(writer: nil)) == [])
@@ -43,20 +43,20 @@ import Testing
         #expect(Self.targets(.reader, Self.topology(writer: "i1", available: [])) == [])
     }
 
-    @Test func `a custom endpoint of readers never leads to the writer`() {
+    @Test func `a custom READER endpoint never routes to the writer`() {
         #expect(Self.targets(.customReader, Self.topology(writer: "i1", members: ["i1", "i3"])) == ["i3"])
         #expect(Self.targets(.customReader, Self.topology(writer: "i3", members: ["i1", "i3"])) == ["i1"])
         #expect(Self.targets(.customReader, Self.topology(writer: "i1", excluded: ["i2"])) == ["i3"])
         #expect(Self.targets(.customReader, Self.topology(writer: "i1", members: ["i1"])) == [])
     }
 
-    @Test func `a custom endpoint of any instances balances over all that it has`() {
+    @Test func `a custom ANY endpoint balances across all its members`() {
         #expect(
             Self.targets(.customAny, Self.topology(writer: "i1", members: ["i1", "i3"]), ["i3": 1]) == ["i1", "i3"])
         #expect(Self.targets(.customAny, Self.topology(writer: "i1", excluded: ["i1"])) == ["i2", "i3"])
     }
 
-    @Test func `an endpoint that nobody knows leads nowhere`() {
+    @Test func `an unknown endpoint has no targets`() {
         #expect(Self.topology(writer: "i1").targets(of: "x") { _ in 0 }.isEmpty)
     }
 }

@@ -22,7 +22,7 @@ import Testing
         return (EmbeddedChannel(handlers: [reads, relay]), reads, relay)
     }
 
-    @Test func `nothing is read for somebody who takes no more`() throws {
+    @Test func `reading pauses while the other side is not writable`() throws {
         let (client, engine) = (Self.end(), Self.end())
         Relay.join(client.relay, engine.relay)
         let before = engine.reads.count
@@ -41,7 +41,7 @@ import Testing
         for channel in [client.channel, engine.channel] { _ = try channel.finish(acceptAlreadyClosed: true) }
     }
 
-    @Test func `when one side has gone, the other one is closed behind its last bytes`() throws {
+    @Test func `when one side closes, the other is closed after the remaining bytes are sent`() throws {
         let (client, engine) = (Self.end(), Self.end())
         Relay.join(client.relay, engine.relay)
         try engine.channel.writeInbound(ByteBuffer(string: "too many clients"))

@@ -53,7 +53,7 @@ def rng(request, seed):
 def _base():
     base = os.environ.get("BOREALIS_TEST_DIR")
     if base is None:
-        # Short, because of Unix sockets, and passable for the account that engines run under.
+        # The path must be short enough for Unix sockets and traversable by the engines' account.
         return pathlib.Path(tempfile.mkdtemp(prefix="bt-", dir="/tmp"))
     path = pathlib.Path(base)
     path.mkdir(parents=True, exist_ok=True)
@@ -62,7 +62,7 @@ def _base():
 
 @pytest.fixture(scope="module")
 def make_region(request):
-    """Makes regions that end with the module; a failed module's directories are kept."""
+    """Creates regions that are destroyed after the module. A failed module's directories are kept."""
     made = []
     base = _base()
     base.chmod(0o711)

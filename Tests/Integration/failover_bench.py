@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures failover, lag and the making of readers; asserts only that no acknowledged commit is lost.
 
-A client commits every few milliseconds all the time. A failover's time is from the fault, or the request, to the first commit
-that the new writer acknowledged. Progress goes to stderr; the table and then the JSON to stdout.
+A client commits every few milliseconds all the time. A failover's time is from the fault, or the request, to the first
+commit that the new writer acknowledged. Progress goes to stderr; the table and then the JSON to stdout.
 """
 
 import argparse
@@ -41,10 +41,11 @@ TITLES = {
     "request": "failover by request", "engine": "SIGKILL of the engine", "process": "SIGKILL of the instance's process",
     "zone": "loss of the writer's zone", "freeze": "SIGSTOP of the writer", "partition": "writer cut off its storage"}
 HEALED = {"zone", "freeze", "partition"}
-# A failover by a death that takes longer is worth a look.
+# A failover after a crash that takes longer than this is worth investigating.
 OUTLIER_SECONDS = 4
 GB = 1 << 30
-# MariaDB tells no time of the newest commit that was replayed: one is made so often, and its age is an upper bound of the lag.
+# MariaDB does not report the time of the last replayed commit. A tick is committed at this interval, and its age is an
+# upper bound on the lag.
 TICK_SECONDS = 0.005
 NOW = "CAST(UNIX_TIMESTAMP(SYSDATE(6)) * 1000000 AS SIGNED)"
 
@@ -108,7 +109,8 @@ class Bench:
             end(background)
             if kind in HEALED:
                 self.region.heal()
-                # A second zone that is lost before the first has caught up leaves less than a quorum: commits wait for that one.
+                # Losing a second zone before the first has caught up would break the quorum, and commits would wait for
+                # the first.
                 self.region.wait_nodes()
                 self.region.wait_caught_up()
             slow = f", of which {failover['milliseconds']} ms after the decision ({failover['reason']})"
@@ -132,7 +134,7 @@ class Bench:
         """The age of the newest commit that a reader has replayed, each few milliseconds, while the writer is busy."""
         cluster = wait_all(self.region, 2)
         clients = self.arguments.clients or 16
-        # Some seconds first, in which the buffers fill.
+        # Warm up the buffers for a few seconds.
         background = pgbench(
             cluster["writer"]["url"], "-n", "-c", clients, "-j", 2, "-T", self.arguments.lag_seconds + 8)
         with self.region.connect() as connection:
@@ -182,7 +184,7 @@ class Bench:
         lags = []
         with Connection(cluster["readers"][0]["url"]) as reader:
             age = f"SELECT {NOW} - at FROM commits.tick"
-            # What the tables were filled with is applied first.
+            # Let the reader apply the initial table load first.
             until("the reader has caught up", lambda: int(reader.value(age)) < 500_000, 60)
             finish = time.monotonic() + self.arguments.lag_seconds
             while time.monotonic() < finish:
@@ -202,7 +204,8 @@ class Bench:
         for number in range(self.arguments.adds):
             added = json.loads(self.region.command("instance", "add", f"extra-{number}", "--json").stdout)
             milliseconds.append(added["milliseconds"])
-        # Not between two: ext4 without a journal is slow to give new inodes for minutes after many were removed.
+        # Do not remove readers between additions: ext4 without a journal allocates inodes slowly for minutes after many
+        # were freed.
         for number in range(self.arguments.adds):
             self.region.command("instance", "remove", f"extra-{number}")
         note(f"  adding a reader, {title}: {milliseconds} ms")
@@ -262,7 +265,7 @@ def measure(bench, arguments, kinds):
     bench.start()
     if arguments.adds:
         bench.adds("as it is made")
-    # The one that the rest needs.
+    # The reader that the remaining measurements need.
     bench.region.command("instance", "add")
     wait_all(bench.region, 2)
     if not bench.is_maria and (arguments.lag_seconds or arguments.clients):
@@ -324,7 +327,7 @@ def main():
                 results.append(bench.result)
                 bench.region.destroy()
     finally:
-        # What was measured before a failure is worth something as well.
+        # Show partial results even after a failure.
         show(rows)
         print(json.dumps(results, indent=2))
         shutil.rmtree(base, ignore_errors=True)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PostgreSQL's administrator is a superuser, and what he sets is in the volume, for every instance and every copy. None of it leaves him
-without readers, clones or a way back."""
+"""PostgreSQL's administrator is a superuser whose settings are stored in the volume and so reach every instance and
+copy. No setting may break readers or clones, or be irreversible."""
 
 import json
 
@@ -25,7 +25,7 @@ def region(make_region):
 
 
 def reader(region):
-    """A connection to the one that there is, once it serves."""
+    """A connection to the only reader, once it is available."""
     [found] = wait_all(region, 2)["readers"]
     return psycopg.connect(found["url"], autocommit=True, options=r"-c default_transaction_isolation=read\ committed")
 
@@ -66,7 +66,7 @@ def test_a_clone_waits_for_no_standby(region):
         assert connection.execute("SELECT count(*) FROM kept").fetchone() == (1,)
 
 
-def test_what_keeps_a_server_from_starting_is_taken_back(region):
+def test_a_setting_that_prevents_startup_is_reverted(region):
     with region.connect() as connection:
         connection.execute("ALTER SYSTEM SET shared_preload_libraries = absent")
     region.down()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Backups: a cluster comes back as it was at a snapshot or at any moment, also when it, or its whole region, is gone."""
+"""Backups: a cluster can be restored to a snapshot or any point in time, even if it or its whole region is gone."""
 
 import concurrent.futures
 import contextlib
@@ -47,7 +47,7 @@ class TestPostgres:
         return region
 
     def test_snapshot(self, region):
-        """It has what was acknowledged before it was asked for, and nothing of what came after it was there."""
+        """A snapshot has everything acknowledged before it was requested, and nothing from after it completed."""
         before = query(region.url, "SELECT count(*), sum(hashtext(body)) FROM big")
         with region.connect() as connection:
             connection.execute("SELECT pg_create_physical_replication_slot('consumer', true)")
@@ -58,22 +58,22 @@ class TestPostgres:
         url = restore(region, "old", "--snapshot", "first")
         assert query(url, "SELECT count(*), sum(hashtext(body)) FROM big") == before
         amcheck(url)
-        # Nobody will take what it would keep.
+        # A replication slot would retain WAL that nothing consumes.
         assert query(url, "SELECT count(*) FROM pg_replication_slots") == (0,)
         # It is a cluster like any other.
         with psycopg.connect(url, autocommit=True) as connection:
             connection.execute("INSERT INTO big VALUES (0, '')")
         assert query(region.url, "SELECT count(*) FROM big") == (50000,)
 
-    def test_moments(self, region, rng):
-        """Nothing later than the moment is there, and of what came before at most the last second is missing."""
+    def test_point_in_time_restore(self, region, rng):
+        """Nothing after the restore time is present, and at most the last second before it is missing."""
         beats = []
         with region.connect() as connection:
             end = time.time() + 6
             while (now := time.time()) < end:
                 connection.execute("INSERT INTO beat VALUES (%s, %s)", (len(beats), now))
                 beats.append((now, time.time()))
-            # At rest, nothing at all may be missing.
+            # When the cluster was idle, nothing may be missing.
             rest = time.time() + 2
             time.sleep(3)
             connection.execute("DROP TABLE beat")
@@ -87,7 +87,8 @@ class TestPostgres:
             region.command("instance", "remove", f"{name}-1", check=False)
 
     def test_password(self, region):
-        """The new cluster's password is the one that clients are told, also if the administrator had another one or another name then."""
+        """The restored cluster accepts the advertised password, even if the administrator had a different password or
+        name at backup time."""
         with region.connect() as connection:
             connection.execute("CREATE ROLE helper SUPERUSER LOGIN PASSWORD 'helper'")
         parts = urllib.parse.urlsplit(region.url)
@@ -103,8 +104,9 @@ class TestPostgres:
             url = restore(region, f"with-{snapshot}", "--snapshot", snapshot)
             assert query(url, "SELECT current_user, rolsuper FROM pg_roles WHERE rolname = current_user") == ("postgres", True)
 
-    def test_killed_restoration(self, region):
-        """What writes the files ends with the storage process, and has a ring that no engine may write to. The cluster comes all the same."""
+    def test_a_killed_restore(self, region):
+        """The process that writes the files dies with the storage process, and no engine may write to its ring. The
+        restore still completes."""
         region.command("backup", "create", "kept")
         log = region.directory / "instances/resumed-1/restore.log"
         storage = region.process("storage")
@@ -177,7 +179,7 @@ def test_another_region(make_region, tmp_path, monkeypatch):
         region = make_region(arguments=["--no-api", "--no-demo", "--backups", address])
         region.up("--keyring", keyring)
         assert query(restore(region, "pg", "--snapshot", "pg"), "SELECT count(*) FROM kept") == (100000,)
-        # By the name that the cluster had, as it was last.
+        # Restore the latest state, by the cluster's former name.
         with connect(restore(region, "my", "--cluster", "demo-my")) as connection, connection.cursor() as cursor:
             cursor.execute("CHECKSUM TABLE shop.kept")
             assert cursor.fetchone() == checksum
@@ -186,7 +188,7 @@ def test_another_region(make_region, tmp_path, monkeypatch):
 
 
 def test_without_the_object_store(make_region):
-    """A region starts without credentials for its bucket, and serves while nobody answers there."""
+    """A region starts without credentials for its bucket, and keeps serving while the object store is unreachable."""
     region = make_region(arguments=["--no-api"])
     keys = {"BOREALIS_S3_ACCESS_KEY_ID": "key", "BOREALIS_S3_SECRET_ACCESS_KEY": "secret"}
     none = {"HOME": "/nowhere", "AWS_SHARED_CREDENTIALS_FILE": "/nowhere"}
@@ -206,7 +208,7 @@ def test_without_the_object_store(make_region):
 
 
 def test_a_disk_that_is_not_mounted(make_region, tmp_path):
-    """Its directory is empty then. Nothing is written there, and what it has is found again."""
+    """The mount point is empty. Nothing is written there, and the disk's contents are found again later."""
     region = make_region(arguments=["--no-api"])
     region.up("--backups", tmp_path / "backups")
     region.command("backup", "create", "first")
@@ -223,7 +225,8 @@ def test_a_disk_that_is_not_mounted(make_region, tmp_path):
 
 
 def test_without_a_retention_period(make_region):
-    """Only snapshots are there, and what they need. One of a cluster that nobody has written to since can be made anew."""
+    """Only snapshots and the data that they need are kept. A snapshot can be recreated even if there have been no
+    writes since."""
     region = make_region(arguments=["--no-api"])
     region.up()
     backups = region.directory / "backups"
@@ -234,8 +237,8 @@ def test_without_a_retention_period(make_region):
         until("its data are gone", lambda: not list(backups.glob("vol-*")))
 
 
-def test_a_clock_that_was_put_back(make_region):
-    """The newest backup is of a time that is yet to come again. It does not have what has happened since."""
+def test_a_clock_that_was_set_back(make_region):
+    """The newest backup's timestamp is now in the future, but the backup lacks the changes made since."""
     region = make_region(arguments=["--no-api"])
     region.up("--backup-days", 1)
     region.command("backup", "create", "before")
@@ -246,13 +249,13 @@ def test_a_clock_that_was_put_back(make_region):
     region.up()
     with region.connect() as connection:
         connection.execute("CREATE TABLE later AS SELECT 1")
-    # Up to a second before a moment may be missing.
+    # Up to a second before the restore time may be missing.
     time.sleep(2.1)
     assert query(restore(region, "back", "--cluster", "demo", "--time", timestamp(time.time())), "TABLE later") == (1,)
 
 
 @pytest.mark.parametrize("way", ["snapshot", "mount"])
-def test_a_crash_that_no_writer_has_followed(make_region, way):
+def test_a_crash_with_no_subsequent_writer(make_region, way):
     """As when the last instance was being removed: nobody has told the nodes that the last commits are durable."""
     region = make_region(arguments=["--no-api"])
     region.up()
@@ -275,7 +278,7 @@ def test_a_crash_that_no_writer_has_followed(make_region, way):
 
 
 def test_older_metadata(make_region, tmp_path):
-    """They do not know every cluster, and none of those loses its backups. One that is removed does."""
+    """Clusters missing from older metadata keep their backups. A cluster that is removed loses them."""
     region = make_region(arguments=["--no-api"])
     region.up()
     region.down()
@@ -307,7 +310,7 @@ def test_older_metadata(make_region, tmp_path):
     shutil.copy(tmp_path / "metadata.sqlite", region.directory)
     region.up()
     make("removed")
-    # Whoever looks for old backups has looked at all of them by then.
+    # By then, the cleanup of old backups has examined all of them.
     remove("removed")
     assert "kept" in backed_up()
 
@@ -321,8 +324,8 @@ def connect(url):
 
 @pytest.mark.long("compact")
 @pytest.mark.parametrize("layout", ["compact", "zones"])
-def test_going_back_by_a_backup(make_region, layout):
-    """What the storage nodes do not have any more, a cluster gets from its backups, in its place."""
+def test_backtrack_from_a_backup(make_region, layout):
+    """If the storage nodes no longer have the data, the cluster is restored in place from its backups."""
     region = make_region(layout=layout, arguments=["--no-api"])
     region.up()
     region.command("backup", "create", "before")
@@ -333,7 +336,7 @@ def test_going_back_by_a_backup(make_region, layout):
         connection.execute("DROP TABLE kept")
     region.command("backup", "create", "after")
     region.command("backtrack", "--cluster", "demo", "--to", then)
-    # As a day later, when the nodes let go of what the cluster had.
+    # Simulate a day passing, after which the nodes release the cluster's old data.
     with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", timeout=60)) as metadata, metadata:
         metadata.execute("UPDATE volume SET isRemoved = 1 WHERE id IN (SELECT volume FROM backtrack)")
     with region.connect() as connection:
@@ -342,5 +345,5 @@ def test_going_back_by_a_backup(make_region, layout):
     assert query(region.url, "SELECT count(*) FROM kept") == (1,)
     assert (region.directory / "instances/demo-1/restore.log").exists()
     amcheck(region.url)
-    # And so does a new one.
+    # A new cluster gets the same data.
     assert query(restore(region, "then", "--cluster", "demo", "--time", then), "SELECT n FROM kept") == (1,)

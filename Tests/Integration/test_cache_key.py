@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where the file system can encrypt, no row is on an instance's disk in plain, and nobody reads the cache of one that has stopped."""
+"""If the file system supports encryption, no row is on an instance's disk in plaintext, and a stopped instance's cache
+is unreadable."""
 
 import errno
 
@@ -11,7 +12,7 @@ from harness.region import amcheck
 
 
 def write(region, word):
-    """Into the log, a table and a temporary table that has no room in memory."""
+    """Writes to the log, a table, and a temporary table that spills to disk."""
     with region.connect() as connection:
         rows = f"SELECT '{word[:4]}' || '{word[4:]}' || i AS word FROM generate_series(1, 20000) i"
         connection.execute(f"CREATE TABLE {word[:4]} AS {rows}")
@@ -43,7 +44,7 @@ def test_the_cache_is_encrypted(make_region, layout):
         assert region.cluster()["writer"]["isCacheEncrypted"] is False
         assert disk.has("openly-told")
 
-        # The plain cache is thrown away, and the next one is kept over a stop.
+        # The plaintext cache is discarded, and its replacement survives a restart.
         region.down()
         disk.let_encrypt()
         region.up()
@@ -65,7 +66,7 @@ def test_the_cache_is_encrypted(make_region, layout):
         amcheck(region.url)
         assert not disk.has("keptsecret") and not disk.has("latesecret")
 
-        # What a crash leaves is taken up again, and what is removed goes.
+        # What a crash leaves behind is reused, and a removed instance's directory is deleted.
         region.crash()
         region.up()
         wait_all(region, 2)

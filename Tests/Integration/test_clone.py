@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clones: a cluster begins with what a busy one has, shares its layers, and neither needs the other from then on. Going back
-is to become a clone of what one was."""
+"""Clones: a new cluster starts with a busy cluster's data and shares its layers, but the two are independent. A
+backtrack turns a cluster into a clone of its earlier state."""
 
 import contextlib
 import json
@@ -16,7 +16,7 @@ from harness.region import Failed, amcheck, timestamp, until
 
 @pytest.fixture(scope="module", params=["compact", pytest.param("zones", marks=pytest.mark.long)])
 def region(request, make_region, tmp_path_factory):
-    """One whose supervisor ends where tests want it to."""
+    """A region whose supervisor tests can crash at chosen steps."""
     # Small protection groups, so that there are several.
     region = make_region(layout=request.param, arguments=["--no-api", "--group-bytes", "8M"])
     region.crash_file = tmp_path_factory.mktemp("crash") / "step"
@@ -49,7 +49,7 @@ def verify(region, name):
 
 
 def strays(region):
-    """Volumes that no cluster has: what the metadata know of, and what nodes have on their disks."""
+    """Volumes that belong to no cluster, in the metadata or on the nodes' disks."""
     with contextlib.closing(sqlite3.connect(f"file:{region.directory}/metadata.sqlite?mode=ro", uri=True)) as database:
         known = {volume for volume, in database.execute("SELECT id FROM volume")}
         used = {volume for volume, in database.execute("SELECT volume FROM cluster")}
@@ -57,8 +57,8 @@ def strays(region):
 
 
 def test_a_clone_of_a_busy_cluster(region, seed):
-    """It has all that was acknowledged before it was asked for, nothing of what was sent after it was there, and no disk space
-    of its own for what is old."""
+    """A clone has everything acknowledged before it was requested and nothing sent after it completed. It uses no extra
+    disk space for old data."""
     bank = Bank(region, seed, plain=3, two_phase=1, tables=1, databases=0)
     try:
         bank.start()
@@ -100,7 +100,7 @@ def test_a_clone_outlives_its_source_and_a_node(region):
 
 
 def test_a_clone_waits_for_every_node(region):
-    """And nothing is left of it if whoever has asked does not wait."""
+    """If the requester stops waiting, nothing is left of the clone."""
     region.fault("kill-node", "c1")
     region.wait_nodes("down", ["c1"])
     wish = {"action": "ensureCluster", "cluster": "impatient", "restore": {"source": "demo", "isClone": True}}
@@ -113,7 +113,7 @@ def test_a_clone_waits_for_every_node(region):
 
 
 @pytest.mark.parametrize("step", ["clone-begun", "clone-made"])
-def test_a_supervisor_that_ends_on_the_way_leaves_nothing(region, step):
+def test_a_supervisor_crash_during_a_clone_leaves_nothing_behind(region, step):
     region.crash_file.write_text(step)
     assert region.command("clone", "late", check=False).returncode != 0
     until(f"the supervisor has ended at {step}", lambda: region.supervisor() is None)
@@ -129,13 +129,13 @@ def go_back(region, *arguments):
 
 
 def moment():
-    """Now. What was committed before this was called is there at that moment: the log has the time about once a second."""
+    """Returns a current time that includes all earlier commits. The log gets a timestamp about once a second."""
     time.sleep(1.1)
     return timestamp(time.time())
 
 
-def test_a_busy_cluster_goes_back_in_place(region, seed):
-    """It has what was committed by the moment and nothing later, its reader follows, and it can go forward again."""
+def test_a_busy_cluster_backtracks_in_place(region, seed):
+    """It has the commits up to the target time and none later, its reader follows, and the backtrack can be undone."""
     region.command("instance", "add")
     with region.connect() as connection:
         connection.execute("TRUNCATE ledger")
@@ -160,9 +160,9 @@ def test_a_busy_cluster_goes_back_in_place(region, seed):
         connection.execute("CREATE TABLE later AS SELECT 1 AS n")
     amcheck(region.url)
 
-    # What it was before it went back is a moment like any other, and so is what it was in between.
+    # Times before a backtrack and between backtracks are valid targets too.
     later = moment()
-    # No writer tells the nodes again what is durable of the former volume.
+    # No writer will resend the former volume's durable LSN to the nodes.
     region.down()
     region.up(environment=region.environment)
     go_back(region, "--undo")
@@ -179,7 +179,7 @@ def test_a_busy_cluster_goes_back_in_place(region, seed):
     region.wait("the reader has it", followed)
 
 
-def test_moments_that_a_cluster_cannot_go_back_to(region):
+def test_invalid_backtrack_times_are_refused(region):
     for arguments, says in [
         (["--to", "2999-01-01T00:00:00Z"], "in the future"), (["--to", "2020-01-01T00:00:00Z"], "choose another time after"),
         ([], "either --to or --undo")]:
@@ -189,8 +189,8 @@ def test_moments_that_a_cluster_cannot_go_back_to(region):
 
 @pytest.mark.parametrize("step, count", [
     ("backtrack-stopped", 2), pytest.param("backtrack-decided", 1, marks=pytest.mark.long)])
-def test_a_supervisor_that_ends_while_a_cluster_goes_back(region, step, count):
-    """The cluster is as it was, or it has gone back."""
+def test_a_supervisor_crash_during_a_backtrack(region, step, count):
+    """The cluster is either unchanged or fully backtracked."""
     with region.connect() as connection:
         connection.execute("CREATE TABLE IF NOT EXISTS crossing (n int)")
         connection.execute("TRUNCATE crossing")

@@ -39,9 +39,9 @@ def test_root_with_few_capabilities(make_region):
     account = os.stat(f"/proc/{before['pid']}").st_uid
     with psycopg.connect(before["url"], autocommit=True) as connection:
         connection.execute("CREATE TABLE kept AS SELECT 1")
-        # Each takes a place in the ring's table of files.
+        # Each file takes a slot in the ring's file table.
         connection.execute("COPY (SELECT) TO PROGRAM 'mkdir many && cd many && seq 20000 | xargs touch'")
-        # A session that does not notice the end of its postmaster would write into the next one's cache.
+        # A session that misses its postmaster's death would write into the next postmaster's cache.
         session = connection.info.backend_pid
         kill(session, signal.SIGSTOP)
         kill(before["pid"])

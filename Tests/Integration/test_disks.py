@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Disks that are full or fail: a node's takes that node out and not the volume, the local cache's gives clear errors."""
+"""Full or failing disks. A node's disk takes down that node but not the volume; the cache's disk causes clear errors.
+"""
 
 import contextlib
 import os
@@ -16,7 +17,7 @@ BALLAST = "SELECT i, repeat(md5(random()::text), 40) AS body FROM generate_serie
 
 
 class FullDisk:
-    """A small file system of its own in the place of a directory. Needs root."""
+    """A small file system mounted over a directory. Needs root."""
 
     state = "full"
     says = "No space left on device"
@@ -32,7 +33,7 @@ class FullDisk:
             ["mount", "-t", "tmpfs", "-o", f"size={self.megabytes}m,mode={mode:o}", "borealis-test", self.directory], check=True)
 
     def break_it(self, leave=0):
-        """Fills it up, but for some bytes."""
+        """Fills the disk, leaving some bytes free."""
         with open(self.directory / "filler", "wb", buffering=0) as file, contextlib.suppress(OSError):
             for size in (1 << 20, 1 << 12):
                 with contextlib.suppress(OSError):
@@ -49,7 +50,7 @@ class FullDisk:
 
 
 class BrokenDisk:
-    """A directory that is none any more: every operation in it fails. Works for everybody."""
+    """Replaces a directory with a non-directory, so that every operation in it fails. Does not need root."""
 
     state = "failed"
     says = "Not a directory"
@@ -73,7 +74,7 @@ class BrokenDisk:
         pass
 
 
-# The layout, what breaks, and the nodes that go with it. In the layout zones a process's whole disk is full, its journal too.
+# The layout, what breaks, and the affected nodes. In `zones`, a process's whole disk fills up, including its journal.
 CASES = {
     "full-compact": (FullDisk, "compact", "storage/storage/b2", 96, ["b2"]),
     "full-zones": (FullDisk, "zones", "storage/storage-b", 320, ["b1", "b2"]),
@@ -83,8 +84,8 @@ CASES = {
 
 @pytest.mark.long("full-compact")
 @pytest.mark.parametrize("case", CASES)
-def test_a_node_disk_takes_the_node_out(make_region, seed, case):
-    """And not the volume: clients commit all the while; the node comes back by itself when its disk does."""
+def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
+    """The volume stays up and clients keep committing. The node recovers automatically when its disk does."""
     kind, layout, path, megabytes, nodes = CASES[case]
     if kind is FullDisk and os.geteuid() != 0:
         pytest.skip("needs root to mount a small file system; failing-compact covers the same")
@@ -106,7 +107,7 @@ def test_a_node_disk_takes_the_node_out(make_region, seed, case):
             bank.wait_for_commits(50)
             assert region.status()["clusters"][0]["status"] == "available"
 
-            # With two copies more away the four of the quorum are not there, and status says for whom commits wait.
+            # Losing two more copies breaks the quorum of four, and status names the nodes that commits are waiting for.
             for node in ["a1", "c1"] if len(nodes) == 2 else ["a1", "a2"]:
                 region.fault("kill-node", node)
             status = region.wait("commits wait", lambda s: s["clusters"][0]["status"] == "waiting", 60)
@@ -127,13 +128,13 @@ def test_a_node_disk_takes_the_node_out(make_region, seed, case):
 
 
 @pytest.mark.long
-def test_a_spoilt_cache(make_region):
-    """An engine that cannot start on what a disk has made of its files starts on what the volume has."""
+def test_a_corrupt_cache(make_region):
+    """An engine that cannot start from corrupt local files starts from the volume's data."""
     region = make_region()
     region.up()
     with region.connect() as connection:
         connection.execute("CREATE TABLE kept AS SELECT 1 AS i")
-    # What is not written by the engine is in the cache alone.
+    # Writes from outside the engine only affect the cache.
     with open(region.directory / "instances/demo-1/volume/pgdata/global/pg_control", "r+b") as file:
         file.write(bytes(8192))
     region.fault("crash-writer")
@@ -142,7 +143,8 @@ def test_a_spoilt_cache(make_region):
 
 
 def test_a_full_cache(make_region):
-    """The engine says so, the region stays, and with room again everything acknowledged is there."""
+    """The engine reports the error and the region stays up. Once space is freed, every acknowledged commit is present.
+    """
     if os.geteuid() != 0:
         pytest.skip("needs root to mount a small file system")
     region = make_region()
@@ -185,7 +187,7 @@ def test_a_full_cache(make_region):
             assert count in (acknowledged, acknowledged + 500), (count, acknowledged, said)
             connection.execute("INSERT INTO kept VALUES (-1, 'room again')")
         amcheck(region.url)
-        # The same from the storage nodes alone.
+        # Check again from the storage nodes alone.
         region.crash()
         region.up()
         with region.connect() as connection:
@@ -196,7 +198,7 @@ def test_a_full_cache(make_region):
 
 
 def test_a_volume_outgrows_the_disk_of_its_cache(make_region):
-    """No cap is set: the cache gives up blocks when its disk gets full."""
+    """With no cap set, the cache evicts blocks when its disk fills up."""
     if os.geteuid() != 0:
         pytest.skip("needs root to mount a small file system")
     region = make_region(arguments=["--no-api", "--backup-days", "0"])
@@ -208,7 +210,7 @@ def test_a_volume_outgrows_the_disk_of_its_cache(make_region):
     try:
         region.up("--set", "shared_buffers=8MB")
         with region.connect() as connection:
-            # A row to a page, and so little WAL.
+            # One row per page, which generates little WAL.
             connection.execute("CREATE TABLE large (i int, body text) WITH (fillfactor = 10)")
             connection.execute("INSERT INTO large SELECT i, repeat(md5(i::text), 13) FROM generate_series(1, 80000) i")
             assert connection.execute("SELECT pg_relation_size('large')").fetchone()[0] > 1.5 * (disk.megabytes << 20)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`volume export`: a stock server starts on what it writes, without anything of Borealis."""
+"""`volume export`: a stock server starts from the exported files, without Borealis."""
 
 import json
 import os
@@ -13,7 +13,7 @@ from harness.region import BOREALIS, PG_BIN
 
 @pytest.fixture(scope="module")
 def region(make_region):
-    # Small groups, so that a file is in several.
+    # Small groups, so that a file spans several.
     region = make_region(arguments=["--group-bytes", "16M"])
     region.up()
     with region.connect() as connection:
@@ -24,7 +24,7 @@ def region(make_region):
 
 
 def ask_stock(archive, question):
-    """What PostgreSQL in single-user mode answers, on the archive's files."""
+    """Queries the archive's files with PostgreSQL in single-user mode."""
     place = archive.with_suffix("")
     place.mkdir()
     subprocess.run(["tar", "-xf", archive, "-C", place], check=True, timeout=120)
@@ -38,7 +38,7 @@ def ask_stock(archive, question):
     return result.stdout
 
 
-def test_it_has_what_was_committed_while_a_zone_is_down(region):
+def test_an_export_has_all_commits_while_a_zone_is_down(region):
     question = "SELECT md5(string_agg(body, '' ORDER BY i)) FROM ballast"
     with region.connect() as connection:
         [digest] = connection.execute(question).fetchone()
@@ -64,7 +64,7 @@ def test_it_has_what_was_committed_while_a_zone_is_down(region):
 @pytest.mark.parametrize("name, more, said", [
     ("format", [], "exists"), ("nowhere/new.tar", [], "No such file or directory"), ("new.tar", ["--cluster", "other"], "other"),
     ("new.tar", ["--at", "FFFF/0"], "choose another LSN")])
-def test_what_cannot_be_done_leaves_nothing(region, name, more, said):
+def test_a_failed_export_leaves_nothing_behind(region, name, more, said):
     before = set(region.directory.iterdir())
     result = region.command("volume", "export", region.directory / name, *more, check=False)
     assert result.returncode != 0 and said in result.stderr and len(result.stderr.splitlines()) == 1

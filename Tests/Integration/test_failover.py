@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Readers and failover: nothing acknowledged is lost, and service is back soon, however the writer goes."""
+"""Readers and failover: however the writer fails, no acknowledged commit is lost and service resumes quickly."""
 
 import contextlib
 import signal
@@ -31,7 +31,7 @@ def urls(region):
 
 
 def wait_equal(region):
-    """Every reader comes to have what the writer has."""
+    """Waits until every reader has the writer's data."""
     cluster = region.cluster()
     with psycopg.connect(cluster["writer"]["url"], autocommit=True) as writer:
         wanted = writer.execute("SELECT count(*), sum(n), md5(string_agg(n::text, ',' ORDER BY n)) FROM heard").fetchone()
@@ -57,7 +57,7 @@ def committing(region):
 
 
 def fail_over(region, capsys, what, act):
-    """Commits go on, something happens to the writer, and in the end everything is as it was under another writer."""
+    """Disrupts the writer under commit load, and checks that the cluster fully recovers under another writer."""
     with region.connect() as connection:
         known = Committer.numbers(connection)
     with committing(region) as committer:
@@ -110,7 +110,7 @@ def test_a_reader_is_added_under_load_and_removed(region, capsys):
     assert "belongs to demo" in region.command("instance", "remove", "extra", "--cluster", "other", check=False).stderr
     region.command("instance", "remove", "extra")
     assert len(instances(region.cluster())) == 2
-    # What its process was told held the master password.
+    # The process's configuration file contained the master password.
     assert not (region.directory / "run/instance-extra.json").exists()
 
 
@@ -151,7 +151,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
     outcome = []
 
     def commit():
-        """Waits in the frozen server, and goes on when that is woken."""
+        """Blocks in the frozen server and continues when the server resumes."""
         try:
             held.commit()
             outcome.append("committed")
@@ -175,7 +175,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
 
 
 def test_a_machine_that_has_slept_keeps_its_writer(region):
-    """All stand still for longer than a writer may be silent, and the writer wakes last."""
+    """All processes freeze for longer than the timeout for an unresponsive writer, and the writer resumes last."""
     if region.layout == "compact":
         pytest.skip("one process speaks for all instances")
     before = wait_all(region, 2)
@@ -201,13 +201,13 @@ def test_failover_when_the_writer_is_cut_off(region, capsys):
 
 
 @pytest.mark.long("compact")
-def test_commits_that_take_seconds_are_no_reason(region):
-    """Each takes longer than the writer is asked for one, but the log goes on: nobody else would do better."""
+def test_slow_commits_do_not_trigger_a_failover(region):
+    """Each commit outlasts the writer's commit probe, but the log advances, so another writer would do no better."""
     before = wait_all(region, 2)
     with region.connect() as connection:
         for zone in "abc":
             region.fault("slow-disk", zone, "--ms", 2500)
-        # In a row they take longer than the silence that a frozen writer is known by.
+        # Together they exceed the timeout that detects a frozen writer.
         for number in range(-3, 0):
             connection.execute("INSERT INTO heard (n) VALUES (%s)", (number,))
         for zone in "abc":
@@ -249,7 +249,7 @@ STEPS = ["before-decision", "decided", "roles-written", "old-stopped", "new-told
 
 
 def test_the_supervisor_dies_at_every_step_of_a_failover(make_region, tmp_path):
-    """What was decided stands; all else is repeated by the next one."""
+    """A recorded decision stands. The next supervisor repeats everything else."""
     region = make_region(layout="zones", arguments=["--no-api"])
     crash = tmp_path / "crash"
     environment = {"BOREALIS_SUPERVISOR_CRASH": str(crash)}
@@ -275,7 +275,7 @@ def test_the_supervisor_dies_at_every_step_of_a_failover(make_region, tmp_path):
     wait_equal(region)
 
 
-def test_dropping_the_cache_is_no_reason_for_a_failover(make_region):
+def test_dropping_the_cache_does_not_trigger_a_failover(make_region):
     region = make_region(arguments=["--no-api"])
     region.up("--readers", 1)
     writer = wait_all(region, 2)["writer"]["id"]

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real faults on real processes, under load, in both layouts: what keeps going, what waits and says so, and that nothing is lost."""
+"""Real faults on real processes, under load, in both layouts: work either continues or is reported as waiting, and
+nothing is lost."""
 
 import json
 import threading
@@ -53,7 +54,8 @@ def commits_stand_still(bank, seconds=3):
 
 
 def waits_and_says_so(region, bank):
-    """Below the write quorum: nothing is acknowledged, the engine lives on, status says waiting and why."""
+    """Below the write quorum, nothing is acknowledged, the engine stays up, and status reports the wait and its reason.
+    """
     status = region.wait("status says that commits wait", lambda s: s["clusters"][0]["status"] == "waiting", 60)
     assert commits_stand_still(bank)
     reason = region.cluster()["reason"]
@@ -189,7 +191,7 @@ def test_slow_disk(region, bank):
     assert "slow-disk c --ms 200" in region.status()["faults"]
     bank.wait_for_commits(15)
     with region.connect() as connection:
-        # No busy machine makes a commit quicker.
+        # A lower bound is safe: a busy machine can only make the commit slower.
         began = time.monotonic()
         connection.execute("CREATE TABLE slow AS SELECT 1")
         assert time.monotonic() - began >= 0.2, "a commit waits for a flush"
@@ -209,9 +211,9 @@ def test_crash_writer(region, bank):
 
 @pytest.mark.long("compact")
 def test_crash_during_an_outage(region, bank):
-    """The engine dies while its commits wait: what is recovered when the quorum is back, nobody was told before.
+    """The engine dies while commits wait. Those recovered when the quorum returns were not acknowledged earlier.
 
-    The outage lasts longer than the driver waits for what the engine left.
+    The outage outlasts the driver's timeout for draining the engine's remaining writes.
     """
     bank.may_break = True
     region.fault("kill-az", "a")
@@ -226,14 +228,14 @@ def test_crash_during_an_outage(region, bank):
 
 
 def test_corrupt_and_repair(region, bank):
-    """Flipped bits are never answered with: the node finds them and takes a copy from a peer, while commits go on."""
+    """Corrupt data is never served: the node detects it and fetches a peer's copy while commits continue."""
     with region.connect() as connection:
         # A volume with something in layers.
         connection.execute("CREATE TABLE IF NOT EXISTS ballast AS SELECT i, repeat(md5(i::text), 30) FROM generate_series(1, 30000) i")
     region.fault("corrupt", "a1", "--blocks", "10")
     bank.wait_for_commits(30)
 
-    # The first may find damage; once that is repaired, all six copies agree.
+    # The first pass may find damage. Once it is repaired, all six copies agree.
     def clean():
         return region.command("volume", "verify", check=False).returncode == 0
     until("all copies agree", clean, 120, 1, context=lambda: region.command("volume", "verify", check=False).stdout)

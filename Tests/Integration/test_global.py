@@ -27,7 +27,7 @@ def committer(regions):
     committer.stop()
 
 
-def test_regions_get_to_know_each_other(regions, tmp_path):
+def test_regions_become_peers(regions, tmp_path):
     home, away = regions.by_name[HOME], regions.by_name[AWAY]
     home.command("peer", "invite", tmp_path / "home.json")
     assert (tmp_path / "home.json").stat().st_mode & 0o777 == 0o600
@@ -38,7 +38,7 @@ def test_regions_get_to_know_each_other(regions, tmp_path):
         assert [p["region"] for p in json.loads(region.command("peer", "list", "--json").stdout)] == [other]
 
 
-def test_a_secondary_cluster_has_what_the_primary_one_has(regions):
+def test_a_secondary_has_the_data_of_the_primary(regions):
     with regions.connect(HOME) as connection:
         connection.execute(TABLE)
         connection.execute("INSERT INTO heard (n) SELECT generate_series(1, 1000)")
@@ -56,7 +56,7 @@ def test_a_secondary_cluster_has_what_the_primary_one_has(regions):
         assert refused.returncode != 0 and "is in a global cluster" in refused.stderr
 
 
-def test_tags_are_changed_in_any_region_for_all(regions):
+def test_tag_changes_in_any_region_apply_to_all(regions):
     arn = regions.rds[AWAY].describe_global_clusters()["GlobalClusters"][0]["GlobalClusterArn"]
     kept, dropped = {"Key": "team", "Value": "web"}, {"Key": "trial", "Value": "yes"}
     regions.rds[AWAY].add_tags_to_resource(ResourceName=arn, Tags=[kept, dropped])
@@ -107,7 +107,7 @@ def test_a_clone_of_a_secondary_cluster_takes_writes(regions):
 
 
 @pytest.mark.long
-def test_a_secondary_that_was_away_for_too_long_is_filled_anew(regions):
+def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
     volume = regions.status(AWAY)["volume"]
     regions.by_name[AWAY].down()
     with regions.connect(HOME) as connection:
@@ -126,7 +126,7 @@ def test_a_secondary_that_was_away_for_too_long_is_filled_anew(regions):
 
 
 @pytest.mark.long
-def test_a_secondary_that_somebody_has_promoted_is_filled_anew(regions):
+def test_a_manually_promoted_secondary_is_reseeded(regions):
     volume = regions.status(AWAY)["volume"]
     with regions.connect(AWAY) as connection, contextlib.suppress(psycopg.OperationalError):
         connection.execute("SELECT pg_promote()")
@@ -149,7 +149,7 @@ def test_a_reader_of_a_secondary_cluster_moves_its_read_point(regions):
     regions.wait_same()
 
 
-def test_a_removed_cluster_goes_on_by_itself(regions):
+def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(AWAY))
 
     def writes():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A region on three machines: what a host runs is lost with it, and comes back with it; what is acknowledged stays."""
+"""A region on three machines: a host's processes fail and recover with it, and acknowledged commits survive."""
 
 import contextlib
 import json
@@ -30,7 +30,7 @@ def machines(make_region):
 
 @pytest.fixture
 def committer(machines):
-    """Commits at whoever is the writer, and sees in the end that nothing acknowledged is missing."""
+    """Commits to the current writer, and finally checks that no acknowledged commit is missing."""
     with machines.region.connect() as connection:
         known = Committer.numbers(connection)
     urls = [instance["url"] for instance in instances(machines.region.cluster())]
@@ -59,7 +59,7 @@ def test_every_machine_has_its_own_processes(machines):
         assert (status["host"]["zone"], status["supervisor"]) == (zone, machines.address("a"))
 
 
-def test_every_machine_leads_to_the_writer(machines):
+def test_every_machine_routes_to_the_writer(machines):
     cluster = machines.region.cluster()
     (url,) = cluster["machineURLs"]
     for address in ADDRESSES.values():
@@ -68,13 +68,13 @@ def test_every_machine_leads_to_the_writer(machines):
             assert client.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
 
 
-def test_nobody_comes_to_an_engine_past_its_security_groups(machines):
+def test_security_groups_cannot_be_bypassed_to_reach_an_engine(machines):
     ec2 = machines.region.aws("ec2")
     [group] = ec2.describe_security_groups()["SecurityGroups"]
     everybody = {"GroupId": group["GroupId"], "IpPermissions": group["IpPermissions"]}
 
     def answers():
-        """To a stranger who asks each engine for TLS."""
+        """Each engine's response to a TLS request from an outside client."""
         heard = set()
         for instance in instances(machines.region.cluster()):
             place = urllib.parse.urlsplit(instance["url"])
@@ -173,7 +173,8 @@ def test_a_backtrack_serves_only_when_a_host_knows_of_it(machines):
 
 
 def test_the_region_outlives_its_supervisor(machines):
-    """It is lost together with the writer. Clients know the machines, and nobody does anything."""
+    """The supervisor is lost along with the writer. Clients know the machines' addresses, and no operator intervenes.
+    """
     old, zones = machines.region, {"a", "b", "c"}
     cluster = wait_all(old, 3)
     lost = next(i["id"] for i in instances(cluster) if i["az"] == "a")
@@ -202,7 +203,7 @@ def test_the_region_outlives_its_supervisor(machines):
     until("the other host has heard it", lambda: machines.by_zone[host].status()["supervisor"] == machines.address(successor))
     until("the API answers", lambda: "kept" in parameter_groups(new))
 
-    # The old machine is back, started as before, and finds out what it is.
+    # The old machine is restarted with its original command and discovers its new role.
     old.up()
     assert (old.status()["host"]["zone"], old.status()["supervisor"]) == ("a", machines.address(successor))
     new.wait_nodes("up")
@@ -228,7 +229,7 @@ def test_a_machine_takes_the_region_over_on_request(machines):
     result = new.command("up", "--take-over", check=False)
     assert result.returncode != 0 and "it heard from the region's supervisor" in result.stderr, result.stderr
 
-    # It has missed something meanwhile, and whoever knows less than others does not get the region.
+    # This machine has missed updates, and one that is behind the others cannot take over the region.
     machines.start(zone)
     wait_all(old, 3)
     until("all have the newest copy", lambda: len({revision(region) for region in machines.by_zone.values()}) == 1)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster's administrator runs programs under its engine's account. With that he gets at no other cluster."""
+"""A cluster's administrator can run programs under the engine's account, but cannot reach other clusters that way."""
 
 import os
 import pathlib
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root has an acco
 
 @pytest.fixture(scope="module")
 def region(make_region):
-    """`demo`, whose administrator means harm, and its clone `other`."""
+    """`demo`, whose administrator is malicious, and its clone `other`."""
     region = make_region(arguments=["--no-api"])
     region.up()
     with region.connect() as connection:
@@ -31,7 +31,7 @@ def writer(region, name):
 
 
 def run(region, command):
-    """As demo's administrator. Returns what it says, and its exit code."""
+    """Runs a command as demo's administrator. Returns its output and exit code."""
     with region.connect() as connection:
         connection.execute("CREATE TEMPORARY TABLE said (line text)")
         program = psycopg.sql.Literal(f"({command}) 2>&1; echo $?")
@@ -41,7 +41,7 @@ def run(region, command):
 
 
 def reaches(region, name):
-    """Ways to a cluster's data, by what they are to."""
+    """Ways to access a cluster's data, keyed by what they target."""
     directory, pid = region.directory / "instances" / f"{name}-1", writer(region, name)["pid"]
     [ring] = {line.split()[-1] for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines() if "/dev/shm/borealis-" in line}
     return {
@@ -50,7 +50,7 @@ def reaches(region, name):
         "memory": f": </proc/{pid}/mem"}
 
 
-def test_he_has_his_own_cluster_and_nothing_of_another(region):
+def test_an_administrator_cannot_access_another_cluster(region):
     assert all(writer(region, name)["hasOwnAccount"] for name in ("demo", "other"))
     for name, expected in (("demo", True), ("other", False)):
         found = {what: run(region, command)[1] == 0 for what, command in reaches(region, name).items()}
@@ -58,8 +58,9 @@ def test_he_has_his_own_cluster_and_nothing_of_another(region):
     assert run(region, "whoami; grep -c 'NoNewPrivs:.1' /proc/self/status") == ("borealis 1", 0)
 
 
-def test_root_follows_no_link_of_his(region):
-    """Root is let in without a password at every engine's socket, and would set the password of his readers' account there."""
+def test_root_does_not_follow_an_administrators_links(region):
+    """Root logs in without a password on every engine's socket, and would set the attacker's replication password
+    there."""
     engine = region.directory / "instances/demo-1/engine"
     [own] = (path for path in (engine / "run").glob(".s.PGSQL.*") if path.is_socket())
     other = region.directory / "instances/other-1/engine/run"
@@ -74,7 +75,7 @@ def test_root_follows_no_link_of_his(region):
             bait.accept()
     own.with_name(own.name + ".away").rename(own)
 
-    # What a killed engine has left is removed, and that is not the lock of another one.
+    # Cleaning up after a killed engine must not remove another engine's lock.
     lock = other / f"{own.name}.lock"
     lock.touch()
     pid = writer(region, "demo")["pid"]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `make run` and `make down` do once everything is installed and built, as root and as an ordinary user: both engines
-come up, a second run only says how to connect, and data survives a stop and a new run."""
+"""What `make run` and `make down` do once everything is installed and built, as root and as an ordinary user: both
+engines come up, a second run only says how to connect, and data survives a stop and a new run."""
 
 import json
 import os
@@ -15,7 +15,7 @@ from harness.region import BOREALIS, DEADLINE, ROOT, free_port
 
 
 class Account:
-    """Somebody's region in the place that is standard for them."""
+    """A user's region in that user's default location."""
 
     def __init__(self, name, home):
         self.name = name

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Another machine uses a region: SQL, the AWS API, and what is refused to it. It is a network namespace with a cable to this one."""
+"""Access to a region from another machine: SQL, the AWS API, and refused requests. The machine is a network namespace
+linked to this one."""
 
 import contextlib
 import json
@@ -17,7 +18,7 @@ import pytest
 
 from harness.region import BOREALIS, PG_BIN, free_port, until
 
-# What PostgreSQL, or a proxy, answers to a client who asks for TLS; nothing if it hangs up on him.
+# Prints the response of PostgreSQL or a proxy to a TLS request, or nothing if the client is disconnected.
 ASK_FOR_TLS = """
 import socket, sys
 host, port, source = sys.argv[1:]
@@ -60,7 +61,7 @@ print(sts.get_caller_identity()["Account"])
 
 
 class Machine:
-    """`lan` has the first three numbers of its addresses: this machine is 1, that one 2 and 3."""
+    """`lan` holds the first three octets. This machine is .1, and the other is .2 and .3."""
 
     def __init__(self):
         self.name = f"bt-{os.getpid()}"
@@ -104,7 +105,7 @@ def machine():
         machine.connect()
         yield machine
     finally:
-        # The cable goes with it.
+        # This also deletes the link.
         subprocess.run(["ip", "netns", "delete", machine.name], check=True)
 
 
@@ -121,7 +122,7 @@ def region(machine, make_region):
     return region
 
 
-def test_other_machines_learn_whose_the_addresses_are(region, machine):
+def test_other_machines_learn_who_owns_the_addresses(region, machine):
     address = endpoint(region, "demo-pg")["networkHost"]
     until("it is this machine's", lambda: FORMER not in machine.do("ip", "neigh", "show", address), 30)
 
@@ -131,7 +132,7 @@ def endpoint(region, cluster, kind="writer"):
     return found
 
 
-def test_people_are_told_the_address_that_is_good_everywhere(region, machine):
+def test_the_advertised_address_works_from_every_machine(region, machine):
     said = region.command("status").stdout
     hosts = set()
     for cluster in ["demo-pg", "demo-my"]:
@@ -153,7 +154,7 @@ def test_postgresql_demands_tls_of_another_machine(region, machine):
     assert machine.do(*line, secure) == f"t|{machine.lan}.2"
     refused = machine.run(*line, f"{found['networkURL']}?sslmode=disable")
     assert refused.returncode != 0 and "no encryption" in refused.stderr, refused
-    # Scripts on this machine go on as they were.
+    # Local scripts still work unchanged.
     with psycopg.connect(found["url"], sslmode="disable", connect_timeout=60) as connection:
         assert connection.execute("SELECT 1").fetchone() == (1,)
 
@@ -191,7 +192,7 @@ def test_the_api_is_reached_with_what_the_program_prints(region, machine, tmp_pa
         client.describe_db_clusters()
 
 
-def test_a_vpc_endpoint_is_reached_through_tls_by_those_whom_its_group_names(region, machine, tmp_path):
+def test_a_vpc_endpoint_serves_tls_to_clients_that_its_group_admits(region, machine, tmp_path):
     script = f"""
         eval "$({BOREALIS} env --network --data {region.directory})"
         exec {sys.executable} -c "$PROGRAM" {machine.lan}.2/32
@@ -202,7 +203,7 @@ def test_a_vpc_endpoint_is_reached_through_tls_by_those_whom_its_group_names(reg
 
 @contextlib.contextmanager
 def running(*line, log):
-    """A process of the program, by hand."""
+    """Runs a `borealis` process directly."""
     with open(log, "wb") as output:
         process = subprocess.Popen([BOREALIS, *map(str, line)], stdout=output, stderr=output, stdin=subprocess.DEVNULL)
     try:
@@ -213,14 +214,14 @@ def running(*line, log):
 
 
 def check_who_may_connect(machine, port, log):
-    """Only the address that ends with 3 may."""
+    """Checks that only the address ending in .3 may connect."""
     until("it listens", lambda: machine.ask_for_tls(port, 3), 60, context=log.read_text)
     assert machine.ask_for_tls(port, 2) == ""
     assert machine.ask_for_tls(port, 3) != ""
 
 
-def test_an_endpoint_turns_away_who_may_not_connect(region, machine, tmp_path):
-    """A second process for endpoints, whose supervisor is this test: it leads to the region's own engine."""
+def test_an_endpoint_rejects_disallowed_clients(region, machine, tmp_path):
+    """Runs a second endpoints process, with this test as its supervisor, that routes to the region's engine."""
     [cluster] = [c for c in region.ask({"command": "endpoints"})["topology"]["clusters"] if c["id"] == "demo-pg"]
     [writer] = [e for e in cluster["endpoints"] if e["kind"] == "writer"]
     port = free_port()
@@ -233,7 +234,7 @@ def test_an_endpoint_turns_away_who_may_not_connect(region, machine, tmp_path):
             reports.append(json.loads(self.rfile.readline())["endpoints"])
             self.wfile.write(json.dumps(answer).encode() + b"\n")
 
-    # Not in the test's own directory: a socket's path is short.
+    # The test's own directory would make the socket path too long.
     path = region.directory.parent / "far.sock"
     configuration, log = tmp_path / "endpoint.json", tmp_path / "log"
     configuration.write_text(json.dumps(
@@ -248,7 +249,7 @@ def test_an_endpoint_turns_away_who_may_not_connect(region, machine, tmp_path):
             server.shutdown()
 
 
-def test_a_proxy_turns_away_who_may_not_connect(region, machine, tmp_path):
+def test_a_proxy_rejects_disallowed_clients(region, machine, tmp_path):
     found = endpoint(region, "demo-pg")
     port = free_port()
     configuration, log = tmp_path / "proxy.json", tmp_path / "log"
@@ -259,7 +260,7 @@ def test_a_proxy_turns_away_who_may_not_connect(region, machine, tmp_path):
         check_who_may_connect(machine, port, log)
 
 
-def test_the_addresses_are_given_back(region, machine):
+def test_the_addresses_are_released(region, machine):
     """The last test here: it stops the region."""
     def routes():
         return subprocess.run(["ip", "route", "show", "table", "local"], capture_output=True, text=True, check=True).stdout

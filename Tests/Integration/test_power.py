@@ -1,20 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Power loss: everything ends at once, and what no flush has covered is gone or torn.
+"""Power loss: everything stops at once, and unflushed writes are lost or torn.
 
-What a power loss may take. The disk keeps what a flush has covered that had ended. Of what was written since, it keeps any
-subset of sectors, in any order: sectors are atomic, writes are not. SIGKILL alone takes nothing of that, because the page
-cache survives; so the test has to do the disk's part. It loads a small library (harness/power.c) into the storage
-processes that notes every write below storage/, and every flush that has ended. After SIGKILL to everything, the writes
-that no ended flush covers are exactly the ones at risk, and the test gives each of their sectors one of three fates:
-kept, zeroed (a new file's sector that was never written), or filled with noise (a sector that the write was in). Sectors
-that a noted flush covers are not touched, so nothing that a node may have acknowledged is. To make the moment longer in which
-something is at risk, the library holds up each flush by some milliseconds before it begins.
+The model: the disk keeps everything covered by a completed flush. Of later writes it keeps any subset of sectors, in
+any order: sectors are atomic, writes are not. SIGKILL alone loses nothing, because the page cache survives, so the test
+simulates the disk. It loads a small library (harness/power.c) into the storage processes to record every write under
+storage/ and every completed flush. After all processes get SIGKILL, the writes at risk are exactly those that no
+completed flush covers. Each of their sectors is kept, zeroed (a new file's sector that was never written), or filled
+with noise (a sector that was being written). Flushed sectors are untouched, and so is anything that a node may have
+acknowledged. To widen the window of risk, the library delays the start of each flush by a few milliseconds.
 
-What is not modelled: the loss of names (an un-synced rename or a new directory entry). The local caches are thrown away as well,
-as on any machine that lost power: nothing in them is ever flushed.
+Lost names (an unsynced rename or a new directory entry) are not modelled. The local caches are discarded, as on any
+machine that lost power, because they are never flushed.
 
-Then: the region comes up, every acknowledged commit is there once, the money is right, and all of it still holds after
-the cache has been thrown away once more.
+Afterwards the region must start, every acknowledged commit must be present once, and the money must balance. All of
+this must still hold after the cache is discarded again.
 """
 
 import os
@@ -42,12 +41,13 @@ def library(tmp_path_factory):
 
 
 def covers(kind, number, write):
-    """Whether what was noted with `number` made the write durable: a flush all before it, a synchronous write itself."""
+    """Whether event `number` made the write durable. A flush covers all earlier writes, a synchronous write only
+    itself."""
     return write[0] <= number if kind == "F" else write[0] == number
 
 
 def at_risk(log):
-    """(inode, offset, length) of every write that no ended flush covers."""
+    """(inode, offset, length) of every write that no completed flush covers."""
     pending = {}
     for line in log.read_text().splitlines():
         kind, *numbers = line.split()
@@ -62,7 +62,7 @@ def at_risk(log):
 
 
 def flushed_ranges(log):
-    """By inode, the sectors that an ended flush has covered and that a later write shares: they are left alone."""
+    """By inode, the sectors that a completed flush covers and a later write shares. These are left intact."""
     covered = {}
     pending = {}
     for line in log.read_text().splitlines():
@@ -96,7 +96,7 @@ def lose_power(region, logs, rng):
             if path is None or length == 0:
                 continue
             writes += 1
-            # Sometimes all of it goes, sometimes a part.
+            # Lose either everything at risk or only a fraction.
             fraction = rng.choice([1.0, 1.0, 0.5, 0.1])
             with open(path, "r+b") as file:
                 size = os.fstat(file.fileno()).st_size

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The prefix oracle: every prefix of the log is a state that stock PostgreSQL recovers from.
 
-While a mixed workload runs, (VDL, end of the log) is sampled together with what each client has been told. LSNs are then
-picked at random, anywhere between the first sample and the last and not just at record boundaries (an LSN within a record
-means the record before it), and the volume is opened at each. A mount at x must
+While a mixed workload runs, (VDL, end of the log) is sampled together with what each client has been told. LSNs are
+then picked at random, anywhere between the first sample and the last and not just at record boundaries (an LSN within a
+record means the record before it), and the volume is opened at each. A mount at x must
 
 - start cleanly,
 - satisfy `pg_amcheck --heapallindexed` in every database, and agree between heap and gin, gist, hash and brin,
@@ -81,7 +81,7 @@ def test_prefix_oracle(make_region, rng, seed, is_long, layout, arguments):
         bank.wait_for_commits(4000 if is_long else 300)
         until("every kind of statement has run", lambda: all(c.rounds >= KINDS for c in bank.clients))
         assert not any(c.errors for c in bank.clients), [c.errors for c in bank.clients]
-        # One mount beside the running workload.
+        # One mount while the workload is still running.
         low, high = sampler.samples[0][0], sampler.samples[-1][0]
         check(region, sampler, rng.randint(low, high))
         bank.pause()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three machines with a network between them: each is a network namespace, with a cable to a bridge that can be pulled."""
+"""Three networked machines. Each is a network namespace whose link to a bridge can be disconnected."""
 
 import os
 import subprocess
@@ -44,7 +44,7 @@ def machines(lan, make_region):
 
 
 def connect(machines, zone):
-    """To the writer, through a machine."""
+    """Connects to the writer through the given machine."""
     url = urllib.parse.urlsplit(machines.region.url)
     return psycopg.connect(
         host=ADDRESSES[zone], port=machines.region.port, user=url.username, password=url.password, connect_timeout=10, autocommit=True)
@@ -56,17 +56,17 @@ def connections(zone, to):
 
 @pytest.mark.long
 def test_a_machine_that_falls_silent(machines):
-    """As when it loses its power: nobody is told that its connections have ended."""
+    """As in a power failure, peers are not notified that the machine's connections are gone."""
     region = machines.region
     assert region.cluster()["writer"]["az"] == "a"
     with connect(machines, "a") as near, connect(machines, "c") as far:
         near.execute("CREATE TABLE counter AS SELECT 0 AS n")
         far.execute("BEGIN; UPDATE counter SET n = n + 100")
-        # An answer that is still on its way would be sent again for a quarter of an hour.
+        # A response still in flight would be retransmitted for 15 minutes.
         until("nothing is on its way", lambda: all(line.split()[1] == "0" for line in connections("a", "c").splitlines()))
         ip("link", "set", NAME + "c", "down")
         far.close()
-        # The lock is given up, and two zones are a quorum.
+        # The lock is released, and two zones form a quorum.
         near.execute("SET statement_timeout = '120s'; UPDATE counter SET n = n + 1")
         until("no connection waits for it", lambda: not connections("a", "c"), context=lambda: connections("a", "c"))
         ip("link", "set", NAME + "c", "up")

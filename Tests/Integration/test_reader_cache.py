@@ -18,12 +18,13 @@ CHANGES = [
     "VACUUM FREEZE {table}",
     "CHECKPOINT",
 ]
-# These give a table or its index another file.
+# These statements move a table or its index to a new file.
 REWRITES = ["REINDEX TABLE {table}", "VACUUM FULL {table}", "TRUNCATE {table}"]
 
 
 class Pair:
-    """A writer and a reader with tiny caches. The table `mounted` is older than the reader; its replay makes `replayed`."""
+    """A writer and a reader with tiny caches. The table `mounted` is older than the reader; its replay makes
+    `replayed`."""
 
     tables = ("mounted", "replayed")
 
@@ -33,7 +34,7 @@ class Pair:
         self.write(f"CREATE TABLE mounted AS {ROWS}; ALTER TABLE mounted ADD PRIMARY KEY (id); CREATE EXTENSION amcheck")
         region.command("instance", "add")
         [self.instance] = wait_all(region, 2)["readers"]
-        # One session for all: a reader that was mounted anew would have an empty cache, too.
+        # Use one session throughout, because a remounted reader would also have an empty cache.
         self.reader = psycopg.connect(self.instance["url"], autocommit=True)
         self.write("CREATE TABLESPACE other LOCATION ''")
         self.write(f"CREATE TABLE replayed TABLESPACE other AS {ROWS}; ALTER TABLE replayed ADD PRIMARY KEY (id)")
@@ -50,7 +51,7 @@ class Pair:
             assert self.reader.execute(query).fetchone() == self.writer.execute(query).fetchone(), table
 
     def is_evicted(self, table):
-        """Each look also asks for the checkpoint that eviction waits for."""
+        """Each poll also requests the checkpoint that eviction waits for."""
         self.write("CHECKPOINT")
         path, size = self.writer.execute("SELECT pg_relation_filepath(%s), pg_relation_size(%s)", [table, table]).fetchone()
         return self.region.cached_bytes(f"*/{path}", self.instance["id"]) < size / 4

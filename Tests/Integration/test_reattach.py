@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The local directory is a cache: thrown away, capped and evicted, while the data stays what it was."""
+"""The local directory is a cache: discarding, capping and evicting it does not change the data."""
 
 import re
 import shutil
@@ -65,7 +65,7 @@ def detach_cache(region):
 def region(request, make_region):
     layout, arguments = request.param
     region = make_region(layout=layout, arguments=arguments)
-    # What is fetched ahead is counted by tests of its own.
+    # Prefetching is measured by separate tests.
     region.up(*SETTINGS, "--prefetch-bytes", "0")
     region.arguments = []
     fill(region)
@@ -96,7 +96,7 @@ def notes(region):
 
 
 def test_a_clean_stop_keeps_the_cache(region):
-    """What was in the cache is there after `down` and `up`, and is what it was; a crash leaves nothing to rely on."""
+    """The cache survives `down` and `up` unchanged. After a crash it cannot be trusted."""
     before = checksums(region)
     region.down()
     warm = region.cached_bytes()
@@ -112,7 +112,7 @@ def test_a_clean_stop_keeps_the_cache(region):
     assert checksums(region) == before
 
 
-def test_the_note_of_an_older_state_is_not_trusted(region):
+def test_a_cache_marker_from_an_older_state_is_not_trusted(region):
     region.down()
     [note] = notes(region)
     text = note.read_text()
@@ -128,7 +128,7 @@ def test_the_note_of_an_older_state_is_not_trusted(region):
     amcheck(region.url)
 
 
-def test_the_note_of_another_boot_is_not_trusted(region):
+def test_a_cache_marker_from_another_boot_is_not_trusted(region):
     """The cache is never flushed: after a power failure it may be anything."""
     before = checksums(region)
     region.down()
@@ -192,7 +192,7 @@ def test_cold_reads_with_a_zone_down(region):
 
 
 def test_cold_reads_go_on_while_commits_wait(make_region):
-    """Three copies are no write quorum, but any of them can answer a read."""
+    """Three copies are not a write quorum, but any of them can serve a read."""
     region = make_region()
     region.up("--set", "autovacuum=off")
     with region.connect() as connection:
@@ -242,7 +242,7 @@ def test_a_full_cache_fetches_blocks_for_lookups_and_chunks_for_scans(make_regio
 
 
 def test_cache_cap_with_eviction(region):
-    """Far below the size of the data: reads and writes go on and stay right, and the files stay near the cap."""
+    """With a cap far below the data size, reads and writes stay correct and the files stay near the cap."""
     before = checksums(region)
     region.down()
     cap = 24 << 20
@@ -261,7 +261,7 @@ def test_cache_cap_with_eviction(region):
         assert region.cluster()["driver"]["evictedBytes"] > 0
         assert checksums(region) == before
         amcheck(region.url)
-        # Under a writer that never rests.
+        # Under continuous writes.
         detach_cache(region)
         assert checksums(region) == before
     finally:
@@ -270,8 +270,8 @@ def test_cache_cap_with_eviction(region):
     assert checksums(region) == before
 
 
-def test_files_in_use_are_fetched_ahead(region):
-    """One row of a table is touched after an attach, and soon all of its file is there, and right; other files stay as they are."""
+def test_files_in_use_are_prefetched(region):
+    """Touching one row after an attach soon fetches the table's whole file, correctly. Other files are unaffected."""
     before = checksums(region)
     region.down()
     region.up("--prefetch-bytes", "1G")
@@ -313,8 +313,8 @@ def test_a_scan_is_read_ahead(region):
     assert region.cluster()["driver"]["hintedBytes"] - before > 4 << 20
 
 
-def test_what_the_engine_says_it_will_read_is_fetched_ahead(region):
-    """A bitmap scan and a recovery name blocks before they wait for them."""
+def test_blocks_hinted_by_the_engine_are_prefetched(region):
+    """Bitmap scans and recovery announce blocks before waiting for them."""
     def hinted():
         return region.cluster()["driver"]["hintedBytes"]
 
@@ -366,7 +366,7 @@ def test_the_cap_holds_under_load(make_region, layout):
             load.kill()
             load.wait(30)
     assert load.returncode == 0
-    # The WAL counts towards the cap, so all else may be evicted; what a burst adds goes within a moment.
+    # The WAL counts towards the cap, so everything else may be evicted. Any excess from a burst is evicted quickly.
     assert len(sizes) > 5 and sorted(sizes)[len(sizes) * 3 // 4] < 2 * cap, sizes
     driver = region.cluster()["driver"]
     assert driver["evictedBytes"] > cap and driver["fetchedBytes"] > cap, driver

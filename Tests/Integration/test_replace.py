@@ -68,7 +68,7 @@ def lose(region, node):
 
 
 def test_every_group_is_recorded(region):
-    # Groups go on being opened while the engine writes its checkpoint: ask until the two agree.
+    # New groups are still opened while the engine writes its checkpoint, so poll until the two agree.
     until("the metadata has every group", lambda: len(recorded_groups(region)) == region.cluster()["driver"]["groups"], 30)
     until("volume stat shows what is recorded", lambda: [g["group"] for g in stat(region)["groups"]] == list(
         recorded_groups(region)), 30)
@@ -110,7 +110,7 @@ def test_replace_a_lost_node(region, bank):
     bank.pause()
     bank.check()
 
-    # The old one's name means nothing any more.
+    # The old node's name is no longer valid.
     for command in (["fault", "start-node", "b2"], ["volume", "replace", "b2"], ["volume", "replace", "b2", "--undo"]):
         result = region.command(*command, check=False)
         assert result.returncode != 0 and "b2" in result.stderr and result.stderr.rstrip().endswith(")"), result.stderr
@@ -128,7 +128,7 @@ def test_replace_a_lost_node(region, bank):
 
 @contextlib.contextmanager
 def replacing(region, old, new):
-    """The command of a replacement that has begun. The replacement outlives it."""
+    """The running command of a replacement that has started. The replacement outlives the command."""
     line = [BOREALIS, "volume", "replace", old, "--data", str(region.directory)]
     with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as command:
         try:
@@ -138,8 +138,8 @@ def replacing(region, old, new):
             command.kill()
 
 
-def test_call_a_replacement_off(region, bank):
-    """As long as the new node cannot be filled, the old one can have its place back."""
+def test_cancel_a_replacement(region, bank):
+    """While the new node cannot be filled, the old one can be reinstated."""
     if region.layout == "compact":
         pytest.skip("a zone that cannot be reached is a process of its own; the machine's reversal has unit tests")
     region.fault("kill-az", "c")
@@ -158,7 +158,8 @@ def test_call_a_replacement_off(region, bank):
 
 
 def test_lost_metadata(region):
-    """The copy beside the storage nodes has all that is needed but the key ring; group 0 knows the other groups."""
+    """The copy stored with the storage nodes has everything needed except the key ring. Group 0 lists the other groups.
+    """
     groups = recorded_groups(region)
     url = region.url
     region.down()
@@ -170,12 +171,12 @@ def test_lost_metadata(region):
     region.wait_nodes("up", node_names(region))
     with region.connect() as connection:
         assert connection.execute("SELECT count(*), count(DISTINCT body) FROM ballast").fetchone() == (12000, 12000)
-    # The checkpoint of the stop may have opened one more.
+    # The shutdown checkpoint may have opened another group.
     until("every group is recorded again", lambda: all(
         recorded_groups(region).get(number) == sets for number, sets in groups.items()), 30)
     assert region.cluster()["driver"]["groups"] >= len(groups) > 2
 
-    # Without any copy nothing new is made over what is there.
+    # With no copy of the metadata, a new region is not created over the existing data.
     region.down()
     copies = [metadata, *region.directory.glob("storage/*/metadata.sqlite")]
     assert len(copies) == 2 if region.layout == "compact" else 4
@@ -193,7 +194,7 @@ def test_lost_metadata(region):
 
 @pytest.mark.long("zones")
 @pytest.mark.parametrize("layout", ["compact", "zones"])
-def test_the_new_node_is_lost_before_the_end(make_region, layout):
+def test_the_new_node_is_lost_during_a_replacement(make_region, layout):
     """One cluster has b3 by then, and one whose writer is cut off still has b2."""
     region = with_twin(make_region, layout)
     region.fault("partition-writer", "--cluster", "twin")
@@ -216,7 +217,8 @@ def test_the_new_node_is_lost_before_the_end(make_region, layout):
 @pytest.mark.long("zones")
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
-    """One cluster is paused and one has no instance. Neither keeps the replacement waiting, and neither is started for it."""
+    """One cluster is paused and one has no instance. Neither keeps the replacement waiting, and neither is started for
+    it."""
     region = with_twin(make_region, layout)
 
     def has_no_instance():
@@ -268,18 +270,18 @@ def test_a_backtrack_can_be_undone_after_a_replacement(make_region):
 @pytest.mark.long("crash", "at once")
 @pytest.mark.parametrize("case", ["in a replacement", "crash", "at once"])
 def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
-    """Three copies are no write quorum, and they are enough to get one back."""
+    """Three copies are not a write quorum, but are enough to rebuild one."""
     region = make_region(layout="zones", arguments=["--no-api", "--group-bytes", "8M"])
     region.up(*SETTINGS)
     with transfers(region, seed) as bank:
-        # What is committed now is on one of the three that stay, and no more.
+        # New commits now reach only one of the three surviving nodes.
         region.fault("kill-az", "c")
         bank.wait_for_commits(50)
         region.fault("kill-az", "a")
         region.fault("kill-node", "b1")
         for path in ["storage-a", "storage-b/b1"]:
             shutil.rmtree(region.directory / "storage" / path)
-        # Or it would begin again from its zone's journal.
+        # Otherwise b1 would restart from its zone's journal.
         (region.directory / "storage/storage-b/b1").touch()
         if case == "in a replacement":
             with replacing(region, "b1", "b3") as command:
@@ -295,7 +297,7 @@ def test_a_zone_and_a_node_lose_their_disks(make_region, seed, case):
         assert "replace a1 first" in region.command("volume", "replace", "b1", check=False).stderr
 
         def are_replaced():
-            # a1 brings the quorum back, also where a replacement of b1 keeps its own from beginning.
+            # a1 restores the quorum, even when a replacement of b1 blocks its own replacement from starting.
             for node in "a1", "b1", "a2":
                 region.command("volume", "replace", node, check=False)
             return node_names(region) == ["a3", "a4", "b2", "b3", "c1", "c2"]

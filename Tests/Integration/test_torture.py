@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Torture, in the form that CI runs: each kind of kill that the issue names once, in random order, in both layouts.
+"""The CI form of the torture test: each kind of kill named in the issue, once, in random order, in both layouts.
 
-`torture` beside this file goes on for as long as it is told to.
+The `torture` script in this directory runs for a given duration.
 """
 
 import types
@@ -29,8 +29,8 @@ def test_torture(make_region, layout, seed, is_long):
 
 
 @pytest.mark.parametrize("name", ["kill_postmaster", "kill_driver", "kill_storage", "freeze"])
-def test_a_first_blow_has_to_fall(name):
-    """Only the second one may find that its victim is gone: here is no process at all."""
+def test_the_first_kill_must_succeed(name):
+    """Only the second kill may find its target gone. In this test there are no processes at all."""
     region = types.SimpleNamespace(
         layout="zones", driver_role="instance-demo-1", writer_pid=lambda: None, process=lambda role: None,
         supervisor=lambda: 2)

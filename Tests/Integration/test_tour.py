@@ -76,7 +76,7 @@ def test_passwords_are_shown_and_not_logged(region):
 
 @pytest.mark.parametrize("command", ["status", "down", "env", "access-key", "audit", "topic"])
 def test_the_region_is_for_its_owner_only(region, command):
-    """Whoever may not look is told so, and not that there is nothing."""
+    """A user without access gets a permission error, not a report that there is no region."""
     if os.geteuid() != 0:
         pytest.skip("needs root to become somebody else")
     result = subprocess.run(
@@ -86,8 +86,8 @@ def test_the_region_is_for_its_owner_only(region, command):
 
 
 def test_the_engine_inherits_one_listening_socket(region):
-    """Any other would outlive the process that listens, and then nobody could take its port again. At that one log-ins by token are
-    checked: as long as the engine may ask there, nobody else can have the port."""
+    """Any other inherited socket would outlive its listener and block the port. This one verifies token logins, so no
+    other process can take the port while the engine may still use it."""
     listening = {}
     with open("/proc/net/tcp") as file:
         for line in list(file)[1:]:
@@ -211,7 +211,7 @@ def test_new_files_need_an_empty_directory(region, tmp_path, command):
     assert [n["id"] for n in region.status()["nodes"]] == ["a1", "a2", "b1", "b2", "c1", "c2"]
 
 
-def test_the_next_mount_clears_up_after_a_killed_one(region):
+def test_the_next_mount_cleans_up_after_a_killed_one(region):
     """Its settings have the master password in them."""
     def left():
         return [path for folder in ["run", "tls", "instances"] for path in region.directory.glob(f"{folder}/mount-*")]
@@ -225,7 +225,7 @@ def test_the_next_mount_clears_up_after_a_killed_one(region):
     assert left() == []
 
 
-def test_nothing_runs_here(make_region):
+def test_commands_report_that_nothing_is_running(make_region):
     region = make_region()
     refuse(region, command="status", says=["nothing is running", "borealis up"])
     for cluster in [["demo"], ["--cluster", "demo"]]:
@@ -248,14 +248,14 @@ def test_missing_engine(make_region):
 
 
 @pytest.mark.parametrize("name", ["my data", "a:b", "build#12", "a,b"])
-def test_a_path_that_engines_would_cut(make_region, name):
+def test_a_path_that_engines_would_truncate(make_region, name):
     region = Region(make_region().directory / name)
     refuse(region, "--detach", says=["--data", "spaces"])
     assert not region.directory.exists()
 
 
 def test_a_path_that_the_loader_would_split(make_region):
-    """It only warns of a library that it does not find: engines would run on the cache alone."""
+    """The loader only warns about a missing library, so engines would run on the cache alone."""
     region, moved = make_region(), make_region()
     region.up("--no-demo", "--no-api")
     region.down()
@@ -263,19 +263,19 @@ def test_a_path_that_the_loader_would_split(make_region):
     refuse(moved, "--detach", says=["cannot load", "spaces"])
 
 
-def test_a_directory_that_is_removed_ends_its_region(make_region):
+def test_removing_the_directory_stops_its_region(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
     pids = region.pids()
     rings = region.shared_memory()
-    # As `rm -rf` would, which does not get through while files are being made.
+    # Simulates `rm -rf`, which would fail while files are being created.
     shutil.rmtree(region.directory.rename(region.directory.with_name("removed")), ignore_errors=True)
     until("all has ended", lambda: not any(map(is_alive, pids)))
     for ring in rings:
         ring.unlink(missing_ok=True)
 
 
-def test_a_copy_keeps_out_of_its_originals_backups(make_region):
+def test_a_copied_region_does_not_touch_the_original_backups(make_region):
     original, copy = make_region(arguments=["--no-api"]), make_region(arguments=["--no-api"])
     original.up("--no-demo", "--backups", original.directory.with_name("outside"))
     original.down()
@@ -306,8 +306,8 @@ def test_data_directory_holds_other_files(make_region, name, says):
     assert region.directory.stat().st_mode & 0o777 == 0o755
 
 
-def test_a_start_after_a_crash_within_a_write(make_region):
-    """First that of the note of its format, then one of its metadata."""
+def test_a_start_after_a_crash_during_a_write(make_region):
+    """First a crash while writing the format marker, then one while writing the metadata."""
     region = make_region()
     region.directory.mkdir()
     (region.directory / "format.123.new").touch()
@@ -321,7 +321,7 @@ def test_a_start_after_a_crash_within_a_write(make_region):
 
 
 def test_unreadable_data_directory(make_region):
-    """Root reads everything, so somebody else tries."""
+    """Root can read everything, so this runs as another user."""
     region = make_region()
     region.directory.mkdir(mode=0o700)
     options = {}
@@ -356,7 +356,7 @@ def test_no_room_for_a_new_region(make_region):
 
 
 def test_newer_metadata(make_region):
-    """A region of a newer program whose layout of the directory is still the old one."""
+    """A region written by a newer version that still uses the old directory layout."""
     region = make_region()
     region.command("up", "--detach", "--no-demo")
     region.down()
@@ -415,7 +415,7 @@ def test_layout_is_remembered_and_fixed(region):
 
 
 def storage_client(region, certificate):
-    """A TLS context that shows the certificate, and a connection to the storage process."""
+    """A TLS context that presents the certificate, and a connection to the storage process."""
     context = ssl.create_default_context(cafile=region.directory / "tls/authority.pem")
     context.check_hostname = False
     context.load_cert_chain(certificate, certificate.with_suffix(".key"))
@@ -423,7 +423,7 @@ def storage_client(region, certificate):
     return context, socket.create_connection(("127.0.0.1", port), timeout=DEADLINE)
 
 
-def test_a_question_that_comes_with_the_handshake_is_answered(region):
+def test_a_request_sent_with_the_handshake_is_answered(region):
     context, plain = storage_client(region, region.directory / "tls/storage.pem")
     received, unsent = ssl.MemoryBIO(), ssl.MemoryBIO()
     tls = context.wrap_bio(received, unsent)
@@ -436,14 +436,14 @@ def test_a_question_that_comes_with_the_handshake_is_answered(region):
                 plain.sendall(unsent.read())
                 assert received.write(plain.recv(1 << 16))
     with plain:
-        # Its last message stays unsent until the hello and a call for the inventory are behind it.
+        # Hold back the last handshake message until the hello and an inventory request are queued behind it.
         complete(tls.do_handshake)
         tls.write(bytes.fromhex("06000000 01 01000000 03  0a000000 04 0100000000000000 05"))
         assert b'"node":"a1"' in complete(lambda: tls.read(1 << 14))
 
 
-def test_the_engines_certificate_opens_no_storage(region):
-    """It is in the engine's own directory, so whoever takes the engine over has it."""
+def test_the_engine_certificate_gives_no_access_to_storage(region):
+    """The certificate is in the engine's directory, so anyone who compromises the engine has it."""
     [server] = region.directory.glob("tls/engine-demo-1-*.pem")
 
     def answer(certificate):
@@ -451,15 +451,16 @@ def test_the_engines_certificate_opens_no_storage(region):
         with plain:
             plain.settimeout(2)
             with context.wrap_socket(plain) as connection:
-                return connection.recv(1)  # TLS 1.3 says here what it thinks of the client's certificate
+                return connection.recv(1)  # TLS 1.3 reports a rejected client certificate here
     with pytest.raises(TimeoutError):
-        answer(region.directory / "tls/storage.pem")  # welcome: it waits for a first frame
+        answer(region.directory / "tls/storage.pem")  # accepted: it waits for the first frame
     with pytest.raises(ssl.SSLError):
         answer(server)
 
 
-def test_an_engine_that_truncates_its_ring_ends_alone(region):
-    """Its administrator runs programs under its account, which may write to the ring. The storage process reads that too."""
+def test_an_engine_that_truncates_its_ring_crashes_only_itself(region):
+    """The administrator can run programs under the engine's account, which can write to the ring. The storage process
+    also reads the ring."""
     engine, storage = region.writer_pid(), region.process("storage")
     [ring] = [file for file in region.shared_memory() if file.name.startswith("borealis-")]
     with contextlib.suppress(psycopg.Error), region.connect() as connection:
@@ -470,8 +471,8 @@ def test_an_engine_that_truncates_its_ring_ends_alone(region):
         assert connection.execute("SELECT count(*) FROM tour").fetchone() == (5001,)
 
 
-def test_a_program_that_is_killed_within_a_write_holds_nobody_up(region):
-    """What it has begun stands before all later commits. `dd` does little but write, so some round hits it there."""
+def test_a_program_killed_during_a_write_blocks_nothing(region):
+    """Its unfinished write precedes all later commits. `dd` does little but write, so some round kills it mid-write."""
     engine = region.writer_pid()
     with pytest.raises(psycopg.OperationalError), region.connect() as connection:
         for _ in range(200):
@@ -482,7 +483,7 @@ def test_a_program_that_is_killed_within_a_write_holds_nobody_up(region):
         assert connection.execute("SELECT count(*) FROM tour").fetchone() == (5001,)
 
 
-def test_tls_where_it_is_asked_for(region):
+def test_tls_on_request(region):
     with region.connect() as connection:
         assert not connection.pgconn.ssl_in_use
     region.down()
@@ -491,7 +492,7 @@ def test_tls_where_it_is_asked_for(region):
         assert connection.pgconn.ssl_in_use
 
 
-def test_a_setting_that_the_engine_refuses_is_taken_back(region):
+def test_a_setting_that_the_engine_refuses_is_reverted(region):
     region.down()
     result = region.command("up", "--detach", "--timeout", "10", "--set", "no_such=1", check=False)
     assert result.returncode != 0 and "no_such" in result.stderr, result.stderr
@@ -509,8 +510,8 @@ def test_no_demo(make_region):
     region.down()
 
 
-def test_nobody_gets_a_cluster_beside_those_of_others(make_region):
-    """As after a restoration into a region that was made with --no-demo, when its machine starts again."""
+def test_no_demo_cluster_is_added_beside_existing_clusters(make_region):
+    """For example, when a machine restarts after a restore into a region created with --no-demo."""
     region = make_region(arguments=["--no-api"])
     region.up("--no-demo")
     assert region.order(
@@ -520,8 +521,8 @@ def test_nobody_gets_a_cluster_beside_those_of_others(make_region):
     assert [cluster["id"] for cluster in region.status()["clusters"]] == ["shop"]
 
 
-def test_a_region_begins_with_another_ones_keys(region, make_region):
-    """The same line may be given again, also when there are newer keys."""
+def test_a_region_starts_with_the_keys_of_another(region, make_region):
+    """The same command can be repeated, even when there are newer keys."""
     keys = region.directory / "keys/keyring.json"
     heir = make_region(arguments=["--no-api", "--no-demo", "--keyring", keys])
     heir.up()
@@ -547,7 +548,8 @@ def test_a_snapshot_that_nobody_waits_for(region):
 
 @pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGHUP], ids=["interrupted", "hung-up"])
 def test_foreground(make_region, end):
-    """Without --detach it runs until ^C or the terminal's end, prints the connection line once it can be used, and leaves nothing behind."""
+    """Without --detach, `up` runs until ^C or a terminal hangup, prints the connection line once it is usable, and
+    leaves nothing behind."""
     region = make_region()
     process = subprocess.Popen(
         [BOREALIS, "up", "--json", "--data", str(region.directory), "--port", str(region.port)], stdout=subprocess.PIPE,

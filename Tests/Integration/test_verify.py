@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`volume verify` reads every copy from its disk: it finds damage that nobody has read yet, and it does not call a copy good
-that it could not read. What it finds is repaired from peers."""
+"""`volume verify` reads every copy from its disk: it finds damage that nobody has read yet, and it does not call a copy
+good that it could not read. What it finds is repaired from peers."""
 
 import json
 import os
@@ -11,8 +11,8 @@ import pytest
 from harness.region import until
 
 NODES = ["a1", "a2", "b1", "b2", "c1", "c2"]
-# Of an entry in a journal file: magic, CRC, the file's sequence number, bytes before the payload, payload bytes, volume, group,
-# node, kind.
+# Header of a journal entry: magic, CRC, the file's sequence number, bytes before the payload, payload bytes, volume,
+# group, node, kind.
 FRONT = struct.Struct("<4sIQIIQIHB")
 BATCH = 1
 
@@ -31,7 +31,7 @@ def region(request, make_region):
 
 
 def verify(region):
-    """(exit code, the report, everything said)."""
+    """Returns (exit code, report, all output)."""
     result = region.command("volume", "verify", "--json", check=False)
     lines = [line for line in result.stdout.splitlines() if line.startswith("{")]
     return result.returncode, json.loads(lines[-1]) if lines else None, result.stdout + result.stderr
@@ -42,7 +42,7 @@ def becomes_sound(region):
 
 
 def damage_a_log_part(region, node):
-    """Turns a bit in the newest batch of a node in the journal of its process."""
+    """Flips a bit in a node's newest batch in its process's journal."""
     number = ord(node[0]) << 8 | int(node[1:])
     process = "storage" if region.layout == "compact" else f"storage-{node[0]}"
     newest = None
@@ -99,7 +99,7 @@ def test_a_damaged_journal_is_found_and_repaired(region):
     assert code != 0 and report["damagedLogParts"] == 1, said
     assert "b1: 1 damaged parts of the log" in said, said
     becomes_sound(region)
-    # The same after all of it has been read from disk again.
+    # Check again after everything has been reread from disk.
     region.crash()
     region.up()
     region.wait_caught_up()
@@ -109,7 +109,7 @@ def test_a_damaged_journal_is_found_and_repaired(region):
         connection.execute("DROP TABLE late")
 
 
-def test_a_copy_that_cannot_be_read_is_not_called_good(region):
+def test_an_unreadable_copy_is_not_reported_as_good(region):
     region.fault("kill-node", "a2")
     region.wait_nodes("down", ["a2"])
     code, report, said = verify(region)
@@ -132,7 +132,7 @@ def test_dump_and_stat_are_readable(region):
         return [json.loads(line) for line in region.command("volume", "dump", "--json", *arguments).stdout.splitlines()]
 
     def has_all():
-        """Nodes hear of what is durable with the next batch, or a moment later."""
+        """Nodes learn the durable LSN with the next batch, or shortly afterwards."""
         rows = dump()
         made = [r["file"] for r in rows if r["kind"] == "create" and f"/{path} " in r["detail"]]
         return rows if made and any(r["kind"] == "write" and r["file"] == made[0] for r in rows) else None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Torture for as long as it is told to. See `torture` beside this file."""
+"""Runs the torture test for a given duration. See the `torture` script in this directory."""
 
 import argparse
 import os

@@ -5,7 +5,7 @@ import LayerStore
 import Testing
 import VolumeModel
 
-/// What a backup has of a segment, and what it need not copy again.
+/// The backup of a segment, and which layers it can reuse.
 @Suite struct ArchivedSegmentTests {
     /// - Returns: how many layers had to be copied
     private static func advance(
@@ -19,7 +19,7 @@ import VolumeModel
         return copied
     }
 
-    /// Puts so many batches into layers, one each.
+    /// Writes `count` batches and cuts a layer for each.
     private static func write(_ count: Int, _ log: inout TestLog, to stores: [LayerStore]) throws {
         for value in 1...count {
             log.write(1, [(0, [UInt8(value)])])
@@ -29,7 +29,7 @@ import VolumeModel
     }
 
     /// log: | the backup's LSN | more than is retained |
-    @Test func `what a backup holds stays readable in it, whatever is merged meanwhile`() throws {
+    @Test func `a backup's pinned LSN stays readable after compaction`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         var log = TestLog()
@@ -47,7 +47,7 @@ import VolumeModel
         #expect(slow.isReadable(at: held) && !quick.isReadable(at: held))
         #expect(slow.readableFrom == log.position && quick.isReadable(at: log.position))
 
-        // What answers more is good for less, not the other way round.
+        // A copy that covers more LSNs can replace one that covers fewer, but not the reverse.
         copied = try Self.advance(&slow, to: store, keeping: log.position)
         #expect(copied == 0)
         copied = try Self.advance(&quick, to: store, keeping: held)
@@ -55,7 +55,7 @@ import VolumeModel
         #expect(quick.isReadable(at: held))
     }
 
-    @Test func `a layer that another node has as well is not copied again`() throws {
+    @Test func `a layer already backed up from another node is not copied again`() throws {
         let scratches = [Scratch(), Scratch()]
         let stores = [
             try openStore(scratches[0].path, identity: .test(node: "a1")),

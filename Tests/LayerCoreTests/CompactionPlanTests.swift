@@ -30,13 +30,13 @@ import VolumeModel
             isTouched: { image, _, _ in touched.contains(image.number) })
     }
 
-    @Test func `few deltas are left alone`() {
+    @Test func `a small number of deltas is not compacted`() {
         #expect(plan([]).step == .none)
         #expect(plan([delta(10, 10, 1000)]).step == .none)
         #expect(plan((1...8).map { delta(10 + $0, UInt64($0) * 10, 1000) } + [image(1, 0, 0...(.max))]).step == .none)
     }
 
-    @Test func `many bytes of deltas make a round, up to the last delta at or below the horizon`() {
+    @Test func `enough delta bytes trigger an image round, up to the last delta within the horizon`() {
         let layers = (1...9).map { delta(10 + $0, UInt64($0) * 10, 32 << 20) }
         #expect(plan(layers).step == .image(run: [.nothing], points: [LSN(90)]))
         #expect(plan(Array(layers.dropLast()), horizon: 85).step == .none)
@@ -45,7 +45,7 @@ import VolumeModel
                 == .image(run: [.nothing], points: [LSN(7), LSN(20), LSN(80)]))
     }
 
-    @Test func `a round is due when much is gone, or nearly all, and the writer is not busy`() {
+    @Test func `an image round starts when enough data is deleted and the writer is not busy`() {
         for (bytes, enough) in [(UInt64(8 << 30), UInt64(3 << 30)), (64 << 20, 60 << 20)] {
             let layers = [image(1, 0, 0...(.max), bytes: bytes), delta(10, 10, 1000)]
             #expect(plan(layers, gone: enough).step == .image(run: [layers[0]], points: [LSN(10)]))
@@ -55,13 +55,13 @@ import VolumeModel
         }
     }
 
-    @Test func `small deltas under large images are put together, the smallest neighbours first`() {
+    @Test func `small deltas over large images are merged, smallest neighbours first`() {
         var layers = (1...9).map { delta(10 + $0, UInt64($0) * 10, 5000) } + [image(1, 0, 0...(.max), bytes: 1 << 30)]
         layers[0].bytes = 100_000
         #expect(plan(layers, pins: [15]).step == .merge(Array(layers[1...5]), points: [LSN(15), LSN(1000)]))
     }
 
-    @Test func `a busy writer is left alone until the deltas are many`() {
+    @Test func `a busy writer raises the number of deltas that triggers compaction`() {
         func layers(_ count: UInt32) -> [LayerDescriptor] {
             (1...count).map { delta(10 + $0, UInt64($0) * 10, 32 << 20) }
         }
@@ -70,7 +70,7 @@ import VolumeModel
         #expect(plan(layers(17), isWriterBusy: true).step == plan(layers(17)).step)
     }
 
-    @Test func `deltas on the two sides of the horizon are not put together if others can be`() {
+    @Test func `a merge avoids spanning the horizon if other deltas can be merged`() {
         var layers = (1...9).map { delta(10 + $0, UInt64($0) * 10, 5000) } + [image(1, 0, 0...(.max), bytes: 1 << 30)]
         for index in 0..<4 { layers[index].bytes = 9000 }
         #expect(plan(layers, horizon: 60).step == .merge(Array(layers[1...5]), points: [LSN(60)]))
@@ -80,14 +80,14 @@ import VolumeModel
         #expect(plan(layers, horizon: 55).step == .merge(Array(layers[0...4]), points: [LSN(55)]))
     }
 
-    @Test func `what was put together for a later horizon is not added to what came before`() {
+    @Test func `a delta merged for a later horizon is not merged with earlier deltas`() {
         var layers = (1...9).map { delta(10 + $0, UInt64($0) * 10, 5000) } + [image(1, 0, 0...(.max), bytes: 1 << 30)]
         layers[4].points = [LSN(45)]
         #expect(plan(layers, horizon: 40).step == .merge(Array(layers[4...8]), points: [LSN(40)]))
         #expect(plan(layers, horizon: 60).step == .merge(Array(layers[0...4]), points: [LSN(60)]))
     }
 
-    @Test func `a merged delta is read at read points, and from the horizon on`() {
+    @Test func `a merged delta is readable at read points and from the horizon on`() {
         let run = (1...3).map { delta($0, UInt64($0) * 10, 5000) }
         func answered(_ points: [LSN]) -> [UInt64] {
             var merged = run[2]
@@ -99,14 +99,14 @@ import VolumeModel
         let thinned = LayerDescriptor.points(merging: run, at: [LSN(7), LSN(28)])
         #expect(answered(thinned) == [0, 7, 28, 29, 30])
         #expect(answered(LayerDescriptor.points(merging: run, at: [LSN(99)])) == [0, 30])
-        // Once more, when the horizon has moved on, and a pin has come that is lost already.
+        // Merge again with a later horizon and a new pin at an LSN that is no longer readable.
         var first = run[0]
         first.points = [LSN(3), LSN(8)]
         let again = LayerDescriptor.points(merging: [first] + run[1...], at: [LSN(3), LSN(5), LSN(15), LSN(20)])
         #expect(answered(again) == [0, 3, 15] + Array(20...30))
     }
 
-    @Test(arguments: [UInt64(1), 4]) func `however long the log grows, what is cut is written about twice more`(
+    @Test(arguments: [UInt64(1), 4]) func `merges rewrite each byte about twice, even in a long log`(
         megabytes: UInt64
     ) {
         let limits = CompactionLimits()
@@ -143,7 +143,7 @@ import VolumeModel
         #expect(rewritten < 2000 * cut * 5 / 2)
     }
 
-    @Test func `a round goes on with the images that are behind and passes over those without news`() {
+    @Test func `a round continues with outdated images and skips unchanged ones`() {
         let layers =
             [image(1, 20, 0...9), image(2, 0, 10...19), image(3, 0, 20...29), image(4, 0, 30...(.max))]
             + [delta(10, 20, 1000)]
@@ -153,7 +153,7 @@ import VolumeModel
         #expect(plan(layers, horizon: 19).step == .none)
     }
 
-    @Test func `when all images have arrived the deltas go`() {
+    @Test func `deltas are retired once all images are up to date`() {
         let layers = [
             image(1, 20, 0...9), image(4, 0, through: 20, 10...(.max)), delta(10, 20, 1000), delta(11, 30, 1),
         ]

@@ -9,7 +9,7 @@ import VolumeModel
 @Suite struct KeyFilterTests {
     private func key(_ block: UInt64, of file: UInt64 = 1) -> BlockKey { BlockKey(file: FileID(file), block: block) }
 
-    @Test func `every key is found, and hardly any other`() {
+    @Test func `the filter finds every key and has few false positives`() {
         let keys = (0..<1000 as Range<UInt64>).map { key($0 * 10 + 5) }
         let filter = KeyFilter(keys)
         #expect(keys.allSatisfy { filter.mayContain($0...$0) && filter.mayContain($0.predecessor...$0.successor) })

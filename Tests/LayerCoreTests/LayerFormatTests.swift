@@ -14,7 +14,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
     bytes.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
 }
 
-/// Layouts, byte by byte; and what does not have them.
+/// Byte-exact layouts, and the handling of malformed data.
 @Suite struct LayerFormatTests {
     private var log: TestLog {
         var log = TestLog()
@@ -27,7 +27,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
         return log
     }
 
-    @Test func `a delta's chunks are these`() throws {
+    @Test func `a delta's chunks match the expected bytes`() throws {
         let log = self.log
         var builder = DeltaLayerBuilder()
         try builder.add(log.batches[0].0, log.batches[0].1)
@@ -45,7 +45,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
             ])
     }
 
-    @Test func `a segment's files are these`() throws {
+    @Test func `a segment's files match the expected bytes`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         let log = self.log
@@ -68,7 +68,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
                 + "0000000000000000ff9d6a8f")
     }
 
-    @Test func `a clone's list of layers names the volume whose files it has`() throws {
+    @Test func `a clone's manifest names the volume whose layers it shares`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         try store.cut(batches: log.batches, upTo: log.position)
@@ -141,7 +141,7 @@ private func hex(_ bytes: some Sequence<UInt8>) -> String {
         #expect(try openStore(scratch.path).scrub().isEmpty)
     }
 
-    /// A data directory was copied and both are run: the next layer has one number in both.
+    /// If a data directory is copied and both copies run, their next layers get the same number.
     @Test func `copies of a segment seal under different keys`() throws {
         let original = Scratch()
         _ = try openStore(original.path)

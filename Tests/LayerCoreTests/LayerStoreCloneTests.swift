@@ -11,7 +11,7 @@ import VolumeModel
 
 /// Segments that begin with links to another one's layers.
 @Suite struct LayerStoreCloneTests {
-    /// A clone's segment, and its log, which goes on where the source's was.
+    /// A clone's segment and its log, which continues from the source's.
     private final class Clone {
         static let volume = VolumeID(0x5678)
 
@@ -46,7 +46,7 @@ import VolumeModel
     /// source: | log, cut and merged | x | more log, cut together with it | goes |
     /// clone:                        | x |             | more log, cut and merged |
     @Test(arguments: [1, 2, 3, 4, 5, 6, 7, 8] as [UInt64])
-    func `a clone reads as its source did, whatever becomes of the two`(seed: UInt64) throws {
+    func `a clone keeps its source's data regardless of later changes to either`(seed: UInt64) throws {
         print("seed \(seed)")
         var random = Random(seed)
         let scratch = Scratch()
@@ -97,7 +97,7 @@ import VolumeModel
         try check("it went on, and was opened anew")
     }
 
-    @Test func `names and times that came later are not in a clone, and one of it has files of both`() throws {
+    @Test func `a clone excludes later names and times, and its own clone has the files of both`() throws {
         let scratch = Scratch()
         let source = try openStore(scratch.path)
         var log = TestLog()
@@ -105,7 +105,7 @@ import VolumeModel
             log.timestamp(number * 1_000_000)
             log.name(.create, number, mode: 0o600, "file-\(number)")
             log.ship()
-            // The first is in a layer of its own, the others are in one.
+            // The first batch gets its own layer, and the others share one.
             if number == 1 || number == 4 { try source.cut(batches: log.batches, upTo: log.position) }
         }
         let lsn = log.batches[2].0.end
@@ -126,7 +126,7 @@ import VolumeModel
         withExtendedLifetime(scratch) {}
     }
 
-    @Test func `what has been merged with later states cannot be cloned`() throws {
+    @Test func `an LSN that was merged with later states cannot be cloned`() throws {
         let scratch = Scratch()
         let source = try openStore(scratch.path)
         var log = TestLog()

@@ -13,7 +13,7 @@ import VolumeModel
 @Suite struct LayerStoreCrashTests {
     private struct Injected: Error {}
 
-    /// A store with a little of everything, and its log; the last batches are in no layer yet.
+    /// A store and a log with every kind of record. The last batches are not in a layer yet.
     private func prepared(_ path: String, onStep: LayerStore.StepHook?) throws -> (LayerStore, TestLog, TailIndex) {
         var random = Random(5)
         let store = try openStore(path, onStep: onStep)
@@ -29,7 +29,7 @@ import VolumeModel
         return (store, log, tail)
     }
 
-    /// Cuts and compacts everything; every kind of work comes up.
+    /// Cuts and compacts everything, exercising every kind of work.
     private func work(_ store: LayerStore, _ log: TestLog, pin: LSN) throws {
         for (at, batch) in log.batches.enumerated() {
             try store.cut(batches: [batch], upTo: batch.0.end)
@@ -49,7 +49,7 @@ import VolumeModel
         #expect(try FileManager.default.contentsOfDirectory(atPath: path).count == listed)
         #expect(try store.scrub().isEmpty)
         var random = Random(9)
-        // At the horizon of the time there are the newest LSN, and the pin.
+        // The newest LSN and the pin are readable regardless of the horizon at the time of the crash.
         for lsn in [log.position, pin] where lsn == pin || lsn >= store.layeredLSN {
             for _ in 0..<4 { try LayerStoreModelTests.check(store, tail, log, at: lsn, &random, "after a crash") }
             _ = try store.namespace(at: lsn, tail: tail)
@@ -102,7 +102,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a layer number is never used twice, whatever crashes`() throws {
+    @Test func `layer numbers are not reused after reopening a store`() throws {
         let scratch = Scratch()
         var seen: Set<UInt32> = []
         var log = TestLog()
@@ -118,7 +118,7 @@ import VolumeModel
 
     /// cut: | writes the manifest ......... renames it |
     /// close:          | waits ........................... ends |
-    @Test func `a closed store changes nothing more, and a change under way ends first`() throws {
+    @Test func `closing a store waits for the change in progress and refuses later ones`() throws {
         let scratch = Scratch()
         let reached = DispatchSemaphore(value: 0)
         let (closed, ended) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))

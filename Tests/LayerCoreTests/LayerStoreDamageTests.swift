@@ -7,7 +7,7 @@ import NIOCore
 import Testing
 import VolumeModel
 
-/// Bytes that are not what was written are never answered.
+/// Corrupted data is never returned.
 @Suite struct LayerStoreDamageTests {
     private func prepared(_ path: String) throws -> (LayerStore, TestLog, TailIndex) {
         var random = Random(21)
@@ -32,7 +32,7 @@ import VolumeModel
         try file.close()
     }
 
-    @Test func `a flipped bit anywhere is damage, never other bytes`() throws {
+    @Test func `a flipped bit is reported as damage and never returns wrong data`() throws {
         let origin = Scratch()
         let (_, log, tail) = try prepared(origin.path)
         var random = Random(3)
@@ -61,7 +61,7 @@ import VolumeModel
         #expect(found > 0)
     }
 
-    @Test func `a missing, cut or exchanged file is damage`() throws {
+    @Test func `a missing, truncated or swapped file is reported as damage`() throws {
         let origin = Scratch()
         let (_, log, tail) = try prepared(origin.path)
         let layers = origin.files.filter { $0.hasPrefix("layer") }
@@ -92,7 +92,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a lack of descriptors is no damage`() throws {
+    @Test func `running out of file descriptors is not reported as damage`() throws {
         let scratch = Scratch()
         let (store, log, tail) = try prepared(scratch.path)
         func readAll() throws {
@@ -113,8 +113,8 @@ import VolumeModel
         try readAll()
     }
 
-    /// In group 0 the names would need the layer too.
-    @Test func `a lost delta is damage to a compaction, not a delta that says nothing`() throws {
+    /// Uses group 1, because in group 0 the namespace would need the layer too.
+    @Test func `compaction treats a lost delta as damage, not as empty`() throws {
         let scratches = [Scratch(), Scratch()]
         defer { withExtendedLifetime(scratches) {} }
         func open(_ place: Int) throws -> LayerStore {
@@ -159,8 +159,8 @@ import VolumeModel
         }
     }
 
-    /// It may come back: a disk may have failed for a moment only, or somebody finds it in lost+found.
-    @Test func `layers without their manifest stay as they are, and answer again with it`() throws {
+    /// The manifest may come back, after a transient disk failure or from lost+found.
+    @Test func `layers are kept while the manifest is missing, and are usable when it returns`() throws {
         let scratch = Scratch()
         let (_, log, _) = try prepared(scratch.path)
         let manifest = URL(fileURLWithPath: scratch.path + "/MANIFEST")
@@ -173,7 +173,7 @@ import VolumeModel
         #expect(try openStore(scratch.path).layeredLSN == log.position)
     }
 
-    @Test func `no copy is made of a segment that has lost a layer`() throws {
+    @Test func `a segment that has lost a layer cannot be exported`() throws {
         let scratch = Scratch()
         _ = try prepared(scratch.path)
         let newest = try #require(scratch.files.last)
@@ -182,7 +182,7 @@ import VolumeModel
         #expect(throws: LayerStoreError.self) { try store.export() }
     }
 
-    @Test func `a description that is refused leaves an import that is under way its store`() throws {
+    @Test func `a refused description does not unlock the store during another import`() throws {
         let scratch = Scratch()
         let (store, _, _) = try prepared(scratch.path)
         let description = try store.export().description
@@ -194,7 +194,7 @@ import VolumeModel
         withExtendedLifetime(importer) {}
     }
 
-    @Test func `a segment imported from a peer answers as the peer`() throws {
+    @Test func `a segment imported from a peer returns the same data as the peer`() throws {
         let origin = Scratch()
         let (peer, log, tail) = try prepared(origin.path)
         let scratch = Scratch()
@@ -236,7 +236,7 @@ import VolumeModel
             }
         }
         #expect(scratch.files.count == store.layers.count + 1)
-        // A peer that is behind has nothing for us.
+        // An import from a peer that is behind is refused.
         let old = Scratch()
         let behind = try openStore(old.path, identity: .test(node: "c1"))
         try behind.cut(batches: Array(log.batches[..<5]), upTo: log.batches[4].0.end)
@@ -247,7 +247,7 @@ import VolumeModel
         }
         #expect(throws: LayerStoreError.self) { try useless.finish() }
         #expect(store.layeredLSN == log.position)
-        // And damaged bytes of a peer are no layer.
+        // So is a truncated description.
         for cut in 0..<bytes.readableBytes {
             var short = bytes.getSlice(at: 0, length: cut)!
             #expect(throws: LayerStoreError.self) { try SegmentDescription(decoding: &short) }

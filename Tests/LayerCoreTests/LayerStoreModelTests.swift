@@ -42,7 +42,7 @@ import VolumeModel
 
     static func bytes(_ count: Int, _ random: inout Random) -> [UInt8] {
         let seed = UInt8(truncatingIfNeeded: random.next())
-        // Zeros now and then: content that looks like nothing.
+        // Occasionally all zeros, which look like unwritten content.
         return (0..<count).map { seed < 20 ? 0 : seed &+ UInt8(truncatingIfNeeded: $0) }
     }
 
@@ -113,7 +113,7 @@ import VolumeModel
         #expect(try store.scrub().isEmpty)
     }
 
-    @Test func `the tail alone answers`() throws {
+    @Test func `reads can be served from the tail alone`() throws {
         var random = Random(11)
         let scratch = Scratch()
         let store = try openStore(scratch.path)
@@ -129,14 +129,14 @@ import VolumeModel
         for lsn in log.recordEnds { try Self.check(store, tail, log, at: lsn, &random, "tail") }
     }
 
-    @Test func `a segment that has never seen a block answers zeros`() throws {
+    @Test func `a block that was never written reads as zeros`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         #expect(try store.block(BlockKey(file: FileID(9), block: 4), at: LSN(1), tail: TailIndex()) == nil)
         #expect(try store.block(BlockKey(file: FileID(9), block: .max), at: LSN(1), tail: TailIndex()) == nil)
     }
 
-    @Test func `what was collected is refused, not answered`() throws {
+    @Test func `a read at a garbage-collected LSN is refused`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         let tail = TailIndex()
@@ -157,7 +157,7 @@ import VolumeModel
         }
     }
 
-    @Test func `what was put together is answered at read points only`() throws {
+    @Test func `merged deltas are readable only at read points`() throws {
         let scratch = Scratch()
         var limits = CompactionLimits()
         limits.deltas = 4
@@ -189,7 +189,7 @@ import VolumeModel
     /// compaction: | plans | writes layers ... | asks who reads where | lists them |
     /// mount:              | asks for an old LSN, at any of these steps ........... |
     @Test(arguments: StoreStep.allCases)
-    func `an LSN that a mount was told is readable stays so, whatever is being compacted`(step: StoreStep) throws {
+    func `an LSN reported as readable to a mount stays readable during compaction`(step: StoreStep) throws {
         let scratch = Scratch()
         let asked = Mutex<(store: LayerStore, lsn: LSN)?>(nil)
         let pins = Mutex<[LSN]>([])
@@ -222,7 +222,7 @@ import VolumeModel
     /// compaction: | plans | writes layers ............. | lists them |
     /// cut:                | the next one, at one of these steps |
     @Test(arguments: [StoreStep.layerCreated, .layerWritten, .layerSynced, .layerRenamed, .directorySynced])
-    func `a layer that is cut during a compaction stays, and so does what was compacted`(step: StoreStep) throws {
+    func `a cut during a compaction preserves the results of both`(step: StoreStep) throws {
         let scratch = Scratch()
         let waiting = Mutex<(store: LayerStore, batch: (BatchHeader, ByteBuffer))?>(nil)
         let store = try openStore(scratch.path) { now in
@@ -251,7 +251,7 @@ import VolumeModel
         #expect(scratch.files.count == store.layers.count + 1, "no file is left over")
     }
 
-    @Test func `a batch that does not follow is refused and nothing changes`() throws {
+    @Test func `a batch that breaks the chain is refused and changes nothing`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         var log = TestLog()
@@ -268,7 +268,7 @@ import VolumeModel
         #expect(store.previousEnd == log.position)
     }
 
-    @Test func `an endless history of one block costs one entry a read point`() throws {
+    @Test func `a long history of one block compacts to one entry per read point`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         let tail = TailIndex()

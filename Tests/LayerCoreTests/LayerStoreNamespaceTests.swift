@@ -70,8 +70,9 @@ import VolumeModel
         #expect(works.isSuperset(of: [.retire, .snapshot]))
     }
 
-    /// Group 0 of a large volume gets no content any more: an engine's log, which grows with each commit, is elsewhere.
-    @Test func `sizes and times do not pile up where nothing else calls for a round`() throws {
+    /// Group 0 of a large volume gets no new content. The engine's log, which grows with each commit, is in another
+    /// group.
+    @Test func `size and time records are compacted even if nothing else triggers a round`() throws {
         let scratch = Scratch()
         var limits = CompactionLimits()
         limits.recordBytes = 1000
@@ -91,7 +92,7 @@ import VolumeModel
         #expect(try store.timeline(tail: TailIndex()).count == 1)
     }
 
-    @Test func `a lost layer is damage, not a time in which nothing was written`() throws {
+    @Test func `the timeline treats a lost layer as damage, not as an idle period`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         var log = TestLog()
@@ -103,7 +104,7 @@ import VolumeModel
         #expect(throws: LayerStoreError.self) { try openStore(scratch.path).timeline(tail: TailIndex()) }
     }
 
-    @Test func `each second has its LSN, also after compaction`() throws {
+    @Test func `each second maps to an LSN, even after compaction`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         let tail = TailIndex()
@@ -130,7 +131,7 @@ import VolumeModel
         #expect(try again.timeline(tail: tail).map(\.lsn) == Array(starts[15...]))
     }
 
-    @Test func `times go on when a clock has been put back`() throws {
+    @Test func `the timeline continues after the clock is set back`() throws {
         let scratch = Scratch()
         let store = try openStore(scratch.path)
         let tail = TailIndex()

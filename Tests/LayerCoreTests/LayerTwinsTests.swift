@@ -19,9 +19,10 @@ import VolumeModel
         }
     }
 
-    /// Three nodes' stores that take in the same log. One of them may be closed, refuse to write, or go its own way for a while.
+    /// The stores of three nodes receive the same log. Any of them may be reopened, fail to write or diverge for a
+    /// while.
     @Test(arguments: [1, 2, 3, 4, 5, 6] as [UInt64])
-    func `each store answers by itself, whoever was compacted with whom`(seed: UInt64) throws {
+    func `each store reads correctly on its own, whichever stores were compacted together`(seed: UInt64) throws {
         print("seed \(seed)")
         var random = Random(seed)
         let scratches = [Scratch(), Scratch(), Scratch()]
@@ -80,7 +81,7 @@ import VolumeModel
     }
 
     /// The second store's disk is full for a while.
-    @Test func `a store that cannot write is left behind alone, and catches up by itself`() throws {
+    @Test func `a store that cannot write does not hold back the others, and catches up later`() throws {
         let scratches = [Scratch(), Scratch(), Scratch()]
         let isFull = Mutex(false)
         let stores = try zip(scratches, ["a1", "a2", "b1"]).map { scratch, node in
@@ -111,8 +112,7 @@ import VolumeModel
     /// behind: | seven layers |              | both are compacted | gets it too |
     /// The last cut makes a layer, or only says that there is nothing to make one of.
     @Test(arguments: [0, 1], [false, true])
-    func `stores that are compacted while a cut goes from one to the next stay alike`(ahead: Int, isEmpty: Bool) throws
-    {
+    func `stores stay identical when compacted while only one has the latest cut`(ahead: Int, isEmpty: Bool) throws {
         let scratches = [Scratch(), Scratch()]
         let stores = [
             try openStore(scratches[0].path, identity: .test(node: "a1")),

@@ -6,7 +6,7 @@ import NamespaceCore
 import Testing
 import VolumeModel
 
-/// Names as a file system sees them, the slow way: whole paths in a dictionary.
+/// A naive model of file system names: whole paths in a dictionary.
 private struct NaiveNames {
     enum Entry: Equatable {
         case directory(UInt32)
@@ -153,7 +153,7 @@ private struct NaiveNames {
         }
     }
 
-    @Test func `a snapshot's bytes are these`() throws {
+    @Test func `a snapshot matches the expected bytes`() throws {
         let hex = try sample.encoded.readableBytesView.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }
         #expect(
             hex.joined()
@@ -178,7 +178,7 @@ private struct NaiveNames {
         }
     }
 
-    @Test func `chunks, sizes and lookups`() throws {
+    @Test func `lookups return chunk groups, sizes and paths, and invalid operations fail`() throws {
         var names = try sample
         #expect(names.group(of: FileID(5), chunk: 0) == GroupID(2))
         #expect(names.group(of: FileID(5), chunk: 1) == GroupID(3))

@@ -18,7 +18,7 @@ import VolumeModel
         #expect(pins.points(of: volume, now: 100) == [])
     }
 
-    @Test func `a renewal counts from its own time`() {
+    @Test func `a renewed lease runs from the time of renewal`() {
         var pins = ReadPins()
         #expect(pins.hold(LSN(30), of: volume, by: 1, from: 0, for: 100) == true)
         #expect(pins.hold(LSN(30), of: volume, by: 1, from: 90, for: 100) == true)
@@ -35,7 +35,7 @@ import VolumeModel
         #expect(pins.points(of: volume, now: 1) == [])
     }
 
-    @Test func `holders have a maximum, and a dead one makes room`() {
+    @Test func `the number of holders is limited, and an expired lease frees a slot`() {
         var pins = ReadPins()
         for holder in 0..<UInt64(ReadPins.holdersMax) {
             #expect(pins.hold(LSN(30), of: volume, by: holder, from: 0, for: 100) == true)
@@ -45,14 +45,14 @@ import VolumeModel
         #expect(pins.hold(LSN(30), of: volume, by: UInt64.max, from: 100, for: 100) == true)
     }
 
-    @Test func `who compares all copies of a volume may hold its LSN for a day`() {
+    @Test func `a lease can last a day, long enough to compare all copies of a volume`() {
         var pins = ReadPins()
         let day: Int64 = 86_400_000_000_000
         #expect(pins.hold(LSN(30), of: volume, by: 1, from: 0, for: day) == true)
         #expect(pins.points(of: volume, now: day - 1) == [LSN(30)])
     }
 
-    @Test func `no lease is longer than the longest`() {
+    @Test func `leases are capped at the maximum duration`() {
         var pins = ReadPins()
         #expect(pins.hold(LSN(30), of: volume, by: 1, from: 0, for: Int64.max / 2) == true)
         #expect(pins.points(of: volume, now: ReadPins.leaseMax) == [])

@@ -10,7 +10,7 @@ import LogWire
 import NIOCore
 import VolumeModel
 
-/// SplitMix64: the tests' only source of chance; a seed reproduces everything.
+/// SplitMix64, the tests' only source of randomness, so a seed reproduces a run.
 struct Random: RandomNumberGenerator {
     private var state: UInt64
     init(_ seed: UInt64) { state = seed }

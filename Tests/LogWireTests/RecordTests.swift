@@ -34,11 +34,11 @@ private func encoded() -> ByteBuffer {
 }
 
 @Suite struct RecordTests {
-    @Test func `records are these bytes`() {
+    @Test func `records encode to the expected bytes`() {
         #expect(Array(encoded().readableBytesView) == golden)
     }
 
-    @Test func `what is written is read`() throws {
+    @Test func `encoded records decode to the original values`() throws {
         var decoder = RecordDecoder(ByteBuffer(bytes: golden))
         let size = try #require(try decoder.next())
         #expect(size.header.lsn == LSN(144) && size.header.file == FileID(7) && size.header.isConsistencyPoint)
@@ -65,7 +65,7 @@ private func encoded() -> ByteBuffer {
         }
     }
 
-    @Test func `a cut anywhere but between records is noticed`() {
+    @Test func `truncation within a record is detected`() {
         for length in golden.indices where length != 0 && length != 44 {
             var decoder = RecordDecoder(ByteBuffer(bytes: golden[..<length]))
             #expect(throws: RecordError.self) { while try decoder.next() != nil {} }

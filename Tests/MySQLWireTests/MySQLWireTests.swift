@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct MySQLWireTests {
     @Test(arguments: [0, 1, 0xfa, 0xfb, 0xffff, 0x1_0000, 0xff_ffff, 0x100_0000, UInt64.max])
-    func `a length-encoded integer goes there and back, and not when cut`(value: UInt64) {
+    func `a length-encoded integer round-trips, and is not read if truncated`(value: UInt64) {
         var buffer = ByteBuffer()
         buffer.writeLengthEncoded(value)
         for length in 0..<buffer.readableBytes {
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test(arguments: [0, 5, 0xff_fffe, 0xff_ffff, 0x100_0000, 0x1ff_fffe])
-    func `a payload of any length is cut and put together`(length: Int) throws {
+    func `a payload of any length is split into packets and reassembled`(length: Int) throws {
         let payload = ByteBuffer(repeating: 7, count: length)
         var wire = ByteBuffer()
         let next = MySQLPacket.write(payload, sequence: 250, to: &wire)
@@ -70,7 +70,7 @@ import Testing
         #expect(!MySQLCapabilities.offered.contains(.compress) && !MySQLCapabilities.offered.contains(.zstd))
     }
 
-    @Test func `native answers fit what the server stores`() {
+    @Test func `a native password response verifies against the stored digest`() {
         let challenge: [UInt8] = Array(1...20)
         // SHA1(SHA1("secret")): SELECT PASSWORD('secret') in MariaDB.
         let stored: [UInt8] = [

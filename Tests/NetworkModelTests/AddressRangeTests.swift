@@ -16,17 +16,17 @@ import Testing
         ("2001:db8::/33", "2001:db8:8000::1", false), ("10.0.0.0/8", "::ffff:10.0.0.1", true),
         ("10.0.0.0/8", "ten", false),
     ])
-    func `a range has the addresses that begin with its bits`(range: String, address: String, isIn: Bool) throws {
+    func `a range contains the addresses that share its prefix`(range: String, address: String, isIn: Bool) throws {
         #expect(try Self.range(range).contains(address) == isIn)
     }
 
     @Test(arguments: ["", "10.0.0", "10.0.0.0/33", "10.0.0.0/-1", "10.0.0.0/", "example.com/8", "::/129"])
-    func `anything else is no range`(text: String) { #expect(AddressRange(text) == nil) }
+    func `invalid ranges are refused`(text: String) { #expect(AddressRange(text) == nil) }
 
     @Test(arguments: [
         ("192.168.1.230/28", "192.168.1.224/28"), ("10.0.1.10", "10.0.1.10/32"), ("2001:db8::1/32", "2001:db8::/32"),
     ])
-    func `it is written with its first address, in documents as well`(text: String, written: String) throws {
+    func `a range is normalized and round-trips through JSON`(text: String, written: String) throws {
         let range = try Self.range(text)
         #expect(range.description == written)
         let document = try JSONEncoder().encode([range])
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func `its addresses are numbered from the first on`() throws {
+    @Test func `a range's addresses are indexed from its start`() throws {
         let range = try Self.range("10.0.254.0/23")
         #expect(range.count == 512)
         #expect(
@@ -55,7 +55,7 @@ import Testing
         #expect(try Self.range(one).overlaps(Self.range(other)) == overlap)
     }
 
-    @Test func `where only some may connect, nobody else may`() throws {
+    @Test func `an allowlist admits only the clients in its ranges`() throws {
         let allowed = [try Self.range("10.0.0.0/8"), try Self.range("127.0.0.2")]
         for client in ["10.1.1.1", "127.0.0.2"] { #expect(AddressRange.admits(client, to: allowed)) }
         for client in ["192.168.1.1", "127.0.0.1", "::1", nil] { #expect(!AddressRange.admits(client, to: allowed)) }

@@ -12,7 +12,7 @@ import Testing
         try body(DirectoryStore(scratch + "/store"), scratch)
     }
 
-    @Test func `objects are listed by the beginning of their names, and nothing of those on their way`() throws {
+    @Test func `objects are listed by prefix`() throws {
         try Self.run { store, _ in
             #expect(try store.list("") == [])
             for name in ["a/b/2", "a/b/1", "a/bc", "b"] { try store.put(name, Data(name.utf8)) }
@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func `what cannot be looked at is not taken for absent`() throws {
+    @Test func `an unreadable object is not mistaken for a missing one`() throws {
         try Self.run { store, _ in
             try store.put("a/1", Data())
             try FileManager.default.createSymbolicLink(atPath: store.address + "/a/2", withDestinationPath: "2")
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `a folder goes with its last object`() throws {
+    @Test func `a folder is removed with its last object`() throws {
         try Self.run { store, scratch in
             try store.put("a/b/1", Data())
             try store.remove("a/b/1")
@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test func `what a killed process has left of an object goes, and not what is on its way`() throws {
+    @Test func `stale temporary files are removed, but uploads in progress are not`() throws {
         try Self.run { store, scratch in
             try store.put("a/1", Data())
             let (left, new) = (scratch + "/store/a/.new-1", scratch + "/store/a/.new-2")

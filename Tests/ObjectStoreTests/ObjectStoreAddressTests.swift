@@ -10,7 +10,7 @@ import Testing
         "/var/backups", "s3://backups", "s3://backups/region/one?region=eu-central-1",
         "s3://my.backups?region=eu-central-1&endpoint=https://minio.example:9000",
     ])
-    func `what a user may write`(address: String) throws {
+    func `valid addresses are accepted`(address: String) throws {
         #expect(try openObjectStore(address, environment: Self.keys).address == address)
     }
 
@@ -18,11 +18,11 @@ import Testing
         "", "backups", "s3://", "s3:///x", "s3://b/a b", "s3://b/../c", "s3://b?zone=1", "s3://b?region=", "http://b",
         "s3://b?endpoint=minio:9000", "s3://b?endpoint=https://minio/path",
     ])
-    func `what is refused`(address: String) {
+    func `invalid addresses are refused`(address: String) {
         #expect(throws: ObjectStoreError.self) { try openObjectStore(address, environment: Self.keys) }
     }
 
-    @Test func `the region's own keys are not taken for the bucket's`() {
+    @Test func `the region's own credentials are not used for the bucket`() {
         let environment = [
             "AWS_ACCESS_KEY_ID": "own", "AWS_SECRET_ACCESS_KEY": "own", "AWS_SHARED_CREDENTIALS_FILE": "/nowhere",
         ]

@@ -4,7 +4,7 @@ import PostgresWire
 import Testing
 
 @Suite struct PasswordTests {
-    @Test func `SCRAM proves a right password to both sides`() throws {
+    @Test func `SCRAM authenticates both sides when the password is correct`() throws {
         let verifier = SCRAMVerifier(password: Secret("secret"), salt: Array(1...16))
         var server = SCRAMServer(verifier: verifier)
         var client = SCRAMClient(password: Secret("secret"), nonce: "abc")
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test(arguments: [[], [1], [1, 2], [1, 2, 3], Array(0...255)] as [[UInt8]])
-    func `base64 goes there and back`(bytes: [UInt8]) {
+    func `base64 round-trips`(bytes: [UInt8]) {
         #expect(Base64.decode(Base64.encode(bytes)) == bytes)
     }
 

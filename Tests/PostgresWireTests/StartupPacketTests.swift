@@ -40,7 +40,7 @@ import Testing
         #expect(try StartupPacket.read(from: &buffer) == .cancel(processID: 7, secret: Array(1...32)))
     }
 
-    @Test func `a cancel request without a secret is none`() {
+    @Test func `a cancel request without a secret is malformed`() {
         var buffer = ByteBuffer()
         StartupPacket.writeCancel(processID: 7, secret: [], to: &buffer)
         #expect(throws: PostgresWireError.malformed(kind: 0)) { try StartupPacket.read(from: &buffer) }
@@ -50,7 +50,7 @@ import Testing
         ("-c a=b", [("a", "b")]), ("-ca=b --work-mem=4MB", [("a", "b"), ("work_mem", "4MB")]),
         (#"-c x=a\ b"#, [("x", "a b")]), ("", []),
     ])
-    func `options give settings`(text: String, expected: [(String, String)]) {
+    func `the options parameter is parsed into settings`(text: String, expected: [(String, String)]) {
         let settings = StartupParameters.settings(inOptions: text)
         #expect(settings?.map(\.name) == expected.map(\.0))
         #expect(settings?.map(\.value) == expected.map(\.1))

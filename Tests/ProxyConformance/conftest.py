@@ -50,7 +50,7 @@ class Server:
         self.stop("immediate")
 
     def freeze(self, stop=signal.SIGSTOP):
-        """As a host that is cut off: connections stay open, and nothing answers. SIGCONT undoes it."""
+        """Simulates a partitioned host: connections stay open but nothing responds. SIGCONT undoes it."""
         main = int((self.data / "postmaster.pid").read_text().split()[0])
         children = subprocess.run(["pgrep", "-P", str(main)], capture_output=True, text=True).stdout.split()
         for pid in [main, *map(int, children)]:
@@ -168,7 +168,7 @@ def maria_tls():
 
 
 def with_a_second_proxy(cluster):
-    """A second proxy over the same servers, to which the first is a peer; gives both and the second's port."""
+    """Runs a second proxy for the same servers, with the first as its peer. Provides both and the second's port."""
     port, own = free_port(), cluster.config.read_text()
     text = own.replace("name: test", f"name: second\nproxy_id: 1\npeers: {{0: {{host: 127.0.0.1, port: {cluster.port}}}}}")
     text = text.replace(f"port: {cluster.port}}}\n      - {{name: ro", f"port: {port}}}\n      - {{name: ro")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What frameworks do by default, the same for both engines; each in a process of its own."""
+"""Default framework behavior, the same for both engines. Each framework runs in its own process."""
 import pathlib, shutil, subprocess, sys
 
 import pytest
@@ -69,7 +69,7 @@ def habits_of_django(engine, port):
 
 
 def habits_of_jdbc(driver, url, key, sleep):
-    """`JdbcHabits.java` with a driver of Debian's; skipped where that or Java is not installed."""
+    """Runs `JdbcHabits.java` with a Debian driver. Skipped if the driver or Java is not installed."""
     jar = JARS / f"{driver}.jar"
     if not jar.exists() or not shutil.which("javac"):
         pytest.skip(f"{jar} or a JDK is not installed (Debian's libpostgresql-jdbc-java, libmariadb-java, default-jdk-headless)")

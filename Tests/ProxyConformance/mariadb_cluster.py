@@ -11,7 +11,7 @@ import pymysql
 from proxied import Proxied, free_port, install
 
 ENGINE_USER = "mysql"
-# Debian has the plugin in mariadb-server, the package that also runs a service; its programs alone come without.
+# Debian ships the plugin in mariadb-server, which also runs a service, but not in the binaries-only package.
 HAS_ED25519 = os.path.exists("/usr/lib/mysql/plugin/auth_ed25519.so")
 
 
@@ -49,7 +49,7 @@ class Server:
                 time.sleep(0.1)
 
     def connect(self, user="root", password="", **kw):
-        # By its socket, root may always come in; others come as clients do.
+        # Root can always log in on the Unix socket. Other users connect like ordinary clients.
         where = dict(unix_socket=f"{self.data}/s") if user == "root" else dict(host="127.0.0.1", port=self.port)
         return pymysql.connect(**where, user=user, password=password, autocommit=True, **kw)
 

@@ -5,7 +5,8 @@ import contextlib, functools, itertools, os, pathlib, signal, socket, subprocess
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
 
-# Below Linux's range for outgoing connections, one of which could take a port before it is listened at, and above those of regions.
+# Above the ports that regions use, and below Linux's ephemeral range, where an outgoing connection could take a port
+# before we listen on it.
 PORTS = itertools.islice(itertools.cycle(range(30000, 32768)), os.getpid() % 2768, None)
 
 
@@ -17,7 +18,7 @@ def free_port():
 
 
 def until(condition, seconds, pause=0.05):
-    """What `condition` gives once it gives something true, or gave last."""
+    """Polls `condition` and returns its first truthy result, or its last result on timeout."""
     deadline = time.time() + seconds
     while True:
         found = condition()
@@ -36,14 +37,14 @@ def template(make):
 
 
 def install(make, data):
-    """A new server's data directory. `make` takes seconds to fill one, so it does that once, and each is a copy."""
+    """Creates a server's data directory. `make` takes seconds, so it runs once and its result is copied."""
     subprocess.run(["cp", "-a", "--sparse=always", f"{template(make).name}/data", data], check=True)
 
 
 class Proxied:
-    """Servers in `self.servers` and a proxy over all of them; the engine's kind says what users there are.
+    """The servers in `self.servers` and a proxy in front of them. Each engine's subclass defines the users.
 
-    `lost` is what a driver raises when it cannot connect.
+    `lost` is the exception that a driver raises when it cannot connect.
     """
 
     lost = OSError
@@ -60,7 +61,7 @@ class Proxied:
             self.certificate = f", tls: {{certificate: {directory}/cert.pem, key: {directory}/key.pem}}"
 
     def configure(self, engine, admin, users, pool, more=""):
-        """Writes the proxy's file: `users` and `more` are lines of YAML, `pool` what stands within its braces."""
+        """Writes the proxy's configuration. `users` and `more` are YAML lines; `pool` goes inside the pool's braces."""
         targets = "".join(f"      - {{host: 127.0.0.1, port: {s.port}}}\n" for s in self.servers)
         self.config = self.directory / "proxy.yaml"
         self.config.write_text(f"""
@@ -88,7 +89,7 @@ groups:
                                     stderr=subprocess.STDOUT)
 
     def start_proxy(self, patience=20, **kw):
-        """Returns when a client gets in, or raises what it got after `patience` seconds with an open port."""
+        """Returns once a client can log in, or raises its error after the port has been open for `patience` seconds."""
         self.proxy = self.spawn(self.config, "proxy.log")
         limit = time.time() + 20
         deadline = time.time() + patience
@@ -110,15 +111,15 @@ groups:
         self.start_proxy(patience, **kw)
 
     def reload_proxy(self, text):
-        """Has the running proxy read `text` as its file."""
-        # In one step, for it may still be about to read what it was told of before.
+        """Makes the running proxy reload with `text` as its configuration."""
+        # Replace the file atomically, because an earlier reload may still be pending.
         new = self.config.with_name("proxy.new")
         new.write_text(text)
         new.replace(self.config)
         self.proxy.send_signal(signal.SIGHUP)
 
     def reconfigure(self, text):
-        """The same for a file that is good, until it is in force."""
+        """Reloads a valid configuration and waits until it takes effect."""
         def times():
             return (self.directory / "proxy.log").read_text().count("configuration reloaded")
         before = times()
@@ -137,12 +138,12 @@ groups:
         return {tuple(series.replace("{", " {", 1).split(" ", 1)): float(value) for series, value in lines}
 
     def metric(self, name, **labels):
-        """The value of the set that has exactly these labels beside the proxy's name; 0 when there is none."""
+        """The value of the series with exactly these labels besides the proxy's name, or 0 if there is none."""
         labels = ",".join(f'{key}="{value}"' for key, value in dict(ProxyName="test", **labels).items())
         return self.metrics().get((name, "{" + labels + "}"), 0)
 
     def no_pins(self):
-        """A pin ends when the audit after the client's answer is done: a moment later, on another loop."""
+        """A pin is released shortly after the client's response, when the audit completes on another event loop."""
         return until(lambda: not self.pins(), 3)
 
     def close(self):

@@ -86,7 +86,7 @@ def test_failover_to_the_standby(failover_cluster):
 
 
 def sleeping(c, server):
-    """Has `c` run a long statement; gives a function that waits for the code of its error."""
+    """Starts a long statement on `c`. Returns a function that waits for its error code."""
     text, outcome = "SELECT pg_sleep(100)", []
 
     def sleep():
@@ -107,7 +107,8 @@ def sleeping(c, server):
 
 
 def test_a_frozen_server_keeps_nobody_waiting(failover_cluster):
-    """A host that is cut off closes no connection: a reader is left after seconds, a writer when there is another."""
+    """A partitioned host closes no connections. The proxy abandons a reader after seconds, and a writer once there is
+    another."""
     cluster = failover_cluster
     with cluster.connect() as c:
         c.execute("CREATE TABLE f (x int)")
@@ -124,7 +125,7 @@ def test_a_frozen_server_keeps_nobody_waiting(failover_cluster):
     try:
         assert reading() == ["08006"]
         late.start()
-        # It is not sent to a writer that does not answer.
+        # The request is not sent to an unresponsive writer.
         assert until(lambda: [c for c in cluster.show("clients") if c["state"] == "waiting"], 5)
     finally:
         for server in cluster.servers:
@@ -147,7 +148,8 @@ def test_a_frozen_server_keeps_nobody_waiting(failover_cluster):
 
 
 def test_the_newest_writer_is_known_at_once(failover_cluster):
-    """Two say that they are the writer, and the promoted one's checkpoint, which tells its control file, takes minutes."""
+    """Two servers claim to be the writer, and the checkpoint that updates the promoted one's control file takes
+    minutes."""
     cluster = failover_cluster
     with cluster.connect() as c:
         c.execute("CREATE TABLE f AS SELECT i, repeat('x', 500) FROM generate_series(1, 40000) i")
@@ -161,7 +163,7 @@ def test_the_newest_writer_is_known_at_once(failover_cluster):
             try:
                 return c.execute("SELECT inet_server_port()").fetchone()[0]
             except psycopg.errors.ConnectionFailure:
-                return None  # the old writer was at it when it was left; the session goes on
+                return None  # in flight on the old writer when it was abandoned; the session continues
         assert until(lambda: port() == cluster.standby.port, 5), "the old writer still counts"
     with cluster.standby.connect() as direct:
         timeline = direct.execute("SELECT timeline_id FROM pg_control_checkpoint()").fetchone()[0]
@@ -213,8 +215,8 @@ def test_a_waiting_query_can_be_cancelled(cluster, padding):
     assert waiter.execute("SELECT 2").fetchone()[0] == 2
 
 
-def test_two_proxies_pass_cancels_on(peers):
-    """The client is one of the first proxy's; the request to cancel comes to the second."""
+def test_two_proxies_forward_cancels(peers):
+    """The client is connected to the first proxy, and the cancel request arrives at the second."""
     cluster, port = peers
 
     async def go():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Drivers and frameworks with their default habits: everything works and nothing pins."""
+"""Drivers and frameworks with their default behavior: everything works and nothing pins."""
 import asyncio, concurrent.futures, os, subprocess, threading, time
 
 import asyncpg
@@ -90,7 +90,8 @@ def test_large_values_are_streamed(cluster):
 
 
 def test_answers_keep_their_order_for_a_client_that_does_not_read(cluster):
-    """Until nothing moves any more: then the proxy has kept what the client's socket did not take, and goes on behind that."""
+    """Once the transfer stalls, the proxy has buffered what the client's socket did not accept, and must send later
+    data after it."""
     sizes = [10, 300_000, 5, 1000, 100_000, 70_000]
     with cluster.connect() as c, cluster.primary.connect() as direct:
         pg = c.pgconn
@@ -232,7 +233,7 @@ def test_wrong_password_and_unknown_users(cluster):
 
 
 def test_metrics(cluster):
-    """By the proxy, by endpoint, by target and by role, each with what is its own."""
+    """Metrics are reported separately by proxy, endpoint, target and role."""
     endpoint, target = dict(EndpointName="rw"), dict(TargetGroup="default", Target=f"127.0.0.1:{cluster.primary.port}")
     role = dict(TargetGroup="default", TargetRole="READ_WRITE")
     with cluster.connect(autocommit=False) as c, cluster.connect() as pinned:
@@ -258,7 +259,7 @@ def test_metrics(cluster):
     c.execute("BEGIN")
     time.sleep(0.7)
     c.execute("COMMIT")
-    # A transaction is as many samples as it has requests, and what the client does in between is not the server's time.
+    # A transaction yields one sample per request. Client time between requests does not count as server time.
     assert until(lambda: cluster.metric("QueryResponseLatency_microseconds_count", **endpoint) == samples + 2, 3)
     assert cluster.metric("QueryResponseLatency_microseconds_sum", **endpoint) - microseconds < 500_000
     with c.pipeline() as pipeline:
@@ -269,8 +270,8 @@ def test_metrics(cluster):
     c.close()
 
 
-def test_metrics_of_what_has_left(cluster):
-    """A target that is none any more is shown with nothing, and a percentage of a target's connections is its maximum."""
+def test_metrics_of_a_removed_target(cluster):
+    """A removed target reports zero, and a target's maximum is a percentage of its connections."""
     text = cluster.config.read_text()
     stranger = dict(TargetGroup="default", Target="127.0.0.1:1")
     reader = dict(TargetGroup="default", TargetRole="READ_ONLY")

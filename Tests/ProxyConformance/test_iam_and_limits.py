@@ -92,7 +92,7 @@ def test_login_rate(maria_impatient):
             assert error.args[0] == 1040
             return True
 
-    # All at once: one after the other, a slow machine may keep to the rate by itself.
+    # Log in concurrently: sequential logins on a slow machine might stay under the rate limit.
     with ThreadPoolExecutor(30) as pool:
         assert sum(pool.map(is_refused, range(30))) >= 10
     time.sleep(1.1)

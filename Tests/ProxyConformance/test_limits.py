@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who is turned away, who is sent away after a while, and which connections to servers are kept."""
+"""Client admission limits, client timeouts, and which server connections are kept."""
 import os, signal, socket, threading, time
 
 import psycopg
@@ -11,7 +11,7 @@ from proxied import until
 
 @pytest.fixture
 def limited(cluster):
-    """Has the running proxy read its file with other settings; the old ones come back."""
+    """Reloads the running proxy with different settings, and restores the old ones afterwards."""
     text = cluster.config.read_text()
 
     def reload(top="", pool=""):
@@ -29,9 +29,9 @@ def refusal(cluster):
         return str(error)
 
 
-def test_too_many_clients_are_told_and_can_still_cancel(limited):
+def test_excess_clients_get_an_error_and_can_still_cancel(limited):
     cluster = limited("max_clients: 2")
-    # Of other tests: their ends may still be under way.
+    # Clients from other tests may still be disconnecting.
     assert until(lambda: not cluster.show("clients")[1:], 10)
     busy, other = cluster.connect(), cluster.connect()
     with pytest.raises(psycopg.OperationalError, match="too many clients already"):
@@ -58,7 +58,7 @@ def test_login_rate_of_postgresql(limited):
     assert until(lambda: refusal(cluster) is None, 5)
 
 
-def test_whoever_says_nothing_is_let_go(limited):
+def test_a_silent_client_is_disconnected(limited):
     cluster = limited("login_timeout_seconds: 1")
     with socket.create_connection(("127.0.0.1", cluster.port), timeout=10) as silent:
         assert silent.recv(1) == b""
@@ -66,7 +66,7 @@ def test_whoever_says_nothing_is_let_go(limited):
 
 @pytest.mark.parametrize("statement", ["SELECT 1", "BEGIN", "LISTEN news", "SET work_mem = '1MB'"])
 def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
-    """Also within a transaction, and with a connection of its own, which others then get."""
+    """This also applies in a transaction and with a pinned connection, which is then released to others."""
     cluster = limited(pool="idle_client_timeout_seconds: 1, ")
     c = cluster.connect()
     c.execute(statement)
@@ -76,13 +76,13 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
     with pytest.raises(psycopg.OperationalError, match="idle client timeout"):
         c.execute("SELECT 1")
     assert until(lambda: all(row["borrowed"] == "0" for row in cluster.show("pools")), 5)
-    # With nothing of that client's left on it.
+    # None of that client's state remains on the connection.
     with cluster.connect() as next_one:
         assert next_one.execute("SELECT count(*) FROM pg_listening_channels()").fetchone()[0] == 0
 
 
 def flood(raw, message):
-    """Sends the same again and again, and reads no answer, until no more is taken."""
+    """Sends the same data repeatedly without reading responses, until no more is accepted."""
     many, sent = message * 10_000, 0
     raw.settimeout(2)
     with pytest.raises(TimeoutError):
@@ -91,15 +91,15 @@ def flood(raw, message):
 
 
 @pytest.mark.parametrize("first, message", [("SELECT 1", b"S\0\0\0\4"), ("BEGIN", b"C\0\0\0\6S\0")])
-def test_a_client_that_does_not_read_is_not_read(cluster, first, message):
-    """What the proxy answers by itself does not pile up in it, also for a client that has a server."""
+def test_a_client_that_does_not_read_gets_back_pressure(cluster, first, message):
+    """The proxy's own responses do not pile up in its memory, even for a client that has a backend."""
     with cluster.connect() as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:
         c.execute(first)
         flood(raw, message)
         c.close()
 
 
-def test_a_mysql_client_that_does_not_read_is_not_read(maria):
+def test_a_mysql_client_that_does_not_read_gets_back_pressure(maria):
     c = maria.connect()
     try:
         flood(c._sock, b"\1\0\0\0\x0e")
@@ -133,7 +133,7 @@ def backends(cluster):
         return {row[0] for row in direct.execute("SELECT pid FROM pg_stat_activity WHERE usename = 'app'").fetchall()}
 
 
-def test_connections_are_opened_ahead_and_grow_old(limited):
+def test_connections_are_opened_in_advance_and_expire(limited):
     cluster = limited(pool="min_connections: 3, ")
     with cluster.connect() as c:
         c.execute("SELECT 1")
@@ -145,8 +145,8 @@ def test_connections_are_opened_ahead_and_grow_old(limited):
         assert new - old, "those that come back too old are not lent again"
 
 
-def test_a_server_that_takes_connections_and_says_nothing(limited):
-    """The login to it is given up, and its place in the pool is another's."""
+def test_a_server_that_accepts_connections_but_never_responds(limited):
+    """The login times out, which frees its slot in the pool."""
     cluster = limited(pool="connection_age_seconds: 1, ")
     main = int((cluster.primary.data / "postmaster.pid").read_text().split()[0])
     with cluster.connect() as c:
@@ -168,7 +168,7 @@ def test_a_server_that_takes_connections_and_says_nothing(limited):
 
 
 def test_a_kill_that_another_proxy_does_not_answer(maria):
-    """The client hears of it after five seconds."""
+    """The client is notified after five seconds."""
     text = maria.config.read_text()
     with socket.create_server(("127.0.0.1", 0)) as silent:
         maria.reconfigure(text.replace("name: test", f"name: test\npeers: {{1: {{host: 127.0.0.1, port: {silent.getsockname()[1]}}}}}"))
@@ -183,7 +183,7 @@ def test_a_kill_that_another_proxy_does_not_answer(maria):
             maria.reconfigure(text)
 
 
-def test_the_metrics_port_hangs_up_on_what_is_no_request(cluster):
+def test_the_metrics_port_disconnects_on_an_invalid_request(cluster):
     with socket.create_connection(("127.0.0.1", cluster.metrics_port), timeout=15) as s:
         s.sendall(b"GET /" + b"x" * 9000)
         assert s.recv(100) == b""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Drivers and programs of MySQL and MariaDB with their default habits: everything works, nothing pins."""
+"""MySQL and MariaDB drivers and programs with their default behavior: everything works and nothing pins."""
 import concurrent.futures, os, subprocess
 
 import mysql.connector
@@ -42,7 +42,7 @@ def test_errors_pass_unchanged(maria):
     assert maria.no_pins()
 
 
-def test_pymysql_habits(maria):
+def test_pymysql_defaults(maria):
     c = maria.connect(autocommit=False)
     with c.cursor() as cur:
         cur.execute("CREATE OR REPLACE TABLE pm (id int AUTO_INCREMENT PRIMARY KEY, v varchar(40))")
@@ -85,7 +85,7 @@ def test_pymysql_procedures(maria):
     assert maria.no_pins()
 
 
-def test_warnings_and_counts_of_the_statement_before(maria):
+def test_warnings_and_counts_of_the_previous_statement(maria):
     c, other = maria.connect(), maria.connect()
     for _ in range(5):
         with c.cursor() as cur:

@@ -29,7 +29,7 @@ def test_kill_reaches_the_right_backend(maria, spell):
     assert one(bystander, "SELECT 1") == 1
 
 
-def test_kill_is_for_owners(maria):
+def test_only_the_owner_can_kill_a_session(maria):
     c, boss = maria.connect(), maria.connect(user="boss", password="boss")
     with pytest.raises(pymysql.err.MySQLError) as info:
         run(c, f"KILL QUERY {boss.thread_id()}")
@@ -52,7 +52,7 @@ def test_clients_queue_and_time_out(maria):
     began = time.time()
     assert one(waiter, "SELECT 5") == 5
     assert 0.5 < time.time() - began < 8
-    commit.join()  # A connection is one thread's at a time.
+    commit.join()  # Only one thread may use a connection at a time.
     run(holders[0], "BEGIN")
     killer = maria.connect(user="boss", password="boss")
     threading.Timer(0.7, lambda: run(killer, f"KILL QUERY {waiter.thread_id()}")).start()
@@ -128,14 +128,14 @@ def test_failover_to_the_replica(maria_pair):
         run(busy, "COMMIT")
 
 
-def test_a_writer_that_becomes_read_only_is_left(maria_pair):
+def test_a_writer_that_becomes_read_only_is_abandoned(maria_pair):
     c = maria_pair.connect()
     run(c, "CREATE TABLE g (x int)")
     maria_pair.wait_for_replica()
     maria_pair.primary.run("SET GLOBAL read_only=ON")
     maria_pair.promote()
-    # What reaches the old writer in the meantime fails with the server's own error, or as lost when the proxy has heard of the new
-    # writer before it has heard the old one take back that it is the writer; nothing is lost or doubled.
+    # Requests that reach the old writer meanwhile fail with the server's error, or as a lost connection if the proxy
+    # learns of the new writer before the old one steps down. No data is lost or duplicated.
     deadline = time.time() + 5
     while True:
         try:
@@ -163,7 +163,7 @@ def test_tls(maria_tls):
     assert info.value.args[0] == 3159
 
 
-def test_two_proxies_pass_kills_on(maria_peers):
+def test_two_proxies_forward_kills(maria_peers):
     one_proxy, other_port = maria_peers
     c = one_proxy.connect()
     killer = one_proxy.connect(port=other_port)

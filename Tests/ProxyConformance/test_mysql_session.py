@@ -18,7 +18,7 @@ def run(connection, *statements):
 
 
 def churn(maria):
-    """Transactions of others, so that the next one lands on another backend."""
+    """Runs other clients' transactions, so that the next one lands on a different backend."""
     held = [maria.connect(autocommit=False) for _ in range(3)]
     for c in held:
         run(c, "BEGIN", "SELECT 1", "SET @churn = 9, sql_mode = ''")
@@ -58,7 +58,7 @@ def test_settings_follow_the_client(maria):
 
 
 def test_the_initial_query_outlasts_clients(maria):
-    """Neither a variable that is taken back nor the reset after a pinned client undoes it."""
+    """Neither resetting a variable nor the reset after a pinned client undoes the initial query."""
     text = maria.config.read_text()
 
     def shown():
@@ -87,7 +87,7 @@ def test_variables_assigned_by_expressions(maria):
     assert maria.no_pins()
 
 
-def test_long_variables_are_whole(maria):
+def test_long_variables_are_not_truncated(maria):
     c = maria.connect()
     run(c, "SELECT REPEAT('x', 5000) INTO @a")
     churn(maria)
@@ -97,7 +97,7 @@ def test_long_variables_are_whole(maria):
     assert maria.no_pins()
 
 
-def test_strings_mean_what_they_meant(maria):
+def test_replayed_strings_keep_their_meaning(maria):
     c = maria.connect()
     run(c, "SET NAMES latin1")
     c.encoding = "latin1"
@@ -109,7 +109,7 @@ def test_strings_mean_what_they_meant(maria):
 
 
 @pytest.mark.parametrize("text, result", [('SELECT "é"', "é"), ('SELECT GET_LOCK("prepared", 0)', 1)])
-def test_a_prepared_text_that_cannot_move_pins(maria, text, result):
+def test_a_prepared_statement_that_cannot_move_pins(maria, text, result):
     with maria.connect() as c:
         run(c, "SET NAMES latin1")
         c.encoding = "latin1"
@@ -255,7 +255,7 @@ def test_sql_prepare_is_replayed(maria):
     assert maria.no_pins()
 
 
-def test_pins_are_shown_and_end(maria):
+def test_pins_are_shown_and_released(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE t (x int, y varchar(9) DEFAULT 'secret')")
     pins = maria.pins()
@@ -326,7 +326,7 @@ def test_reset_connection(maria):
 
 
 def seen_by_others(maria, statement):
-    """What each backend answers to clients who have done nothing else; an error as its number."""
+    """Each backend's response to a fresh client. Errors are returned as their numbers."""
     def answer(c):
         try:
             return one(c, statement)
@@ -341,7 +341,7 @@ def seen_by_others(maria, statement):
     return found
 
 
-def test_prepared_texts_are_of_their_database(maria):
+def test_prepared_statements_are_bound_to_their_database(maria):
     clients = {name: maria.connect(database=name) for name in ("app", "other")}
     for name, c in clients.items():
         run(c, f"CREATE TABLE whose AS SELECT '{name}' AS name", "PREPARE s FROM 'SELECT name FROM whose'")
@@ -354,7 +354,7 @@ def test_prepared_texts_are_of_their_database(maria):
         c.close()
 
 
-def test_a_prepared_text_whose_database_is_dropped(maria):
+def test_a_prepared_statement_whose_database_is_dropped(maria):
     maria.primary.run("CREATE DATABASE brief", "GRANT ALL ON brief.* TO app@'%'", "CREATE TABLE brief.t (x int)")
     with maria.connect(database="brief") as c:
         run(c, "PREPARE s FROM 'SELECT x FROM t'")
@@ -367,7 +367,7 @@ def test_a_prepared_text_whose_database_is_dropped(maria):
     "DROP TEMPORARY TABLE IF EXISTS own; CREATE TEMPORARY TABLE own (x int)",
     "CALL makes(TRUE, @out)", "CALL makes(FALSE, @out)",
 ])
-def test_temporary_tables_that_are_hard_to_see(maria, text):
+def test_temporary_tables_that_are_hard_to_detect(maria, text):
     maria.primary.run("""CREATE OR REPLACE PROCEDURE app.makes(fails bool, OUT result int) BEGIN
         CREATE TEMPORARY TABLE own (x int); SET result = 1; IF fails THEN SIGNAL SQLSTATE '45000'; END IF; END""")
     with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
@@ -378,7 +378,7 @@ def test_temporary_tables_that_are_hard_to_see(maria, text):
     assert maria.no_pins()
 
 
-def test_a_role_leaves_with_its_client(maria):
+def test_a_role_does_not_outlive_its_client(maria):
     maria.primary.run("CREATE OR REPLACE ROLE clerk", "GRANT clerk TO app@'%'")
     with maria.connect() as c:
         run(c, "SET ROLE clerk")
@@ -387,7 +387,7 @@ def test_a_role_leaves_with_its_client(maria):
     assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {None}
 
 
-def test_set_transaction_waits_for_one(maria):
+def test_set_transaction_applies_to_the_next_transaction(maria):
     with maria.connect() as c, maria.connect() as other:
         run(c, "CREATE TABLE written (x int)", "SET TRANSACTION READ ONLY", "SELECT 1")
         run(other, "INSERT INTO written VALUES (1)")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""READ_WRITE listeners with read_write_split: reads run on a reader that has what the session wrote, or on the writer."""
+"""READ_WRITE listeners with read_write_split: reads run on a reader that has what the session wrote, or on the writer.
+"""
 import psycopg
 import pymysql
 import pytest
@@ -37,12 +38,12 @@ def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
     c = split(cluster)
     c.execute("CREATE TABLE t (x int)")
     assert until(lambda: port_of(c) == reader, 10), "no read ever took the reader"
-    # Own writes, at once, again and again: from whichever of the two has them.
+    # Repeatedly read the session's own writes immediately, from whichever server has them.
     for i in range(200):
         c.execute("INSERT INTO t VALUES (%s)", (i,))
         assert c.execute("SELECT max(x) FROM t").fetchone()[0] == i
     assert c.execute("SELECT sum(x) FROM t WHERE x > %s", (5,), prepare=True).fetchone()[0] == sum(range(6, 200))
-    # Inside a transaction everything is the writer's, and so is what locks or writes.
+    # Transactions go to the writer, as do statements that lock or write.
     with c.transaction():
         assert port_of(c) == writer
     assert c.execute("SELECT x, inet_server_port() FROM t WHERE x = 1 FOR UPDATE").fetchone()[1] == writer
@@ -51,16 +52,16 @@ def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
     c.execute("CREATE FUNCTION w() RETURNS int LANGUAGE sql AS 'INSERT INTO t VALUES (7) RETURNING inet_server_port()'")
     assert until(lambda: port_of(c) == reader, 10)
     assert c.execute("SELECT w()").fetchone()[0] == writer
-    # An error is the writer's own; the session goes on.
+    # The error comes from the writer, and the session continues.
     with pytest.raises(psycopg.errors.DivisionByZero):
         c.execute("SELECT 1 / 0")
-    # An answer that is longer than what is held back.
+    # A result larger than the proxy holds back.
     rows = c.execute("SELECT repeat('x', 1000) FROM generate_series(1, 2000)").fetchall()
     assert len(rows) == 2000 and all(len(row[0]) == 1000 for row in rows)
     assert not cluster.pins()
 
 
-def test_a_reader_that_lags_is_not_asked(pair):
+def test_a_lagging_reader_is_not_used(pair):
     cluster = pair
     c = split(cluster)
     c.execute("CREATE TABLE lag (x int)")
@@ -70,7 +71,7 @@ def test_a_reader_that_lags_is_not_asked(pair):
         c.execute("INSERT INTO lag VALUES (1)")
         for _ in range(5):
             assert c.execute("SELECT count(*), min(inet_server_port()) FROM lag").fetchone() == (1, cluster.primary.port)
-        # Somebody else wrote nothing: the reader is good enough.
+        # A session that has written nothing can still use the reader.
         assert port_of(split(cluster)) == cluster.standby.port
         standby.execute("SELECT pg_wal_replay_resume()")
     assert until(lambda: port_of(c) == cluster.standby.port, 10)
@@ -99,7 +100,7 @@ def test_pipelined_reads_and_writes_keep_their_order(pair):
     assert [cursor.fetchone()[0] for cursor in cursors] == list(range(1, 21))
 
 
-def test_connections_opened_ahead_end_with_their_clients(pair):
+def test_connections_opened_in_advance_close_with_their_clients(pair):
     cluster, text = pair, pair.config.read_text()
     cluster.reload_proxy(text.replace("pool: {", "pool: {min_connections: 1, connection_age_seconds: 1, "))
     try:
@@ -110,7 +111,7 @@ def test_connections_opened_ahead_end_with_their_clients(pair):
         cluster.reconfigure(text)
 
 
-def test_a_lost_reader_is_not_noticed(pair):
+def test_losing_a_reader_is_invisible_to_clients(pair):
     cluster = pair
     clients = [split(cluster) for _ in range(4)]
     for c in clients:
@@ -123,7 +124,7 @@ def test_a_lost_reader_is_not_noticed(pair):
         assert until(lambda: port_of(c) == cluster.standby.port, 10)
 
 
-def test_an_endpoint_for_readers_without_readers_says_so(cluster):
+def test_a_reader_endpoint_without_readers_reports_an_error(cluster):
     with pytest.raises(psycopg.OperationalError, match="no reader among its targets"):
         cluster.connect(port=cluster.reader_port).execute("SELECT 1")
 
@@ -162,7 +163,7 @@ def test_mariadb_reads_go_to_the_replica_and_see_what_the_session_wrote(maria_re
     assert cluster.value(c, "SELECT 1") == 1
 
 
-def test_a_replica_that_lags_is_not_asked(maria_readers):
+def test_a_lagging_replica_is_not_used(maria_readers):
     cluster = maria_readers
     c = maria_split(cluster)
     with c.cursor() as cursor:
@@ -178,7 +179,7 @@ def test_a_replica_that_lags_is_not_asked(maria_readers):
     assert cluster.value(c, "SELECT COUNT(*) FROM lag") == 1
 
 
-def test_a_lost_replica_is_not_noticed(maria_readers):
+def test_losing_a_replica_is_invisible_to_clients(maria_readers):
     cluster = maria_readers
     c = maria_split(cluster)
     assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)

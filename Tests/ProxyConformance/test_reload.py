@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The file read again while clients are connected, and the proxy asked from the command line."""
+"""Reloading the configuration while clients are connected, and querying the proxy from the command line."""
 import json, socket, subprocess, threading
 
 import psycopg
@@ -23,7 +23,7 @@ def gets_in(cluster, **how):
         return False
 
 
-def test_other_users_and_pools_without_losing_a_client(cluster):
+def test_users_and_pools_change_without_losing_a_client(cluster):
     text = cluster.config.read_text()
     stays = cluster.connect()
     stays.execute("SET work_mem = '9MB'")
@@ -36,7 +36,7 @@ def test_other_users_and_pools_without_losing_a_client(cluster):
     try:
         assert until(lambda: gets_in(cluster, user="more", password="other"), 10)
         assert stays.execute("SHOW work_mem").fetchone()[0] == "9MB"
-        # Connections that were opened before the initial query are not lent again.
+        # Connections opened before the initial query was configured are not reused.
         assert stays.execute("SHOW statement_timeout").fetchone()[0] == "77s"
         assert {row["limit"] for row in ask(cluster, "pools")} == {"3"}
     finally:
@@ -46,7 +46,7 @@ def test_other_users_and_pools_without_losing_a_client(cluster):
     stays.close()
 
 
-def test_a_file_that_is_no_good_changes_nothing(cluster):
+def test_an_invalid_file_changes_nothing(cluster):
     text = cluster.config.read_text()
     cluster.reload_proxy("groups: 5")
     cluster.reload_proxy(text.replace("name: rw", "name: [rw"))
@@ -62,7 +62,7 @@ def said(cluster, text):
     return (cluster.directory / "proxy.log").read_text().count(text)
 
 
-def test_a_port_or_certificate_that_cannot_be_had_changes_nothing(cluster, tmp_path):
+def test_an_unavailable_port_or_certificate_changes_nothing(cluster, tmp_path):
     text = cluster.config.read_text()
     more = "      - {name: more, password: other, backend_user: app, backend_password: app}\n      - {name: old,"
     listener = f"      - {{name: ro, port: {cluster.reader_port}, role: READ_ONLY}}\n"
@@ -77,7 +77,7 @@ def test_a_port_or_certificate_that_cannot_be_had_changes_nothing(cluster, tmp_p
                 assert until(lambda: said(cluster, "reload failed") > before, 10)
                 assert not gets_in(cluster, user="more", password="other")
                 assert not gets_in(cluster, port=free)
-                # The endpoint that the file no longer had is there.
+                # The endpoint that the rejected file omitted still exists.
                 with pytest.raises(psycopg.OperationalError, match="no reader"):
                     cluster.connect(port=cluster.reader_port).execute("SELECT 1")
             finally:
@@ -87,7 +87,7 @@ def test_a_port_or_certificate_that_cannot_be_had_changes_nothing(cluster, tmp_p
         assert "the listener new cannot use its certificate" in log and f"{tmp_path}/none.pem" in log
 
 
-def test_a_check_reads_what_the_file_names(cluster, tmp_path):
+def test_a_check_reads_the_referenced_files(cluster, tmp_path):
     def check(text):
         config = tmp_path / "checked.yaml"
         config.write_text(text)
@@ -150,8 +150,8 @@ def test_the_command_line_shows_pins(cluster):
     assert refused.returncode != 0 and "cannot read" in refused.stderr
 
 
-def test_users_share_what_a_target_has(cluster):
-    """A percentage is of the target's connections, whoever they are for; nobody starves while another user is busy."""
+def test_users_share_the_connections_of_a_target(cluster):
+    """The percentage applies to the target's connections across all users. A busy user does not starve the others."""
     text = cluster.config.read_text()
     cluster.reload_proxy(text.replace("max_connections: 4", "target_max_connections: 6, max_connections_percent: 50"))
     try:
@@ -171,7 +171,7 @@ def test_users_share_what_a_target_has(cluster):
             worker.start()
         with cluster.primary.connect() as direct:
             def all_are_served():
-                # Of the servers' connections one is the monitor's and one this one.
+                # The count includes the monitor's connection and this one.
                 most.append(direct.execute("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'")
                             .fetchone()[0])
                 return min(counts.values()) >= 60
@@ -187,7 +187,8 @@ def test_users_share_what_a_target_has(cluster):
 
 
 def test_clients_stay_when_passwords_change(cluster):
-    """That of their backend user, and that of the one who asks the targets, of which the proxy is not told."""
+    """Changes the passwords of the backend user and of the user that monitors the targets. The proxy is not told of the
+    latter."""
     text = cluster.config.read_text()
 
     def change(app, monitor):
@@ -207,7 +208,7 @@ def test_clients_stay_when_passwords_change(cluster):
             assert until(lambda: gets_in(cluster), 10)
 
 
-def test_busy_clients_leave_places_to_those_with_other_flags(maria):
+def test_busy_clients_leave_pool_slots_for_clients_with_other_flags(maria):
     stop = threading.Event()
 
     def work():

@@ -16,7 +16,7 @@ def pids(connection, n=1):
 
 
 def churn(cluster, count=6):
-    """Runs transactions of others, so that the next one lands on another backend."""
+    """Runs other clients' transactions, so that the next one lands on a different backend."""
     held = [cluster.connect(autocommit=False) for _ in range(3)]
     for c in held:
         c.execute("SELECT 1")
@@ -44,7 +44,7 @@ def test_settings_follow_the_client(cluster):
 
 
 def test_the_initial_query_outlasts_clients(cluster):
-    """Neither a setting that is taken back nor the reset after a pinned client undoes it."""
+    """Neither resetting a setting nor the reset after a pinned client undoes the initial query."""
     text = cluster.config.read_text()
 
     def shown():
@@ -81,7 +81,7 @@ def test_rolled_back_settings_are_gone(cluster):
     assert c.execute("SHOW work_mem").fetchone()[0] == "9MB"
 
 
-def test_set_config_and_do_blocks_are_found_by_asking(cluster):
+def test_set_config_and_do_blocks_are_detected_by_querying_the_server(cluster):
     c = cluster.connect()
     c.execute("SELECT set_config('work_mem', '12MB', false)")
     c.execute("DO $$ BEGIN PERFORM set_config('my.tenant', 'acme', false); END $$")
@@ -198,7 +198,7 @@ def test_sql_prepared_statements_are_shared_by_name(cluster):
     assert cluster.no_pins()
 
 
-def test_pins_are_shown_and_end(cluster):
+def test_pins_are_shown_and_released(cluster):
     c = cluster.connect()
     c.execute("CREATE TEMP TABLE t (x int)")
     pins = cluster.pins()
@@ -258,7 +258,7 @@ def test_abandoned_transactions_are_rolled_back(cluster):
 
 
 def seen_by_others(cluster, name):
-    """What all backends have of a parameter, for clients who have set nothing."""
+    """A parameter's value on every backend, as seen by clients that have set nothing."""
     held = [cluster.connect(autocommit=False) for _ in range(4)]
     values = {c.execute("SELECT current_setting(%s, true)", [name]).fetchone()[0] or "" for c in held}
     for c in held:
@@ -271,7 +271,7 @@ def seen_by_others(cluster, name):
     ("app.nested", ["BEGIN", "SET app.nested = '42'", "SAVEPOINT s", "SELECT 1 / 0", "ROLLBACK TO s", "COMMIT"]),
     ("app.prepared", ["PREPARE t (text) AS SELECT set_config('app.prepared', $1, false)", "EXECUTE t ('42')"]),
 ])
-def test_a_tenant_is_his_alone(cluster, name, statements):
+def test_a_tenant_setting_does_not_leak_to_other_clients(cluster, name, statements):
     with cluster.connect() as c:
         for statement in statements:
             with contextlib.suppress(psycopg.errors.DivisionByZero):
@@ -280,7 +280,7 @@ def test_a_tenant_is_his_alone(cluster, name, statements):
         assert c.execute(f"SHOW {name}").fetchone()[0] == "42"
 
 
-def test_one_row_of_an_answer_is_enough_to_count(cluster):
+def test_a_partly_fetched_statement_still_affects_the_session(cluster):
     """asyncpg leaves the portal suspended."""
     async def go():
         c = await asyncpg.connect(cluster.url())
@@ -299,7 +299,7 @@ def test_one_row_of_an_answer_is_enough_to_count(cluster):
     "BEGIN; DO 'BEGIN PERFORM pg_advisory_lock(78); END'",
     "CREATE TABLE IF NOT EXISTS pg_temp.own (x int)",
 ])
-def test_who_leaves_takes_all_with_him(cluster, statement):
+def test_a_disconnecting_client_leaves_no_state_behind(cluster, statement):
     c = cluster.connect()
     with contextlib.suppress(psycopg.errors.DivisionByZero):
         c.execute(statement)

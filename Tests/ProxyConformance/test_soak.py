@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Connections come and go in every way a client can leave, while servers lose theirs; afterwards nothing may be left.
+"""Clients connect and disconnect in every possible way while server connections are killed. Nothing may leak.
 
-Two rounds of BOREALIS_SOAK_SECONDS (default 6; `make soak` sets it) for each engine. What the first round leaves is what the
-proxy needs; the second must not add to it: descriptors, memory and connections to the server are counted from outside.
+Runs two rounds of BOREALIS_SOAK_SECONDS (default 6; `make soak` sets it) per engine. The first sets the proxy's
+baseline, which the second must not exceed. Descriptors, memory and server connections are measured from outside.
 """
 import os, random, re, socket, struct, threading, time
 from pathlib import Path
@@ -15,7 +15,7 @@ from proxied import until
 
 SECONDS = float(os.environ.get("BOREALIS_SOAK_SECONDS", "6"))
 CLIENTS = 8
-# Heaps grow in steps; a leak of one connection's state grows with the thousands.
+# Allows for heaps growing in steps. A per-connection leak would be multiplied by thousands.
 GROWTH_MB_MAX = 24
 
 
@@ -28,7 +28,7 @@ def resident_mb(pid):
 
 
 def vanish(descriptor):
-    """Puts nothing in the socket's place, which is closed with a reset, as by a host that is gone."""
+    """Closes the socket with a reset, like a vanished host, and points its descriptor at /dev/null."""
     with socket.socket(fileno=os.dup(descriptor)) as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     with open(os.devnull, "r+b") as nothing:
@@ -66,7 +66,7 @@ class PostgresSoak:
         return c.fileno()
 
     def kill_some(self, dice):
-        """Half of the application's connections."""
+        """Kills half of the application's connections."""
         self.server.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND random() < 0.5")
 
     def count(self):
@@ -117,7 +117,7 @@ class MariaSoak:
                 try:
                     self.statement(self.server, f"KILL {number}")
                 except pymysql.err.OperationalError:
-                    pass  # It went by itself.
+                    pass  # It has already closed.
 
     def count(self):
         return self.statement(self.server, "SELECT COUNT(*) FROM information_schema.processlist WHERE user = 'app'")[0][0]
@@ -170,7 +170,7 @@ def round_of(soak, seed):
         thread.join(60)
     assert not any(thread.is_alive() for thread in threads), "a client hangs"
     assert counts["opened"] > 20 and counts["refused"] <= counts["opened"] / 10, counts
-    # Nobody is left; what the pools say they have is what the server has.
+    # No clients remain, and the pools' connection counts match the server's.
     assert until(lambda: not soak.open_clients(), 10), soak.open_clients()
     def agree():
         return soak.count() == sum(int(p["idle"]) for p in soak.pools()) and all(
@@ -180,7 +180,7 @@ def round_of(soak, seed):
 
 
 @pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
-def test_nothing_is_left_when_all_have_gone(engine, request):
+def test_nothing_leaks_after_all_clients_disconnect(engine, request):
     cluster = request.getfixturevalue({"postgresql": "cluster", "mariadb": "maria"}[engine])
     soak = (PostgresSoak if engine == "postgresql" else MariaSoak)(cluster)
     pid = cluster.proxy.pid

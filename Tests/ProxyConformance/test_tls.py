@@ -31,7 +31,7 @@ def test_clients_may_use_tls(tls_cluster):
 
 
 def test_tls_can_be_required(tls_cluster):
-    """From the next client on: those without TLS stay."""
+    """This applies to new clients. Existing clients without TLS stay connected."""
     text = tls_cluster.config.read_text()
     clear = tls_cluster.connect(sslmode="disable")
     tls_cluster.reload_proxy(text.replace("tls: {cert", "require_tls: true, tls: {cert"))
@@ -43,8 +43,8 @@ def test_tls_can_be_required(tls_cluster):
     assert until(lambda: refusal(tls_cluster, sslmode="disable") == "", 10)
 
 
-def test_certificates_by_name_and_of_clients(tls_cluster, tmp_path):
-    """The certificate is the one of the name that the client asks for, and clients have to show one of their own."""
+def test_sni_and_client_certificates(tls_cluster, tmp_path):
+    """The proxy picks its certificate by the requested name, and clients must present their own."""
     def certificate(name):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-addext",
                         f"subjectAltName=DNS:{name}", "-days", "2", "-keyout", tmp_path / f"{name}.key", "-out",
@@ -91,8 +91,8 @@ def test_a_pool_may_end_before_its_last_connection(tls_cluster):
         tls_cluster.restart_proxy()
 
 
-def test_the_way_to_the_server_is_encrypted_later(tls_cluster):
-    """From the next connection on, and without losing a client."""
+def test_tls_to_the_server_can_be_enabled_later(tls_cluster):
+    """This applies to new connections, and no client is disconnected."""
     text = tls_cluster.config.read_text()
     encrypt(tls_cluster)
     with tls_cluster.connect() as stays:
@@ -109,8 +109,8 @@ def test_the_way_to_the_server_is_encrypted_later(tls_cluster):
     tls_cluster.reconfigure(text)
 
 
-def test_a_target_has_to_show_a_certificate_of_its_authority(tls_cluster, tmp_path):
-    """Its names matter with verify-full only: the certificate names localhost, and no address."""
+def test_a_target_must_present_a_certificate_from_its_authority(tls_cluster, tmp_path):
+    """Names are only checked with verify-full. The certificate names localhost but no address."""
     text = tls_cluster.config.read_text()
     encrypt(tls_cluster)
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=other", "-days", "2",
@@ -143,7 +143,7 @@ def test_a_target_has_to_show_a_certificate_of_its_authority(tls_cluster, tmp_pa
 
 
 def encrypt(cluster):
-    """Has the server take TLS, with the proxy's certificate."""
+    """Enables TLS on the server, with the proxy's certificate."""
     data = cluster.primary.data
     for own, name in ("cert.pem", "server.crt"), ("key.pem", "server.key"):
         shutil.copy(cluster.directory / own, data / name)
@@ -156,7 +156,7 @@ def encrypt(cluster):
 
 
 def refusal(cluster, **how):
-    """What a client is told, or nothing when it gets in."""
+    """The error that a client receives, or nothing if it logs in."""
     try:
         with cluster.connect(**how) as c:
             c.execute("SELECT 1")
@@ -166,7 +166,7 @@ def refusal(cluster, **how):
 
 
 def test_the_rest_of_a_lost_transaction_is_not_run(tls_cluster):
-    """A client that waits for nothing does not see that TLS has said goodbye."""
+    """A client that is not waiting for a response does not notice the TLS shutdown."""
     with tls_cluster.servers[0].connect() as server:
         c = tls_cluster.connect(sslmode="require")
         c.execute("CREATE TABLE halves (x int)")

@@ -6,7 +6,7 @@ import PostgresWire
 import ProxyCore
 import Testing
 
-/// A few thousand inputs of `make fuzz`, and in short what it once found.
+/// A few thousand inputs from `make fuzz`, and minimal regression tests for bugs that it found.
 @Suite struct FuzzTests {
     @Test func `no input breaks the parsers and machines of the proxy`() {
         let failure = FuzzRun.run(1...10_000)
@@ -17,7 +17,7 @@ import Testing
         for seed in UInt64(1)...50 { #expect(FuzzRun.run(seed: seed)?.violation == FuzzRun.run(seed: seed)?.violation) }
     }
 
-    // MARK: Found
+    // MARK: Regressions
 
     private let registry = StatementRegistry()
 
@@ -29,7 +29,7 @@ import Testing
         PostgresBackendSession(reported: [:], processID: 1, secret: [1])
     }
 
-    /// What the backend gets of the client's bytes: message types.
+    /// The types of the messages that reach the backend.
     private func pump(_ session: PostgresClientSession) throws -> String {
         var toBackend = RelayOutput()
         var toClient = RelayOutput()
@@ -50,7 +50,7 @@ import Testing
         #expect(throws: PostgresWireError.self) { try session.need(&out) }
     }
 
-    @Test func `what comes behind DEALLOCATE ALL waits for its answer`() throws {
+    @Test func `requests after DEALLOCATE ALL wait for its response`() throws {
         let session = session()
         let backend = backend()
         var bytes = ByteBuffer()
@@ -64,13 +64,13 @@ import Testing
         var out = RelayOutput()
         #expect(try backend.receive(answer, toClient: &out) == .ready)
         guard case .pump = session.advance(.ready, toClient: &out) else {
-            Issue.record("the rest is forgotten")
+            Issue.record("the queued request was dropped")
             return
         }
         #expect(try pump(session) == "Q")
     }
 
-    @Test func `a client that has got half a row hears no more of a lost backend`() throws {
+    @Test func `a client that has received half a row is cut off when its backend is lost`() throws {
         let session = session()
         let backend = backend()
         var query = ByteBuffer()
@@ -90,7 +90,7 @@ import Testing
         #expect(more.isEmpty)
     }
 
-    @Test func `the proxy asks nothing of its own in the middle of a batch`() throws {
+    @Test func `the proxy sends no internal query in the middle of a batch`() throws {
         let session = session()
         let backend = backend()
         var bytes = ByteBuffer()
@@ -118,7 +118,7 @@ import Testing
         end.writePostgresReady(.idle)
         #expect(try backend.receive(end, toClient: &out) == .ready)
         guard case .sendInternal = session.advance(.ready, toClient: &out) else {
-            Issue.record("nobody asks what the first text did")
+            Issue.record("the first query was not audited")
             return
         }
     }

@@ -19,7 +19,7 @@ import Testing
         &X-Amz-Expires=900&X-Amz-SignedHeaders=host\
         &X-Amz-Signature=2f7c5eb4f324ba4f4e2db20e528959bf3513b082eadf91bb5a5390451c3e3dae
         """
-    /// The same for a temporary key of that one, which is good for ten more minutes.
+    /// The same for a temporary key derived from that key, valid for ten more minutes.
     static let temporary = """
         db.example.com:3306/?Action=connect&DBUser=jane.doe%2Bx&X-Amz-Algorithm=AWS4-HMAC-SHA256\
         &X-Amz-Credential=ASIAEXAMPLE%2F20260102%2Feu-west-1%2Frds-db%2Faws4_request&X-Amz-Date=20260102T030405Z\
@@ -27,7 +27,7 @@ import Testing
         &X-Amz-Security-Token=AKIDEXAMPLE.1767323645.Sess%2Fion%2Btok%3D%3D\
         &X-Amz-Signature=8f54cf8dbce88d7b2abcf3a843ffa1194e907b388e97b78a8fe1d9989c6ef151
         """
-    /// And for one of AWS's kind, whose session token says nothing to others.
+    /// The same for an AWS-style temporary key, whose session token is opaque.
     static let foreign = """
         db.example.com:3306/?Action=connect&DBUser=jane.doe%2Bx&X-Amz-Algorithm=AWS4-HMAC-SHA256\
         &X-Amz-Credential=AKIDEXAMPLE%2F20260102%2Feu-west-1%2Frds-db%2Faws4_request&X-Amz-Date=20260102T030405Z\
@@ -59,7 +59,7 @@ import Testing
         #expect(await refusal(token, after: -301) == .expired)
     }
 
-    @Test func `a temporary key's is good no longer than the key, whatever its holder makes it say`() async {
+    @Test func `a token expires with its temporary key, and the expiry cannot be forged`() async {
         #expect(await refusal(Self.temporary, after: 599) == nil)
         #expect(await refusal(Self.temporary, after: 600) == .expired)
         #expect(await refusal(Self.temporary.replacing("1767323645", with: "1767329999"), after: 600) == .badSignature)
@@ -67,7 +67,7 @@ import Testing
         #expect(await refusal(Self.foreign) == .unknownKey)
     }
 
-    @Test func `nobody else, and nowhere else`() async {
+    @Test func `a token is refused for another user, region, host or key`() async {
         #expect(await refusal(Self.plain, user: "root") == .misdirected)
         #expect(await refusal(Self.plain, region: "us-east-1") == .misdirected)
         #expect(await refusal(Self.plain, hosts: ["db.example.com:3306", "db.example.com"]) == nil)
@@ -83,7 +83,7 @@ import Testing
         #expect(await refusal(Self.plain.replacing(from, with: to)) == .badSignature)
     }
 
-    @Test func `what is no token is told apart, however it is cut`() async {
+    @Test func `truncated or malformed tokens are refused`() async {
         for length in 0..<Self.plain.count {
             let cut = String(Self.plain.prefix(length))
             #expect(await refusal(cut) != nil)

@@ -25,7 +25,7 @@ import Testing
         ("set @@session.autocommit = ON", .autocommit(true)), ("SET NAMES utf8mb4", .names),
         ("KILL QUERY 17", .kill(queryOnly: true, id: 17)), ("kill connection 18", .kill(queryOnly: false, id: 18)),
     ])
-    func `some the proxy can answer itself`(text: String, shortcut: MySQLEffects.Shortcut) {
+    func `statements that the proxy can answer itself have a shortcut`(text: String, shortcut: MySQLEffects.Shortcut) {
         #expect(effects(text).shortcut == shortcut)
     }
 
@@ -34,7 +34,7 @@ import Testing
         "SET GLOBAL autocommit=0",
         "SET NAMES utf8, @a = 1", "KILL 1 + 1", "KILL QUERY ID 17", "ROLLBACK TO s",
     ])
-    func `but not these`(text: String) {
+    func `more complex variants of those statements have no shortcut`(text: String) {
         #expect(effects(text).shortcut == nil)
     }
 
@@ -50,7 +50,7 @@ import Testing
         ("CREATE TEMPORARY TABLE IF NOT EXISTS db.`T` (x int)", [.createTemporary("t")]),
         ("DROP TEMPORARY TABLE IF EXISTS a, b.c", [.drop("a"), .drop("c")]),
     ])
-    func `changes are found`(text: String, changes: [MySQLEffects.Change]) {
+    func `session state changes are detected`(text: String, changes: [MySQLEffects.Change]) {
         #expect(effects(text).changes == changes)
     }
 
@@ -73,7 +73,7 @@ import Testing
         ("DROP DATABASE d", .dropsDatabase),
         ("SELECT RELEASE_LOCK('x')", .releasesLock), ("SET session_track_schema = OFF", .changesTracking),
     ])
-    func `flags are found`(text: String, flag: MySQLEffects.Flags) {
+    func `a statement's flags are detected, even after another statement`(text: String, flag: MySQLEffects.Flags) {
         #expect(effects(text).flags.contains(flag))
         #expect(effects("SELECT 1; " + text).flags.contains(flag))
     }
@@ -84,7 +84,7 @@ import Testing
         ("XA START 'a'", .distributedTransaction), ("HANDLER t OPEN", .processState), ("SET ROLE r", .unknownSetting),
         ("PREPARE s FROM @text", .processState), ("CREATE /*!50000 TEMPORARY */ TABLE t (x int)", .temporaryObject),
     ])
-    func `pins are found`(text: String, pins: PinReasons) {
+    func `statements that pin the session are detected`(text: String, pins: PinReasons) {
         #expect(effects(text).pins == pins)
     }
 
@@ -98,7 +98,7 @@ import Testing
         #expect(effects("CREATE TEMPORARY TABLE \"My\" (x int)", mode: mode).changes == [.createTemporary("my")])
     }
 
-    @Test func `a routine's body does nothing when it is made`() {
+    @Test func `creating a routine does not apply the effects of its body`() {
         let made = effects(
             "CREATE PROCEDURE p() BEGIN SET NAMES utf8; LOCK TABLES t READ; SELECT GET_LOCK('a', 1); END")
         #expect(made.pins.isEmpty && made.changes.isEmpty && made.flags == .definition)

@@ -13,7 +13,7 @@ import Testing
         case denied(UInt16)
     }
 
-    /// Carries bytes between the machines, `chunk` at a time, until both are through.
+    /// Passes bytes between the machines, `chunk` at a time, until the login ends.
     private func run(
         _ method: MySQLAuthenticationMethod, password: String?, tls: Bool = false, chunk: Int = .max,
         policy: MySQLClientLogin.Policy? = nil, verifiesServer: Bool = false
@@ -68,12 +68,12 @@ import Testing
                 break
             }
         }
-        Issue.record("the two never came to an end")
+        Issue.record("the login never finished")
         return .denied(0)
     }
 
     @Test(arguments: [1, 3, Int.max], [nil, MySQLScrambles.native, MySQLScrambles.cachingSHA2])
-    func `the right password gets in by either challenge`(chunk: Int, plugin: String?) throws {
+    func `either authentication plugin accepts only the correct password`(chunk: Int, plugin: String?) throws {
         #expect(try run(.password(Secret("secret"), plugin: plugin), password: "secret", chunk: chunk) == .loggedIn)
         #expect(try run(.password(Secret("secret"), plugin: plugin), password: "other", chunk: chunk) == .denied(1045))
         #expect(try run(.password(Secret(""), plugin: plugin), password: "", chunk: chunk) == .loggedIn)
@@ -89,7 +89,7 @@ import Testing
         #expect(try run(check, password: "secret", tls: true, chunk: chunk) == .loggedIn)
     }
 
-    @Test func `a server that is to be verified gets the password over TLS only`() throws {
+    @Test func `with server verification on, the password is sent only over TLS`() throws {
         let check = MySQLAuthenticationMethod.check { _ in true }
         #expect(throws: MySQLWireError.self) { try run(check, password: "secret", verifiesServer: true) }
         #expect(try run(check, password: "secret", tls: true, verifiesServer: true) == .loggedIn)
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `an answer that comes before TLS is not taken for the server's`() {
+    @Test func `a response injected before the TLS handshake is refused`() {
         var policy = MySQLClientLogin.Policy()
         policy.offersTLS = true
         var front = MySQLClientLogin(policy: policy, challenge: Array(50..<70), address: "x", keyPair: { nil })
@@ -129,7 +129,7 @@ import Testing
         #expect(try run(.trust, password: nil) == .loggedIn)
     }
 
-    @Test func `a client that insists on compression is told`() throws {
+    @Test func `a client that requires compression gets an error`() throws {
         var front = MySQLClientLogin(policy: .init(), challenge: Array(50..<70), address: "x", keyPair: { nil })
         _ = front.start(version: "8", connectionID: 1, status: .autocommit)
         var payload = ByteBuffer()
@@ -140,13 +140,13 @@ import Testing
         var wire = ByteBuffer()
         MySQLPacket.write(payload, sequence: 1, to: &wire)
         guard case .fail(_, let error) = try front.receive(&wire) else {
-            Issue.record("it was let in")
+            Issue.record("the client was admitted")
             return
         }
         #expect(error.code == 1043 && error.message.contains("compression"))
     }
 
-    @Test func `what follows a request for TLS is left to TLS`() throws {
+    @Test func `bytes after a TLS request are left for the TLS handshake`() throws {
         var policy = MySQLClientLogin.Policy()
         policy.offersTLS = true
         var front = MySQLClientLogin(policy: policy, challenge: Array(50..<70), address: "x", keyPair: { nil })
@@ -159,7 +159,7 @@ import Testing
         MySQLPacket.write(payload, sequence: 1, to: &wire)
         wire.writeString("ClientHello")
         guard case .startTLS = try front.receive(&wire) else {
-            Issue.record("it did not ask for TLS")
+            Issue.record("TLS was not started")
             return
         }
         #expect(String(buffer: wire) == "ClientHello")

@@ -33,7 +33,7 @@ import Testing
         MySQLBackendSession(connectionID: 5, status: .autocommit, tracks: true)
     }
 
-    /// An OK packet that tells the position behind the write.
+    /// An OK packet that reports the position after the write.
     private func written(_ position: String) -> ByteBuffer {
         var payload = ByteBuffer()
         MySQLOK(status: [.autocommit, .sessionStateChanged]).write(to: &payload)
@@ -60,7 +60,7 @@ import Testing
         return try session.advanceFront(toBackend: &sent, toClient: &said)
     }
 
-    /// Links, and has what the client asked go out: whatever was to be awaited before has been.
+    /// The bytes that a linked session sends to its backend once it has nothing left to wait for.
     private func sent(_ session: MySQLClientSession) throws -> ByteBuffer? {
         var (sent, said) = (RelayOutput(), RelayOutput())
         _ = try session.advanceFront(toBackend: &sent, toClient: &said)
@@ -73,7 +73,7 @@ import Testing
     ])
     func `a plain read may run on a reader`(text: String) throws {
         guard case .reader = try need(session(text)) else {
-            Issue.record("the writer is asked")
+            Issue.record("not routed to a reader")
             return
         }
     }
@@ -83,14 +83,14 @@ import Testing
         "SELECT LAST_INSERT_ID()", "SELECT CONNECTION_ID()", "SELECT @@server_id", "SELECT @a := 1",
         "SELECT NEXTVAL(s)", "SELECT 1; SELECT 2", "SHOW TABLES", "BEGIN", "SELECT GET_LOCK('a', 1)",
     ])
-    func `what writes, or is about the server or the session, is the writer's`(text: String) throws {
+    func `writes and statements about the server or session go to the writer`(text: String) throws {
         guard case .backend = try need(session(text)) else {
-            Issue.record("a reader is asked")
+            Issue.record("not routed to the writer")
             return
         }
     }
 
-    @Test func `a read that a reader refuses runs on the writer, and the client sees only that`() throws {
+    @Test func `a read that a reader refuses is transparently retried on the writer`() throws {
         let session = session("SELECT f()")
         let (reader, writer) = (backend(), backend())
         guard case .reader = try need(session), case .pump = session.link(reader) else {
@@ -109,13 +109,13 @@ import Testing
         }
         #expect(out.isEmpty)
         guard case .backend = try need(session), case .pump = session.link(writer) else {
-            Issue.record("the writer is not asked")
+            Issue.record("not routed to the writer")
             return
         }
         #expect(try sent(session) == query("SELECT f()"))
     }
 
-    @Test func `a reader that refuses a read goes back with the settings it was given`() throws {
+    @Test func `a reader that refuses a read is released with the settings it was given`() throws {
         let settings = MySQLSettings.none.changed { $0.database = "app" }
         let session = session("SELECT f()", settings: settings)
         let reader = backend()
@@ -153,7 +153,7 @@ import Testing
     }
 
     @Test(arguments: [("0", true), ("-1", false)])
-    func `after a write a reader is waited for, and if that is in vain the writer is asked`(
+    func `a read after a write waits for the reader, and falls back to the writer`(
         answer: String, isThere: Bool
     ) throws {
         let session = session("INSERT INTO t VALUES (1)")
@@ -164,27 +164,27 @@ import Testing
         var out = RelayOutput()
         let ready = try writer.receive(written("0-1-5"), toClient: &out)
         guard case .release = session.advance(ready, toClient: &out) else {
-            Issue.record("the writer is kept")
+            Issue.record("the writer was not released")
             return
         }
         #expect(session.position == "0-1-5")
 
         session.append(query("SELECT 1"))
         guard case .reader = try need(session), case .sendInternal(let question) = session.link(reader) else {
-            Issue.record("the reader is not asked how far it is")
+            Issue.record("the reader's position was not checked")
             return
         }
         #expect(String(buffer: question).contains("MASTER_GTID_WAIT('0-1-5', 0.03)"))
         let step = session.advance(try reader.receive(row(answer), toClient: &out), toClient: &out)
         if isThere {
             guard case .pump = step else {
-                Issue.record("the reader has it and is not asked")
+                Issue.record("the reader has caught up but did not get the query")
                 return
             }
             #expect(try sent(session) == query("SELECT 1"))
         } else {
             guard case .reroute = step, case .backend = try need(session) else {
-                Issue.record("the reader is not left")
+                Issue.record("not rerouted to the writer")
                 return
             }
         }

@@ -52,14 +52,14 @@ private final class Relay {
         }
     }
 
-    /// True when the front is to be looked at.
+    /// Returns true if the client's pending input should be processed.
     private func perform(_ step: MySQLClientSession.Step) -> Bool {
         switch step {
         case .pump: return true
         case .sendInternal(let bytes): toServer.writeImmutableBuffer(bytes)
         case .release: releases += 1
         case .none, .linger, .discard: break
-        case .reroute, .reset: Issue.record("no read was sent to a reader")
+        case .reroute, .reset: Issue.record("unexpected reroute or reset without read splitting")
         }
         return false
     }
@@ -153,7 +153,7 @@ private enum Server {
 
 @Suite struct MySQLRelayTests {
     @Test(arguments: [1, 2, 5, 7, Int.max])
-    func `a result set passes unchanged, cut anywhere`(chunk: Int) throws {
+    func `a result set passes through unchanged, however it is split`(chunk: Int) throws {
         let relay = Relay()
         try relay.say(.query, "SELECT 1")
         #expect(relay.takeSentText() == "SELECT 1")
@@ -164,7 +164,7 @@ private enum Server {
         #expect(relay.releases == 1)
     }
 
-    @Test func `a transaction holds the backend until the status flag falls`() throws {
+    @Test func `a transaction holds the backend until the status flag clears`() throws {
         let relay = Relay()
         try relay.say(.query, "BEGIN")
         try relay.answer(Server.packets([Server.ok([.inTransaction, .autocommit])]))
@@ -174,7 +174,7 @@ private enum Server {
         #expect(relay.releases == 1)
     }
 
-    @Test func `an error is followed by a question about the transaction`() throws {
+    @Test func `after an error the proxy pings the backend for the transaction status`() throws {
         let relay = Relay()
         try relay.say(.query, "INSERT INTO t VALUES (1)")
         _ = relay.takeSent()
@@ -185,7 +185,7 @@ private enum Server {
         #expect(relay.releases == 0 && relay.toClient.readableBytes == 0)
     }
 
-    @Test func `several results are one answer`() throws {
+    @Test func `multiple results are relayed as one response`() throws {
         let relay = Relay()
         try relay.say(.query, "SELECT 1; DO 1")
         var answer = Server.rows([[1, 0x31]], status: [.autocommit, .moreResults])
@@ -210,7 +210,7 @@ private enum Server {
     }
 
     @Test(arguments: [true, false])
-    func `a role and the like pin, also where variables are excused`(isExcused: Bool) throws {
+    func `SET ROLE and similar statements pin even if variable sets are excluded`(isExcused: Bool) throws {
         let relay = Relay()
         if isExcused { relay.client.excusedPins = .variableSets }
         try relay.say(.query, "SET ROLE reader")
@@ -224,7 +224,7 @@ private enum Server {
         #expect(relay.client.pins.contains(.tableLock))
     }
 
-    @Test func `a role outlasts a pin that was there before it`() throws {
+    @Test func `a role keeps the session pinned after an earlier pin is released`() throws {
         let relay = Relay()
         relay.client.excusedPins = .variableSets
         for text in ["LOCK TABLES t READ", "SET ROLE reader", "UNLOCK TABLES"] {
@@ -267,7 +267,7 @@ private enum Server {
 
         let second = Relay(registry: registry)
         try second.say(.prepare, "SELECT ?")
-        #expect(second.toServer.readableBytes == 0, "the answer is known")
+        #expect(second.toServer.readableBytes == 0, "the response is cached")
         try second.say(.execute) { $0.writeBytes(typed) }
         #expect(second.takeSentText() == "SELECT ?")
         try second.answer(Server.packets([[0, 9, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], Array("def".utf8), Server.eof()]))
@@ -277,7 +277,7 @@ private enum Server {
         #expect(second.releases == 1)
     }
 
-    @Test func `a client that comes from another pool keeps its statements apart`() throws {
+    @Test func `statements of clients from different pools stay separate on one backend`() throws {
         let first = Relay()
         try first.say(.prepare, "SELECT 1")
         try first.answer(Server.packets([Server.prepared(7)]))
@@ -291,7 +291,8 @@ private enum Server {
         #expect(sent.readBytes(length: 9) == [10, 0, 0, 0, MySQLCommand.execute.rawValue, 7, 0, 0, 0])
     }
 
-    /// A client of the database `two` with a statement of `one`, whose next backend has not prepared that.
+    /// A client using database `two` with a statement prepared in `one`. Its next backend has not prepared the
+    /// statement.
     private func relayBetweenDatabases() throws -> Relay {
         let relay = Relay()
         try relay.say(.initDatabase, "one")
@@ -307,7 +308,7 @@ private enum Server {
 
     @Test func `a statement stays in the database it was prepared in`() throws {
         let relay = try relayBetweenDatabases()
-        // The backend gets the client's own database, and goes to that of the statement and back.
+        // The backend selects the client's database, switches to the statement's, then switches back.
         try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 0, 1, 0, 0, 0]) }
         #expect(relay.takeSentText() == "two")
         try relay.answer(Server.packets([Server.ok()]))
@@ -321,7 +322,7 @@ private enum Server {
         #expect(execution.readBytes(length: 9) == [10, 0, 0, 0, MySQLCommand.execute.rawValue, 8, 0, 0, 0])
     }
 
-    @Test func `no transaction goes on in a statement's database when the client's own is gone`() throws {
+    @Test func `a transaction ends if the backend cannot switch back to the client's database`() throws {
         let relay = try relayBetweenDatabases()
         let begun = Server.packets([Server.ok([.autocommit, .inTransaction])])
         try relay.say(.query, "BEGIN")
@@ -342,7 +343,7 @@ private enum Server {
         #expect(relay.client.backendLost(Self.loss, toClient: &out) == .fatal)
     }
 
-    /// A client for which the server has to prepare every text, and has prepared this one as number 7.
+    /// A pinned client, whose statements are all prepared on the server. This one has id 7.
     private func pinnedRelay(preparing text: String) throws -> Relay {
         let relay = Relay()
         try relay.say(.query, "LOCK TABLES t READ")
@@ -353,7 +354,7 @@ private enum Server {
         return relay
     }
 
-    @Test func `a client may have so many statements, and those that fail do not count`() throws {
+    @Test func `prepared statements per client are limited, and failed ones do not count`() throws {
         let relay = Relay()
         try relay.say(.prepare, "SELECT 1")
         try relay.answer(Server.packets([Server.prepared(7)]))
@@ -371,7 +372,7 @@ private enum Server {
         #expect(answer.getInteger(at: answer.readerIndex + 4, as: UInt8.self) == 0)
     }
 
-    @Test func `a text that is prepared again is closed first`() throws {
+    @Test func `preparing the same SQL again closes the old statement first`() throws {
         let relay = try pinnedRelay(preparing: "SELECT 1")
         try relay.say(.prepare, "SELECT 1")
         var sent = relay.takeSent()
@@ -380,7 +381,7 @@ private enum Server {
         #expect(String(buffer: sent) == "SELECT 1")
     }
 
-    @Test func `a text with an open cursor is prepared again beside it`() throws {
+    @Test func `preparing the same SQL again keeps the old statement if its cursor is open`() throws {
         let relay = try pinnedRelay(preparing: "SELECT 1")
         try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 1, 1, 0, 0, 0]) }
         try relay.answer(Server.packets([[1], Array("def".utf8), Server.eof([.autocommit, .cursorExists])]))
@@ -393,17 +394,18 @@ private enum Server {
         #expect(sent.readBytes(length: 9) == [9, 0, 0, 0, MySQLCommand.fetch.rawValue, 7, 0, 0, 0])
     }
 
-    @Test func `two statements of one text have a cursor each`() throws {
+    @Test func `two statements with the same SQL have separate cursors`() throws {
         let relay = Relay()
         try relay.say(.prepare, "SELECT 1")
         try relay.answer(Server.packets([Server.prepared(7)]))
         _ = relay.takeSent()
         try relay.say(.prepare, "SELECT 1")
-        #expect(relay.takeSent().readableBytes == 0, "the answer is known")
+        #expect(relay.takeSent().readableBytes == 0, "the response is cached")
         try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 1, 1, 0, 0, 0]) }
         try relay.answer(Server.packets([[1], Array("def".utf8), Server.eof([.autocommit, .cursorExists])]))
         _ = relay.takeSent()
-        // The first one's cursor is open: resetting the other does not touch it, and executing takes another number.
+        // The first statement's cursor is open. Resetting the second leaves it alone, and executing the second uses a
+        // new id.
         try relay.say(.resetStatement) { $0.writeBytes([2, 0, 0, 0]) }
         #expect(relay.takeSent().readableBytes == 0)
         try relay.say(.execute) { $0.writeBytes([2, 0, 0, 0, 1, 1, 0, 0, 0]) }
@@ -443,7 +445,7 @@ private enum Server {
         #expect(relay.releases == 2)
     }
 
-    @Test func `long data that no backend takes is an error of the execution`() throws {
+    @Test func `long data that no backend accepts makes the next execution fail`() throws {
         let relay = Relay()
         try relay.say(.prepare, "SELECT 1")
         try relay.answer(Server.packets([Server.prepared(7)]))
@@ -456,7 +458,7 @@ private enum Server {
         var out = RelayOutput()
         relay.client.refuse(MySQLServerError(code: 9501, state: "HY000", message: "no"), toClient: &out)
         #expect(out.isEmpty)
-        // Not a part of it is kept.
+        // Later parts are discarded too.
         try relay.say(.sendLongData) { $0.writeBytes(data) }
         let execution: [UInt8] = [1, 0, 0, 0, 0, 1, 0, 0, 0]
         try relay.say(.execute) { $0.writeBytes(execution) }
@@ -466,7 +468,7 @@ private enum Server {
         #expect(relay.takeSent().readableBytes > 0)
     }
 
-    @Test func `what a text did before it failed is asked for`() throws {
+    @Test func `variables set before a multi-statement query failed are read back`() throws {
         let relay = Relay()
         try relay.say(.query, "SET @tenant=5; SELECT * FROM missing")
         try relay.answer(Server.packets([Server.ok([.autocommit, .moreResults]), Server.error(1146)]))
@@ -480,7 +482,7 @@ private enum Server {
     }
 
     @Test(arguments: [(2047, false), (2048, true)])
-    func `a variable that the server may have cut pins`(length: Int, pins: Bool) throws {
+    func `a variable that the server may have truncated pins the session`(length: Int, pins: Bool) throws {
         let relay = Relay()
         try relay.say(.query, "SELECT REPEAT('x', 5000) INTO @a")
         try relay.answer(Server.packets([Server.ok()]))
@@ -491,7 +493,7 @@ private enum Server {
     }
 
     @Test(arguments: ["CALL p()", "INSERT INTO t VALUES (1) RETURNING a", "SELECT LAST_INSERT_ID(42)"])
-    func `a last insert id that no answer tells is asked for`(text: String) throws {
+    func `the last insert id is queried when the response does not report it`(text: String) throws {
         let relay = Relay()
         try relay.say(.query, text)
         #expect(relay.takeSentText() == "SET last_insert_id=0")
@@ -504,7 +506,7 @@ private enum Server {
         #expect(relay.releases == 1)
     }
 
-    @Test func `what a procedure returns in variables is asked for`() throws {
+    @Test func `a procedure's output variables are read back`() throws {
         let relay = Relay()
         try relay.say(.query, "CALL p(1, @sum)")
         try relay.answer(Server.packets([Server.ok()]))
@@ -528,7 +530,7 @@ private enum Server {
         #expect(relay.takeSentText() == "SELECT LAST_INSERT_ID()")
     }
 
-    @Test func `the backend that a transaction holds is told of options`() throws {
+    @Test func `option changes are forwarded to the backend that a transaction holds`() throws {
         let relay = Relay()
         try relay.say(.query, "BEGIN")
         try relay.answer(Server.packets([Server.ok([.inTransaction])]))
@@ -549,7 +551,7 @@ private enum Server {
         #expect(relay.client.settings == MySQLSettings.none.changed { $0.database = "other" })
     }
 
-    @Test func `a lock that a failed text may have taken is asked for`() throws {
+    @Test func `the proxy checks for locks that a failed query may have taken`() throws {
         let relay = Relay()
         try relay.say(.query, "SELECT GET_LOCK('a', 1); SELECT * FROM missing")
         var answer = Server.rows([[1, 0x31]], status: [.autocommit, .moreResults])
@@ -559,10 +561,10 @@ private enum Server {
         try relay.answer(Server.packets([Server.ok()]))
         let question = relay.takeSentText()
         #expect(question.contains("IS_USED_LOCK('a')"))
-        #expect(question.hasSuffix(" LIMIT 10000"), "the client's sql_select_limit holds")
+        #expect(question.hasSuffix(" LIMIT 10000"), "must override the client's sql_select_limit")
     }
 
-    @Test func `a lost backend is an error in its place, or the end of a transaction`() throws {
+    @Test func `losing a backend fails the query, and is fatal inside a transaction`() throws {
         let relay = Relay()
         try relay.say(.query, "SELECT 1")
         var out = RelayOutput()
@@ -575,10 +577,10 @@ private enum Server {
         #expect(other.client.backendLost(error, toClient: &out) == .fatal)
     }
 
-    /// What `Server.error(2013)` says.
+    /// The error in `Server.error(2013)`.
     private static let loss = MySQLServerError(code: 2013, state: "HY000", message: "no")
 
-    @Test func `a file whose backend is lost is no command, and its end is answered`() throws {
+    @Test func `LOAD DATA content is discarded after a backend loss, then answered with an error`() throws {
         let relay = Relay()
         try relay.say(.query, "LOAD DATA LOCAL INFILE 'f' INTO TABLE t")
         try relay.answer(Server.packets([[0xfb, 0x66]]))
@@ -593,7 +595,7 @@ private enum Server {
         #expect(relay.takeGot() == Server.packets([Server.error(2013)], from: 4))
     }
 
-    @Test func `a load gets its file, though the one before it was lost`() throws {
+    @Test func `LOAD DATA forwards its file even if the previous load lost its backend`() throws {
         let relay = Relay()
         let file = Server.packets([[0x61], []], from: 2)
         for _ in 1...2 {
@@ -610,7 +612,7 @@ private enum Server {
         }
     }
 
-    @Test func `a change of the database that was lost takes no effect later`() throws {
+    @Test func `a database change lost with its backend does not take effect later`() throws {
         let relay = Relay()
         try relay.say(.initDatabase, "other")
         var out = RelayOutput()
@@ -621,7 +623,7 @@ private enum Server {
         #expect(relay.client.settings == MySQLSettings.none)
     }
 
-    @Test func `settings are made and unmade in the right order`() {
+    @Test func `settings are applied and reverted in the right order`() {
         let wanted = MySQLSettings.none.changed {
             $0.database = "app"
             $0.multiStatements = false
@@ -649,7 +651,7 @@ private enum Server {
     }
 
     @Test(arguments: 0...6)
-    func `a client is kept from sending only when its command can go on`(more: Int) throws {
+    func `reading from a client pauses only when its buffered command can proceed`(more: Int) throws {
         let client = MySQLClientSession(settings: .none, defaultStatus: .autocommit, registry: .init())
         var wire = ByteBuffer(integer: UInt32(1 << 20), endianness: .little)
         wire.writeInteger(MySQLCommand.query.rawValue)
@@ -661,7 +663,7 @@ private enum Server {
     }
 
     @Test(arguments: [100, 1 << 16, Int.max])
-    func `a statement that is too long to be prepared is refused, however it comes`(chunk: Int) throws {
+    func `a statement too long to prepare is refused, however it is split`(chunk: Int) throws {
         let relay = Relay()
         var payload = ByteBuffer(integer: MySQLCommand.prepare.rawValue)
         payload.writeRepeatingByte(UInt8(ascii: "x"), count: MySQLClientSession.heldTextLimit)
@@ -674,7 +676,7 @@ private enum Server {
         #expect(relay.takeSent().readableBytes == 0)
         let answer = String(buffer: relay.takeGot())
         #expect(answer.contains("limits prepared statements to 262144 bytes"))
-        // The rest of it is nobody's command.
+        // The rest of the statement is not parsed as a command.
         try relay.say(.ping)
         #expect(relay.takeGot() == Server.packets([Server.ok()]))
         #expect(relay.takeSent().readableBytes == 0)

@@ -47,7 +47,7 @@ import Testing
         #expect(machine.request(2, now: 1) { _ in 0 } == .lease(3))
     }
 
-    @Test func `a rank below the best one counts where there is no better`() {
+    @Test func `a lower-ranked connection is leased when no better one is idle`() {
         var machine = pool(4)
         for id in 1...4 {
             machine.willOpen()
@@ -67,7 +67,7 @@ import Testing
         #expect(machine.waiting == 0)
     }
 
-    @Test func `the queue does not grow with those who have waited in vain`() {
+    @Test func `timed-out requests do not accumulate in the queue`() {
         var machine = pool(0)
         for id in 1...1_000 {
             #expect(machine.request(id, now: Int64(id)) { _ in 0 } == .wait(open: false))

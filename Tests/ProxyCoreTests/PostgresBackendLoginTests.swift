@@ -5,11 +5,11 @@ import PostgresWire
 import ProxyCore
 import Testing
 
-/// What the proxy tells a PostgreSQL server, or whoever answers in its place.
+/// What the proxy reveals to a PostgreSQL server, or to an impostor.
 @Suite struct PostgresBackendLoginTests {
     private let password = Secret("secret")
 
-    /// A login that has come as far as the server's first question.
+    /// A login that is waiting for the server's first authentication request.
     private func begun(tls: Bool, verifiesServer: Bool) throws -> PostgresBackendLogin {
         var login = PostgresBackendLogin(
             credentials: BackendCredentials(user: "app", password: password), database: "app", tls: .prefer,
@@ -21,7 +21,7 @@ import Testing
         return login
     }
 
-    /// What the server gets for an authentication message, without its first bytes; nil when the proxy gives up.
+    /// The proxy's reply to an authentication message, from byte `start` on; nil if the proxy aborts.
     private func reply(
         _ login: inout PostgresBackendLogin, to code: UInt32, _ text: String = "", from start: Int = 5
     ) throws -> String? {
@@ -39,12 +39,12 @@ import Testing
             #expect(error.code == "28000" && error.message.contains("SCRAM"))
             return nil
         case .more, .startTLS, .ready:
-            Issue.record("the login is somewhere else")
+            Issue.record("the login is in an unexpected state")
             return nil
         }
     }
 
-    @Test func `a server that is to be verified gets the password over TLS only`() throws {
+    @Test func `with server verification on, the password is sent only over TLS`() throws {
         for (tls, verifiesServer) in [(false, false), (true, false), (true, true)] {
             var login = try begun(tls: tls, verifiesServer: verifiesServer)
             let told = try reply(&login, to: 3)
@@ -61,7 +61,7 @@ import Testing
     @Test func `without TLS a server proves by SCRAM that it knows the password`() throws {
         var login = try begun(tls: false, verifiesServer: true)
         var server = SCRAMServer(verifier: SCRAMVerifier(password: password, salt: [1, 2, 3, 4], iterations: 4))
-        // Behind the mechanism's name and the length.
+        // Skips the mechanism name and the length.
         let first = try reply(&login, to: 10, "SCRAM-SHA-256\0\0", from: 23)
         let challenge = try server.receiveFirst(try #require(first), serverNonce: "def")
         let proof = try reply(&login, to: 11, challenge)

@@ -20,7 +20,7 @@ import Testing
         #expect(PostgresClassifier().classify(text) == .plain)
     }
 
-    @Test func `settings are found with the words to repeat them`() {
+    @Test func `settings are detected along with the text needed to replay them`() {
         #expect(
             effects("set search_path to a, b") == [
                 StatementEffect(.set(name: "search_path", assignment: "search_path to a, b"))
@@ -42,7 +42,7 @@ import Testing
         "SET timezone = 'UTC'", "SET LOCAL search_path = a", "SET LOCAL TIME ZONE 'UTC'", "RESET ROLE", "DISCARD ALL",
         "CALL p()", "DO 'BEGIN END'", "SELECT set_config('TimeZone', 'UTC', true)", "SELECT set_config($1, 'a', true)",
     ])
-    func `what is parsed behind it may mean something else`(text: String) {
+    func `statements that can affect later parsing are flagged`(text: String) {
         #expect(effects(text).first?.changesParsing == true)
     }
 
@@ -50,11 +50,11 @@ import Testing
         "SET statement_timeout = 5", "SET app.user = 7", "SELECT set_config('app.user', '7', true)", "DROP TABLE t",
         "CLOSE c", "UNLISTEN *", "SELECT pg_advisory_unlock(1)", "SELECT 1 INTO TEMP t",
     ])
-    func `what is parsed behind it means the same`(text: String) {
+    func `statements that cannot affect later parsing are not flagged`(text: String) {
         #expect(effects(text).first?.changesParsing == false)
     }
 
-    @Test func `each statement of a script has its effect in its place`() {
+    @Test func `a script yields one effect per statement, in order`() {
         let list = effects("SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL;")
         #expect(list.map(\.kind) == [.plain, .plain, .plain, .resetAll])
         #expect(list.map(\.needsAudit) == [true, true, true, false])
@@ -67,7 +67,7 @@ import Testing
         ("LISTEN a", .listen), ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", .holdCursor), ("LOAD 'x'", .processState),
         ("WITH x AS (SELECT pg_advisory_lock(1)) SELECT 1", .advisoryLock),
     ])
-    func `state that cannot be replayed pins`(text: String, reason: PinReasons) {
+    func `state that cannot be replayed pins the session`(text: String, reason: PinReasons) {
         #expect(effects(text).first?.pins == reason)
     }
 
@@ -75,14 +75,14 @@ import Testing
         #expect(effects("CREATE TEMP TABLE t (a int) ON COMMIT DROP").first?.pins == [])
     }
 
-    @Test func `names of prepared statements are found where they stand`() {
+    @Test func `prepared statement names are found with their positions`() {
         #expect(effects("EXECUTE foo(1)") == [StatementEffect(.execute(name: "foo", at: 8..<11))])
         #expect(effects("DEALLOCATE PREPARE \"Foo\"") == [StatementEffect(.deallocate(name: "Foo", at: 19..<24))])
         #expect(effects("PREPARE p AS SELECT 1") == [StatementEffect(.prepare(name: "p", at: 8..<9))])
         #expect(effects("DEALLOCATE ALL") == [StatementEffect(.deallocateAll)])
     }
 
-    @Test func `a parameter set in a block is asked for by name`() {
+    @Test func `a parameter set in a DO block is audited by name`() {
         let effect = effects("DO $x$ BEGIN PERFORM set_config('my.a', 'b', false); END $x$").first
         #expect(effect?.needsAudit == true)
         #expect(effect?.customNames == ["my.a"])

@@ -5,7 +5,7 @@ import PostgresWire
 import ProxyCore
 import Testing
 
-/// Reads of a session that splits them: what is one, and what becomes of it on a reader.
+/// Read/write splitting: which statements count as reads, and how they run on a reader.
 @Suite struct ReadSplitTests {
     private let registry = StatementRegistry()
 
@@ -48,16 +48,16 @@ import Testing
         "SELECT \"f\"(1)", "BEGIN",
         "SELECT 1; SELECT 2", "SHOW work_mem", "EXPLAIN SELECT 1", "SELECT set_config('a.b', 'c', false)",
     ])
-    func `what writes, or is about the server or the session, is the writer's`(text: String) throws {
+    func `writes and statements about the server or session go to the writer`(text: String) throws {
         #expect(try need(session(text)) == .backend)
     }
 
-    @Test func `a read that a reader refuses runs on the writer, and the client sees only that`() throws {
+    @Test func `a read that a reader refuses is transparently retried on the writer`() throws {
         let session = session("SELECT f()")
         let (reader, writer) = (backend(), backend())
         #expect(try need(session) == .reader)
         guard case .pump = session.link(reader) else {
-            Issue.record("nothing was to be awaited")
+            Issue.record("not sent to the reader at once")
             return
         }
         let request = try pump(session)
@@ -75,13 +75,13 @@ import Testing
         #expect(out.isEmpty)
         #expect(try need(session) == .backend)
         guard case .pump = session.link(writer) else {
-            Issue.record("the settings are the same")
+            Issue.record("not sent to the writer at once")
             return
         }
         #expect(try pump(session) == request)
     }
 
-    @Test func `a batch that waits for a reader still does after a cancel request`() throws {
+    @Test func `a batch waiting for a reader keeps waiting after a cancel request`() throws {
         let session = PostgresClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
         session.splitsReads = true
         var bytes = ByteBuffer()
@@ -99,7 +99,7 @@ import Testing
         #expect(session.isOnDetour)
     }
 
-    @Test func `after a write a reader that lags is asked, and then the writer`() throws {
+    @Test func `a read after a write polls a lagging reader, then falls back to the writer`() throws {
         let session = session("INSERT INTO t VALUES (1)")
         let (reader, writer) = (backend(), backend())
         var out = RelayOutput()
@@ -111,12 +111,12 @@ import Testing
         answer.writePostgresReady(.idle)
         #expect(try writer.receive(answer, toClient: &out) == .ready)
         guard case .sendInternal = session.advance(.ready, toClient: &out) else {
-            Issue.record("the position is not asked for")
+            Issue.record("the writer's position was not queried")
             return
         }
         #expect(try writer.receive(position("500"), toClient: &out) == .internalDone)
         guard case .release = session.advance(.internalDone, toClient: &out) else {
-            Issue.record("kept")
+            Issue.record("the writer was not released")
             return
         }
 
@@ -132,14 +132,14 @@ import Testing
             step = session.advance(.internalDone, toClient: &out)
         }
         guard case .reroute = step else {
-            Issue.record("the reader is not left")
+            Issue.record("not rerouted to the writer")
             return
         }
         #expect(asked == 6)
         #expect(try need(session) == .backend)
     }
 
-    @Test func `a write that is lost behind a RESET leaves all reads to the writer`() throws {
+    @Test func `losing the backend during a write after a RESET sends later reads to the writer`() throws {
         let startup = SessionSettings(["jit": .value("off")])
         let session = PostgresClientSession(settings: startup, reported: [:], defaults: [:], registry: registry)
         session.splitsReads = true
@@ -159,7 +159,7 @@ import Testing
         // The writer is asked for its position, and given the startup parameter again.
         for answer in [position("500"), done] {
             guard case .sendInternal = step else {
-                Issue.record("nothing is asked")
+                Issue.record("no internal query was sent")
                 return
             }
             step = session.advance(try writer.receive(answer, toClient: &out), toClient: &out)

@@ -5,7 +5,7 @@ import PostgresWire
 import ProxyCore
 import Testing
 
-/// Prepared statements: which ones a backend is given, and whose they are.
+/// Prepared statements: when a backend prepares them, and which clients share them.
 extension RelayTests {
     @Test func `a statement is prepared where it is missing and only there`() throws {
         let harness = Harness()
@@ -35,7 +35,7 @@ extension RelayTests {
         #expect(harness.take(&harness.backendSaw) == "BES")
     }
 
-    @Test func `another client's equal statement costs no preparation`() throws {
+    @Test func `an identical statement from another client is not prepared again`() throws {
         let harness = Harness()
         let backend = harness.backend()
         var out = RelayOutput()
@@ -51,7 +51,7 @@ extension RelayTests {
         #expect(harness.types(out.take() ?? ByteBuffer()) == "1Z")
     }
 
-    @Test func `equal texts under other settings are other statements`() throws {
+    @Test func `the same SQL is prepared separately under settings that affect parsing`() throws {
         let harness = Harness()
         let backend = harness.backend()
         let text = "SELECT count(*) FROM t WHERE at >= '2024-01-01'"
@@ -64,7 +64,7 @@ extension RelayTests {
         #expect(try named.need(&out) == .bytes)
     }
 
-    @Test func `a statement is parsed anew when settings have changed, and stays what it was for others`() throws {
+    @Test func `a settings change reparses a statement for that client only`() throws {
         let harness = Harness()
         let (one, other, backend) = (harness.client(), harness.client(), harness.backend())
         for client in [one, other] { client.append(prepare("a", "SELECT '1'::money")) }
@@ -81,7 +81,7 @@ extension RelayTests {
     }
 
     @Test(arguments: ["SET", "SET LOCAL"])
-    func `what is prepared while settings are being changed is nobody else's`(verb: String) throws {
+    func `a statement prepared during an uncommitted settings change is not shared`(verb: String) throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         var burst = query("BEGIN; \(verb) lc_monetary = 'C'")
@@ -109,7 +109,7 @@ extension RelayTests {
         return (request, answer)
     }
 
-    @Test func `parameters of the application's own leave statements shared`() throws {
+    @Test func `custom application parameters do not prevent statement sharing`() throws {
         let harness = Harness()
         let (one, other, first, second) = (harness.client(), harness.client(), harness.backend(), harness.backend())
         #expect(try run(prepare("s", "SELECT 1"), of: one, on: first, messages("1Z"), harness) == "PS")
@@ -125,7 +125,7 @@ extension RelayTests {
         }
     }
 
-    @Test func `what was parsed while settings were being changed is good for that transaction only`() throws {
+    @Test func `a statement parsed under SET LOCAL is valid for that transaction only`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         #expect(try run(prepare("s", "SELECT '1'::money"), of: client, on: backend, messages("1Z"), harness) == "PS")
@@ -136,7 +136,7 @@ extension RelayTests {
         #expect(try run(bind("s"), of: client, on: backend, messages("2CZ"), harness) == "BES")
     }
 
-    @Test func `a statement that a failed batch was to prepare can be prepared later`() throws {
+    @Test func `a statement whose Parse was skipped in a failed batch can be prepared later`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         #expect(try run(prepare("a", "SELECT 1"), of: client, on: backend, messages("1Z"), harness) == "PS")
@@ -150,7 +150,7 @@ extension RelayTests {
         #expect(harness.types(out.take() ?? ByteBuffer()) == "1Z")
     }
 
-    @Test func `a text is parsed anew once a server has refused the old statement's plan`() throws {
+    @Test func `SQL is parsed again after the server rejects its cached plan`() throws {
         let harness = Harness()
         let (client, backend, text) = (harness.client(), harness.backend(), "SELECT * FROM t")
         #expect(try run(prepare("a", text), of: client, on: backend, messages("1Z"), harness) == "PS")
@@ -161,7 +161,7 @@ extension RelayTests {
         #expect(try run(prepare("b", text), of: client, on: backend, messages("1Z"), harness) == "PS")
     }
 
-    @Test func `an unnamed statement that a question of the proxy's ended is prepared again`() throws {
+    @Test func `an unnamed statement destroyed by an internal query is prepared again`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         client.splitsReads = true
@@ -169,7 +169,7 @@ extension RelayTests {
         #expect(try run(prepare("", "SELECT 1"), of: client, on: backend, messages("1Z"), harness) == "PS")
         #expect(try harness.answer(backend, messages("CZ")) == .internalDone)
         guard case .release = client.advance(.internalDone, toClient: &out) else {
-            Issue.record("the backend is not given back")
+            Issue.record("the backend was not released")
             return
         }
         _ = harness.take(&harness.clientSaw)
@@ -177,7 +177,7 @@ extension RelayTests {
         #expect(harness.take(&harness.clientSaw) == "2CZ")
     }
 
-    @Test func `a named statement finds those of SQL, and stays where they are`() throws {
+    @Test func `a named statement can EXECUTE an SQL-level one, which pins the session`() throws {
         let harness = Harness()
         let (client, other, backend) = (harness.client(), harness.client(), harness.backend())
         #expect(try run(query("PREPARE p AS SELECT 1"), of: client, on: backend, messages("CZ"), harness) == "Q")
@@ -192,12 +192,12 @@ extension RelayTests {
             return
         }
         #expect(client.pinnedBy == "EXECUTE p")
-        // The same text is about a statement of the other's own.
+        // For another client, the same SQL refers to that client's own statement.
         other.append(prepare("a", "EXECUTE p"))
         #expect(try other.need(&out) == .backend)
     }
 
-    @Test func `a client that has too many statements keeps its backend for the next`() throws {
+    @Test func `a statement beyond the client's limit pins the session`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         #expect(try run(prepare("s0", "SELECT 1"), of: client, on: backend, messages("1Z"), harness) == "PS")
@@ -226,7 +226,7 @@ extension RelayTests {
     }
 
     @Test(arguments: [false, true])
-    func `a statement that a failed batch was to close is still there`(isAskedForAtOnce: Bool) throws {
+    func `a statement whose Close was skipped in a failed batch is still prepared`(isAskedForAtOnce: Bool) throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         let limit = PostgresBackendSession.preparedLimit
@@ -289,7 +289,7 @@ extension RelayTests {
         return client.advance(.internalDone, toClient: &out)
     }
 
-    @Test func `closing a statement that went by unread reaches the server`() throws {
+    @Test func `the Close of a statement too long to buffer is forwarded to the server`() throws {
         let (harness, client, backend) = try parsedLarge("mine")
         _ = try audited(backend, client, harness)
         #expect(client.pins == .largeStatement)
@@ -320,7 +320,7 @@ extension RelayTests {
         #expect(client.pinnedBy.isEmpty)
         var out = RelayOutput()
         guard case .release = client.advance(.ready, toClient: &out) else {
-            Issue.record("the backend is not given back")
+            Issue.record("the backend was not released")
             return
         }
     }
@@ -330,7 +330,7 @@ extension RelayTests {
         var out = RelayOutput()
         for request in [bind(""), bind(""), query("SELECT 1")] {
             guard case .pump = client.advance(.ready, toClient: &out) else {
-                Issue.record("a query of the proxy's own would end it")
+                Issue.record("an internal query would destroy the unnamed statement")
                 return
             }
             client.append(request)
@@ -339,7 +339,7 @@ extension RelayTests {
             #expect(try harness.answer(backend, answer) == .ready)
         }
         guard case .sendInternal = client.advance(.ready, toClient: &out) else {
-            Issue.record("nobody asks what it did")
+            Issue.record("the statement was not audited")
             return
         }
     }

@@ -131,7 +131,7 @@ import Testing
         return seen
     }
 
-    /// The answer to a text of these commands.
+    /// The response to a query with these commands.
     func commands(_ text: String, _ status: TransactionStatus = .idle) -> ByteBuffer {
         var bytes = ByteBuffer()
         for command in text.split(separator: ";") {
@@ -141,7 +141,7 @@ import Testing
         return bytes
     }
 
-    @Test(arguments: [1, 2, 3, 5, 7, 64, 4096]) func `a query goes there and back however the bytes are cut`(chunk: Int)
+    @Test(arguments: [1, 2, 3, 5, 7, 64, 4096]) func `a query is relayed however its bytes are split`(chunk: Int)
         throws
     {
         let harness = Harness()
@@ -158,7 +158,7 @@ import Testing
         #expect(try harness.answer(backend, result("SELECT 1"), chunk: chunk) == .ready)
         #expect(harness.clientSaw == result("SELECT 1"))
         guard case .release = client.advance(.ready, toClient: &out) else {
-            Issue.record("the backend is not given back")
+            Issue.record("the backend was not released")
             return
         }
         #expect(!client.isLinked)
@@ -174,7 +174,7 @@ import Testing
         try harness.pump(client)
         #expect(try harness.answer(backend, result("BEGIN", .inTransaction)) == .ready)
         guard case .none = client.advance(.ready, toClient: &out) else {
-            Issue.record("given back inside a transaction")
+            Issue.record("the backend was released inside a transaction")
             return
         }
         #expect(client.isInTransaction)
@@ -201,7 +201,7 @@ import Testing
         #expect(try harness.answer(backend, messages("Z")) == .ready)
     }
 
-    @Test func `after an error the batch is over, as the server sees it`() throws {
+    @Test func `after an error, messages are skipped until Sync, as on the server`() throws {
         let harness = Harness()
         let client = harness.client()
         let backend = harness.backend()
@@ -218,7 +218,7 @@ import Testing
         #expect(try harness.answer(backend, messages("Z")) == .ready)
         #expect(harness.take(&harness.clientSaw) == "EZ")
         guard case .release = client.advance(.ready, toClient: &out) else {
-            Issue.record("the backend is not given back")
+            Issue.record("the backend was not released")
             return
         }
     }
@@ -246,12 +246,12 @@ import Testing
         #expect(String(buffer: script).contains("SET work_mem = '1MB'"))
         #expect(try harness.answer(second, done) == .internalDone)
         guard case .pump = client.advance(.internalDone, toClient: &out) else {
-            Issue.record("requests do not go on")
+            Issue.record("requests did not resume")
             return
         }
     }
 
-    @Test func `a cancel request that hits the replay of settings has them replayed again`() throws {
+    @Test func `a settings replay interrupted by a cancel request is retried once`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(SessionSettings(["jit": .value("off")])), harness.backend())
         var cancelled = ByteBuffer()
@@ -265,18 +265,18 @@ import Testing
         }
         #expect(try harness.answer(backend, cancelled) == .internalDone)
         guard case .sendInternal(let again) = client.advance(.internalDone, toClient: &out) else {
-            Issue.record("the client is given up")
+            Issue.record("the replay was not retried")
             return
         }
         #expect(again == script)
         #expect(try harness.answer(backend, cancelled) == .internalDone)
         guard case .fail = client.advance(.internalDone, toClient: &out) else {
-            Issue.record("it may go on for ever")
+            Issue.record("the replay could be retried forever")
             return
         }
     }
 
-    @Test func `startup parameters that a server refuses are nothing to the next client`() throws {
+    @Test func `startup parameters that a server refuses do not affect the next client`() throws {
         let harness = Harness()
         let backend = harness.backend()
         let refused = harness.client(SessionSettings(["no_such_parameter": .value("1")]))
@@ -284,12 +284,12 @@ import Testing
         _ = refused.linkForWelcome(backend)
         #expect(try harness.answer(backend, messages("EZ")) == .internalDone)
         guard case .release = refused.advance(.internalDone, toClient: &out) else {
-            Issue.record("the backend is not given back")
+            Issue.record("the backend was not released")
             return
         }
         #expect(refused.welcomeError?.code == "42601")
         guard case .pump = harness.client().link(backend) else {
-            Issue.record("the next client has to undo what was never done")
+            Issue.record("the next client reverts settings that were never applied")
             return
         }
     }
@@ -298,7 +298,7 @@ import Testing
         ["BEGIN; SET search_path = a; COMMIT; BEGIN; SELECT 1; ROLLBACK"],
         ["SET search_path = a", "BEGIN; SELECT 1; ROLLBACK"],
     ])
-    func `a setting that was committed outlives a later rollback of the same burst`(texts: [String]) throws {
+    func `a committed setting survives a later rollback in the same pipeline`(texts: [String]) throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         var (burst, answer) = (ByteBuffer(), ByteBuffer())
@@ -313,7 +313,7 @@ import Testing
     }
 
     @Test(arguments: ["RESET ALL", "RESET jit", "UNLISTEN *; RESET ALL"])
-    func `a reset brings the startup parameters back, and the backend is free`(text: String) throws {
+    func `RESET restores the startup parameters and releases the backend`(text: String) throws {
         let harness = Harness()
         let startup = SessionSettings(["jit": .value("off")])
         let (client, backend) = (harness.client(startup), harness.backend())
@@ -342,7 +342,7 @@ import Testing
         }
     }
 
-    @Test func `a parameter that is set beside a reset is known to the next client`() throws {
+    @Test func `a parameter set in the same query as a RESET is tracked on the backend`() throws {
         let harness = Harness()
         let client = PostgresClientSession(
             settings: SessionSettings(["timezone": .value("Asia/Tokyo")]), reported: [:],
@@ -359,7 +359,7 @@ import Testing
                 == SessionSettings(["timezone": .value("Asia/Tokyo"), "datestyle": .value("German, DMY")]))
     }
 
-    @Test func `a backend whose state could not be asked for is kept until it can`() throws {
+    @Test func `a backend stays pinned after a failed audit until one succeeds`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         var out = RelayOutput()
@@ -379,7 +379,7 @@ import Testing
         }
     }
 
-    @Test func `a notification that comes with an answer to the proxy reaches the client`() throws {
+    @Test func `a notification that arrives during an internal query reaches the client`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         var out = RelayOutput()
@@ -396,7 +396,7 @@ import Testing
         #expect(harness.take(&harness.clientSaw) == "A")
     }
 
-    @Test func `a COPY that fails within a message frees the backend behind that message`() throws {
+    @Test func `a COPY that fails mid-message releases the backend once the message ends`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         var out = RelayOutput()
@@ -420,12 +420,12 @@ import Testing
         isFree = client.takeSilentEnd()
         #expect(isFree)
         guard case .release = client.advance(.ready, toClient: &out) else {
-            Issue.record("the backend is not given back")
+            Issue.record("the backend was not released")
             return
         }
     }
 
-    @Test func `a COPY in one text with a RESET gets its data`() throws {
+    @Test func `a COPY in the same query as a RESET receives its data`() throws {
         let harness = Harness()
         let startup = SessionSettings(["application_name": .value("psql")])
         let (client, backend) = (harness.client(startup), harness.backend())
@@ -450,7 +450,7 @@ import Testing
         #expect(harness.types(out.take() ?? ByteBuffer()) == "CZ")
     }
 
-    @Test func `a lost backend answers what was owed and keeps the client`() throws {
+    @Test func `losing a backend fails the pending request but keeps the client connected`() throws {
         let harness = Harness()
         let client = harness.client()
         let backend = harness.backend()
@@ -463,7 +463,7 @@ import Testing
     }
 
     @Test(arguments: [("12C", "S"), ("12G", "dcS"), ("12E", "S"), ("1", "ES")])
-    func `a batch that is lost before its end is an error, once`(answered: String, rest: String) throws {
+    func `a batch that loses its backend before Sync gets exactly one error`(answered: String, rest: String) throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())
         var batch = prepare("a", "INSERT INTO t VALUES (1)")
@@ -483,7 +483,7 @@ import Testing
         #expect(harness.take(&harness.clientSaw) == answered + (answered.hasSuffix("E") ? "Z" : "EZ"))
     }
 
-    @Test(arguments: ["", "named"]) func `a pin by the extended protocol tells the statement`(name: String) throws {
+    @Test(arguments: ["", "named"]) func `an extended-protocol pin records its statement`(name: String) throws {
         let harness = Harness()
         let client = harness.client()
         let backend = harness.backend()

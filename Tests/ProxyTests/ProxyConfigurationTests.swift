@@ -6,7 +6,7 @@ import ProxyCore
 import Testing
 
 @Suite struct ProxyConfigurationTests {
-    /// A file that is good, with other settings in it.
+    /// A valid file with the given settings substituted.
     private static func file(
         listener: String = "port: 6432", user: String = "name: app, password: app", group: String = "", top: String = ""
     ) -> String {
@@ -42,7 +42,7 @@ import Testing
             group: "iam: {region: r, hosts: ['h:1'], access_keys: [{id: i, secret: s, users: [app]}]}"),
     ]
 
-    @Test(arguments: good) func `what the documentation describes is good`(yaml: String) throws {
+    @Test(arguments: good) func `the documented settings are accepted`(yaml: String) throws {
         _ = try ProxyConfiguration(yaml: yaml)
     }
 
@@ -59,7 +59,7 @@ import Testing
                 """)
     }
 
-    @Test func `a listener may be for some clients only`() throws {
+    @Test func `a listener can be restricted to some clients`() throws {
         let yaml = Self.file(listener: "port: 1, allowed: [10.0.0.0/8, 192.168.1.5]")
         let listener = try ProxyConfiguration(yaml: yaml).groups[0].listeners[0]
         #expect(listener.allowed?.map(\.description) == ["10.0.0.0/8", "192.168.1.5/32"])
@@ -107,7 +107,7 @@ import Testing
     ]
 
     @Test(arguments: badFiles)
-    func `a file that is no good is refused in one line that says where`(yaml: String, begins: String) {
+    func `an invalid file is refused with a one-line error that gives the location`(yaml: String, begins: String) {
         let complaint = complaint(yaml)
         #expect(complaint.hasPrefix(begins))
         #expect(!complaint.contains("\n"))
@@ -138,7 +138,7 @@ import Testing
     ]
 
     @Test(arguments: badPools)
-    func `what the proxy could not keep to is refused, not changed`(settings: String, begins: String) {
+    func `invalid pool settings are refused, not adjusted`(settings: String, begins: String) {
         #expect(complaint(Self.pool(settings)).hasPrefix("groups[0].pool.\(begins)"))
     }
 
@@ -155,19 +155,19 @@ import Testing
     ]
 
     @Test(arguments: badUsers)
-    func `a user who could not log in, or for whom anybody could, is refused`(user: String, begins: String) {
+    func `unusable or insecure user entries are refused`(user: String, begins: String) {
         let index = user.contains("}") ? 1 : 0
         #expect(complaint(Self.file(user: user)).hasPrefix("groups[0].users[\(index)]\(begins)"))
     }
 
-    @Test func `a digest of MySQL's needs a password for the server`() {
+    @Test func `a MySQL password digest requires a backend password`() {
         let user = "name: a, password: '*5BCB3E6AC345B435C7C2E6B7949A04CE6F6563D3'"
         let complaint = complaint(Self.file(user: user, group: "engine: MYSQL"))
         #expect(complaint.hasPrefix("groups[0].users[0].backend_password: is missing"))
     }
 
     @Test(arguments: [("db.example", true), ("3com.example", true), ("10.0.0.1", false), ("fd00::1", false)])
-    func `a target's name is in its certificate, and an address is no name`(host: String, isName: Bool) {
+    func `a target's TLS server name is its host name, never an IP address`(host: String, isName: Bool) {
         #expect(ProxyConfiguration.Address(host: host, port: 5432).serverName == (isName ? host : nil))
     }
 

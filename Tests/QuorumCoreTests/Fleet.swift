@@ -10,7 +10,7 @@ struct Fleet {
     var up: Set<NodeID> = Set(sixNodes)
     /// The part that ends here turns out to be unreadable when a takeover asks for it.
     var rotten: LSN?
-    /// Those who are up from when a takeover asks for a part.
+    /// The nodes that are up once a takeover has asked for a part.
     var upLater: Set<NodeID>?
     private var tokens: [UInt64]
 
@@ -59,7 +59,7 @@ struct Fleet {
         }
     }
 
-    /// Runs a takeover among the nodes that are up, for some rounds of repetition.
+    /// Runs a takeover among the nodes that are up, retrying for the given number of rounds.
     /// - Parameter stop: called with each action; true drops it and everything after it, as if the driver had died
     mutating func takeOver(
         epoch: UInt32, claimant: UInt64 = 7, rounds: Int = 3, rules: SafetyRules = .all,

@@ -7,7 +7,7 @@ import VolumeModel
 @Suite struct NodePreferenceTests {
     private let nodes = ["a1", "b1", "c1"].compactMap { NodeID($0) }
 
-    /// Who is asked first, and last, for as many stripes as there are nodes.
+    /// The nodes that are tried first and last, over as many stripes as there are nodes.
     private func ends(_ preference: inout NodePreference, now: Int64) -> (first: Set<NodeID>, last: Set<NodeID>) {
         let orders = nodes.indices.map { preference.order(nodes, stripe: $0, now: now) }
         return (Set(orders.map { $0[0] }), Set(orders.map { $0[2] }))

@@ -8,26 +8,26 @@ import VolumeModel
 @Suite struct NodeReplacementsTests {
     private static let next = (sixNodes.dropFirst() + [spareNode]).sorted()
 
-    @Test func `a wish is pursued in every group, and ends with the opposite one`() {
+    @Test func `a replacement applies to every group, and the reverse request cancels it`() {
         var machine: WriterMachine? = writer(groups: 2)
         var wishes = NodeReplacements()
         let begun = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
-        #expect(begun.count == 2, "each group's segment is made")
+        #expect(begun.count == 2, "a segment is created for each group")
         let again = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
         #expect(again == [])
         let turned = wishes.replace([spareNode], by: sixNodes[0], in: &machine) + wishes.pursue(in: &machine)
         #expect(turned == [])
         machine?.acknowledge(0, 0, sixNodes)
         _ = machine?.install(0, [spareNode])
-        #expect(machine?.membership(of: .namespace)?.sets == [sixNodes], "nobody wants the new node any more")
+        #expect(machine?.membership(of: .namespace)?.sets == [sixNodes], "the replacement was cancelled")
     }
 
-    @Test func `sixteen groups change at once, and the next one when one has got so far`() throws {
+    @Test func `sixteen groups change at once, and the next starts when one drops its old set`() throws {
         var machine: WriterMachine? = writer(groups: 40)
         var wishes = NodeReplacements()
         _ = wishes.replace([sixNodes[0]], by: spareNode, in: &machine)
         let begun = wishes.pursue(in: &machine)
-        #expect(begun.count == 16, "each group's segment is made")
+        #expect(begun.count == 16, "a segment is created for each group")
         #expect(wishes.pursue(in: &machine) == [])
         machine?.acknowledge(0, 0, sixNodes)
         _ = machine?.install(0, [spareNode])
@@ -37,7 +37,7 @@ import VolumeModel
         #expect(wishes.pursue(in: &machine) == [.create(GroupID(16), spareNode, tenure)])
     }
 
-    @Test func `a third node takes the place of whichever of two a group has`() {
+    @Test func `a third node replaces whichever of the two earlier nodes a group has`() {
         var machine: WriterMachine? = writer(groups: 2)
         var wishes = NodeReplacements()
         _ = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
@@ -60,7 +60,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a change that a takeover carries on goes back if it was called off`() {
+    @Test func `a change inherited in a takeover is reversed if it was cancelled`() {
         let tenure = Tenure(
             truncations: [Truncation(epoch: VolumeEpoch(3), from: LSN(10), bound: LSN(100))],
             membership: Membership(epoch: MembershipEpoch(2), sets: [sixNodes, Self.next]))

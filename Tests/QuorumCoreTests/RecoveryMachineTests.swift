@@ -44,11 +44,11 @@ import VolumeModel
         fleet.up = Set(sixNodes.indices.filter { $0 != absent[2] && $0 != absent[3] }.map { sixNodes[$0] })
         let volume = try #require(fleet.takeOver(epoch: 2).volume)
         #expect(volume.vdl == LSN(10))
-        #expect(volume.start == LSN(110), "above all that the first writer can have assigned")
+        #expect(volume.start == LSN(110), "above any LSN of the first writer")
         #expect(volume.groups.map(\.end) == [LSN(10)])
     }
 
-    @Test func `what is found on one node is brought to four before anything is truncated`() throws {
+    @Test func `a part found on one node is copied to four before anything is truncated`() throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: [sixNodes[0]])
         let (volume, log) = fleet.takeOver(epoch: 2)
@@ -76,7 +76,7 @@ import VolumeModel
         #expect(third.groups[0].tenure.truncations.map(\.from) == [LSN(0), LSN(10), LSN(140)])
     }
 
-    @Test func `several takeovers in a row with nothing written find the same end and start ever higher`() throws {
+    @Test func `repeated takeovers without writes find the same end and start at higher LSNs`() throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
         var starts: [LSN] = []
@@ -95,7 +95,7 @@ import VolumeModel
         _ = fleet.takeOver(epoch: 2)
         fleet.up = Set(sixNodes)
         fleet.write(20, by: &writer, reaching: sixNodes)
-        #expect(writer.vdl == LSN(10), "the two that have not heard do not make four")
+        #expect(writer.vdl == LSN(10), "the two unfenced nodes are not a quorum")
     }
 
     @Test func `two claimants of one epoch cannot both win`() {
@@ -114,7 +114,7 @@ import VolumeModel
     }
 
     @Test(arguments: 1...40)
-    func `a takeover that dies after any number of messages leaves a volume that the next one can take`(messages: Int)
+    func `a takeover that dies at any point does not prevent the next one`(messages: Int)
         throws
     {
         var (fleet, writer) = try begun()
@@ -136,7 +136,7 @@ import VolumeModel
         #expect(again.vdl == volume.vdl && end == volume.vdl)
     }
 
-    @Test func `a truncation that one node took from a dead takeover does not annul what its successor found`() throws {
+    @Test func `a dead takeover's truncation on one node does not annul its successor's log`() throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
         fleet.write(20, by: &writer, reaching: [sixNodes[5]])
@@ -156,11 +156,11 @@ import VolumeModel
         fleet.up = Set(sixNodes)
         let last = try #require(fleet.takeOver(epoch: 4).volume)
         #expect(last.vdl == LSN(20))
-        // Epoch 3 has written nothing: what it annulled is annulled from the same LSN on.
+        // Epoch 3 wrote nothing, so epoch 4 truncates from the same LSN and replaces its truncation.
         #expect(fleet[sixNodes[0]].tenure.truncations.map(\.epoch) == [VolumeEpoch(1), VolumeEpoch(4)])
     }
 
-    @Test func `service is refused while nobody can show what was durable`() throws {
+    @Test func `a takeover blocks while no reachable node has a durable part`() throws {
         var (fleet, writer) = try begun()
         for end: UInt64 in [10, 20, 30] { fleet.write(end, by: &writer, reaching: sixNodes) }
         #expect(writer.vdl == LSN(30))
@@ -177,8 +177,7 @@ import VolumeModel
     }
 
     @Test(arguments: [(1, true), (2, false)])
-    func `a part that some have lost ends the log only if it cannot have been on four`(lost: Int, isServed: Bool) throws
-    {
+    func `a corrupted part ends the log only if it cannot have reached a quorum`(lost: Int, isServed: Bool) throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
         fleet.write(20, by: &writer, reaching: sixNodes.prefix(lost))
@@ -194,7 +193,7 @@ import VolumeModel
     }
 
     @Test(arguments: [(1, true), (2, false)])
-    func `the same holds for a part that is lost while the takeover copies it`(lost: Int, isServed: Bool) throws {
+    func `a part lost mid-takeover ends the log only if it was never durable`(lost: Int, isServed: Bool) throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
         for end: UInt64 in [20, 30] { fleet.write(end, by: &writer, reaching: sixNodes.prefix(lost)) }
@@ -210,16 +209,16 @@ import VolumeModel
     }
 
     @Test(arguments: [(1, 10), (3, 20)] as [(Int, UInt64)])
-    func `a node that goes away after it has reported holds nothing up`(holders: Int, end: UInt64) throws {
+    func `a node that fails after reporting does not block the takeover`(holders: Int, end: UInt64) throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
         fleet.write(20, by: &writer, reaching: sixNodes.prefix(holders))
         fleet.upLater = Set(sixNodes.dropFirst())
         let volume = try #require(fleet.takeOver(epoch: 2, rounds: 10).volume)
-        #expect(volume.vdl == LSN(end), "what only it had was never durable; of the rest others have copies")
+        #expect(volume.vdl == LSN(end), "a part on that node alone was never durable")
     }
 
-    @Test func `a part that a late node refuses is given up when too few others are left to take it`() throws {
+    @Test func `a part that a late node refuses is dropped if too few other nodes can store it`() throws {
         var (fleet, writer) = try begun()
         fleet.write(10, by: &writer, reaching: sixNodes)
         fleet.write(20, by: &writer, reaching: sixNodes.prefix(2))
@@ -238,7 +237,8 @@ import VolumeModel
         #expect(volume.vdl == LSN(10), "the part was never durable")
     }
 
-    /// Epoch 2 dies when one node has its map with a new group, epoch 3 does not see that and dies when one has its tenure.
+    /// Epoch 2 dies after one node gets its map with a new group. Epoch 3 misses that map and dies after one node gets
+    /// its tenure.
     @Test func `a group that only a superseded map has is left out`() {
         let placements = [GroupID(0), GroupID(1)].map { GroupPlacement(group: $0, nodes: sixNodes) }
         func report(_ epoch: UInt32, groups: Int) -> SegmentReply {
@@ -268,7 +268,7 @@ import VolumeModel
             })
     }
 
-    /// Its 13,107 groups send 157,000 answers; to look at all groups for each takes minutes.
+    /// Its 13,107 groups send 157,000 replies. Scanning all groups on each reply would take minutes.
     @Test func `a volume of 128 TiB is taken over`() {
         let map = (0..<13_107).map { GroupPlacement(group: GroupID(UInt32($0)), nodes: sixNodes) }
         let membership = Membership(epoch: MembershipEpoch(1), sets: [sixNodes])
@@ -294,7 +294,7 @@ import VolumeModel
         #expect(taken?.groups.map(\.group) == map.map(\.group))
     }
 
-    @Test func `members that turn up when a group had its quorum have to have theirs as well`() {
+    @Test func `a membership discovered after a group reached quorum needs its own quorum`() {
         let map = [GroupID(0), GroupID(1)].map { GroupPlacement(group: $0, nodes: sixNodes) }
         let others = [97, 98, 99].map { NodeID(zone: $0, number: 9) }
         let next = (sixNodes.suffix(3) + others).sorted()
@@ -317,7 +317,7 @@ import VolumeModel
         #expect(installs.count == 12, "all six of both groups")
     }
 
-    @Test func `hints are addresses only`() throws {
+    @Test func `hints only locate nodes and do not define groups or membership`() throws {
         var (fleet, _) = try begun()
         var machine = RecoveryMachine(
             volume: VolumeID(1), epoch: VolumeEpoch(2), claimant: 7, lal: 100,

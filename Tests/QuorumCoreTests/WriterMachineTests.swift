@@ -83,7 +83,7 @@ extension WriterMachine {
         #expect(machine.acknowledge(1, 10, [sixNodes[5]]) == LSN(20))
     }
 
-    @Test func `doubled, late and foreign acknowledgements move nothing`() {
+    @Test func `duplicate, stale and non-member acknowledgements do not move the VDL`() {
         var machine = writer()
         machine.append(10, 0)
         for _ in 0..<4 { machine.acknowledge(0, 10, [sixNodes[0]]) }
@@ -128,7 +128,7 @@ extension WriterMachine {
         #expect(!machine.canAppend(bytes: 1))
     }
 
-    @Test func `a segment without the tenure is brought to it and sent everything again`() throws {
+    @Test func `a segment with an old tenure is sent the current one, followed by a resend`() throws {
         var machine = writer()
         let tenure = try #require(machine.tenure(of: .namespace))
         let older = Tenure.Stamp(epoch: VolumeEpoch(1), revision: 1)
@@ -140,17 +140,17 @@ extension WriterMachine {
 
     // MARK: - Heartbeats
 
-    @Test func `a group is told of the VDL when more of it is durable, and else once in a round`() {
+    @Test func `a group gets a heartbeat when more of it is durable, otherwise once per round`() {
         var machine = writer(groups: 2)
         let first = Array(repeating: GroupID.namespace, count: 6)
         let second = Array(repeating: GroupID(1), count: 6)
-        #expect(machine.heartbeats(round: 4).map(\.group) == first + second, "a new writer tells all")
+        #expect(machine.heartbeats(round: 4).map(\.group) == first + second, "a new writer notifies all groups")
         machine.append(10, 0)
         #expect(machine.heartbeats(round: 4).isEmpty)
         machine.acknowledge(0, 10, sixNodes)
-        #expect(machine.heartbeats(round: 4).map(\.group) == first, "there is nothing new in the other")
-        #expect(machine.heartbeats(round: 4).map(\.group) == first, "its turn")
-        #expect(machine.heartbeats(round: 4).map(\.group) == second, "the other's turn")
+        #expect(machine.heartbeats(round: 4).map(\.group) == first, "group 1 has nothing new")
+        #expect(machine.heartbeats(round: 4).map(\.group) == first, "group 0's turn")
+        #expect(machine.heartbeats(round: 4).map(\.group) == second, "group 1's turn")
         #expect(machine.heartbeats(round: 4).isEmpty)
     }
 
@@ -161,7 +161,7 @@ extension WriterMachine {
         let name = GroupID(1)
         #expect(machine.grow().count == 6)
         #expect(machine.grow() == [], "it is under way already")
-        #expect(machine.install(1, Array(sixNodes.prefix(5))) == [], "the writer may be gone when the last one is back")
+        #expect(machine.install(1, Array(sixNodes.prefix(5))) == [], "all six segments must exist first")
         #expect(machine.install(1, [sixNodes[5]]).count == 6)
         #expect(machine.tenure(of: .namespace)?.groups.map(\.group) == [.namespace, name])
         #expect(!machine.openGroups.contains(name))
@@ -170,7 +170,7 @@ extension WriterMachine {
         #expect(machine.openGroups.contains(name))
     }
 
-    @Test func `a group that waits for a node is made on those that group 0 gets instead`() {
+    @Test func `a new group waiting for a node follows group 0's node replacement`() {
         var machine = writer()
         machine.acknowledge(0, 0, sixNodes.dropFirst())
         _ = machine.grow()
@@ -179,14 +179,14 @@ extension WriterMachine {
         _ = machine.install(0, [spareNode])
         let next = (sixNodes.dropFirst() + [spareNode]).sorted()
         #expect(machine.membership(of: GroupID(1))?.sets == [next])
-        #expect(machine.install(1, next).count == 7, "group 0 is told of it")
+        #expect(machine.install(1, next).count == 7, "group 0 gets the new map")
     }
 }
 
 @Suite struct MembershipChangeTests {
     private static let next = (sixNodes.dropFirst() + [spareNode]).sorted()
 
-    /// A writer whose segments have all been heard of and have all that is durable.
+    /// A writer whose segments have all acknowledged everything that is durable.
     private func settled(rules: SafetyRules = .all) -> WriterMachine {
         var machine = writer(rules: rules)
         machine.append(10, 0)
@@ -194,7 +194,7 @@ extension WriterMachine {
         return machine
     }
 
-    /// Up to both sets being in force.
+    /// A writer in the middle of a change, with both sets in force.
     private func changing(rules: SafetyRules = .all) -> WriterMachine {
         var machine = settled(rules: rules)
         _ = machine.replace(group: .namespace, sixNodes[0], by: spareNode)
@@ -239,7 +239,7 @@ extension WriterMachine {
         #expect(machine.membership(of: .namespace)?.sets.count == (ruleIsOn ? 2 : 1))
     }
 
-    @Test func `a new segment that is always a batch behind the others has caught up`() {
+    @Test func `a new segment that stays one batch behind counts as caught up`() {
         var machine = changing()
         #expect(machine.membership(of: .namespace)?.sets.count == 2)
         for end: UInt64 in [20, 30, 40] {
@@ -252,7 +252,7 @@ extension WriterMachine {
         #expect(machine.membership(of: .namespace)?.sets == [Self.next])
     }
 
-    @Test func `four of the new set end a change, whatever has become of the old one`() {
+    @Test func `four nodes of the new set complete a change, regardless of the old set`() {
         var machine = changing()
         machine.acknowledge(0, 10, [spareNode])
         _ = machine.tick()
@@ -265,7 +265,7 @@ extension WriterMachine {
         #expect(machine.vdl == LSN(20))
     }
 
-    @Test func `the old set is decided until a write quorum of the new one has the change`() {
+    @Test func `the old set stays in force until a write quorum of the new one has the change`() {
         var machine = changing()
         let both = Membership(epoch: MembershipEpoch(2), sets: [sixNodes, Self.next])
         #expect(machine.membershipInForce(of: .namespace) == both)
@@ -286,10 +286,10 @@ extension WriterMachine {
         #expect(machine.membership(of: .namespace) == old)
     }
 
-    @Test func `a change is not proposed to sets that could not decide it`() {
+    @Test func `a change is not proposed unless both sets can reach a quorum`() {
         var machine = writer()
         machine.append(10, 0)
-        // Two of the old set have never answered, and one of the answering four is to go.
+        // Two of the old set have never answered, and one of the other four is being replaced.
         machine.acknowledge(0, 10, sixNodes.prefix(4))
         machine.disconnected(group: .namespace, node: sixNodes[3])
         _ = machine.replace(group: .namespace, sixNodes[0], by: spareNode)
@@ -302,7 +302,7 @@ extension WriterMachine {
         let tenure = try #require(machine.tenure(of: .namespace))
         _ = machine.replace(group: .namespace, sixNodes[0], by: spareNode)
         _ = machine.install(0, [spareNode])
-        #expect(machine.membership(of: .namespace)?.sets == [sixNodes], "the others have not been heard of")
+        #expect(machine.membership(of: .namespace)?.sets == [sixNodes], "the other nodes have not answered yet")
         machine.disconnected(group: .namespace, node: spareNode)
         #expect(machine.tick().contains(.create(.namespace, spareNode, tenure)))
     }
@@ -315,7 +315,7 @@ extension WriterMachine {
         #expect(machine.refused(group: .namespace, node: sixNodes[0], .noSegment).isEmpty == ruleIsOn)
     }
 
-    @Test func `a change left half-way by the last writer is carried on`() throws {
+    @Test func `a change left unfinished by the previous writer is resumed`() throws {
         let tenure = Tenure(
             truncations: [Truncation(epoch: VolumeEpoch(3), from: LSN(10), bound: LSN(100))],
             membership: Membership(epoch: MembershipEpoch(2), sets: [sixNodes, Self.next]))
@@ -326,7 +326,7 @@ extension WriterMachine {
         machine.acknowledge(0, 10, sixNodes)
         #expect(
             machine.tick() == [.install(.namespace, spareNode, tenure)],
-            "how far it is nobody else asks while nothing is written")
+            "an idle writer must poll the new segment's progress")
         machine.acknowledge(0, 10, [spareNode])
         #expect(machine.tick().count == 7)
         #expect(machine.membership(of: .namespace)?.sets == [Self.next])

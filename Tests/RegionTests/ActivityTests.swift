@@ -6,7 +6,7 @@ import Logging
 import Region
 import Testing
 
-/// From what engines write of their clients to what an activity stream gets.
+/// The conversion of engines' audit logs into activity stream events.
 @Suite struct ActivityTests {
     private let directory = FileManager.default.temporaryDirectory.path + "/activity-\(UUID())"
 
@@ -22,7 +22,7 @@ import Testing
         return try #require(settings.adapter.activity)
     }
 
-    /// What comes of an engine's lines: events, and what is left for its log.
+    /// Parses an engine's lines into events and the remaining log text.
     private func read(_ engine: EngineKind, _ lines: [String]) throws -> (events: [[String: Any]], log: String) {
         var reader = try source(engine).reader
         var text = ActivityText()
@@ -32,7 +32,7 @@ import Testing
         return (try #require(json as? [[String: Any]]), String(decoding: text.messages, as: UTF8.self))
     }
 
-    /// A line of PostgreSQL's with the fields that it is told to begin with.
+    /// A PostgreSQL log line with the configured prefix.
     private static func line(_ message: String, session: String = "a.1", state: String = "00000") -> String {
         "\u{1F}\(session)\u{1F}7\u{1F}\(state)\u{1F}psql\u{1F}2026-12-20 14:03:00.123 UTC [7] \(message)"
     }
@@ -46,7 +46,7 @@ import Testing
 
     // MARK: - PostgreSQL
 
-    @Test func `a session of PostgreSQL's is told from its beginning to its end`() throws {
+    @Test func `a PostgreSQL session is reported from connect to disconnect`() throws {
         let statement = "\"select *\n\t from t where s = 'a, \"\"b\"\"'\""
         let (events, log) = try read(
             .postgres,
@@ -68,7 +68,7 @@ import Testing
         #expect(log == "")
     }
 
-    @Test func `errors have their statement, without its password, and stay in the log`() throws {
+    @Test func `errors include their statement with the password redacted, and stay in the log`() throws {
         let (events, log) = try read(
             .postgres,
             Self.arrival + [
@@ -90,7 +90,7 @@ import Testing
         #expect(events.last?["commandText"] as? String == "\(start) <REDACTED>")
     }
 
-    @Test func `who cannot log in is told of, and cannot write records of others`() throws {
+    @Test func `a failed login is reported and cannot forge other sessions' records`() throws {
         let forged = "x\n\t" + Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,forged,<none>,1", session: "b.2")
         let (events, _) = try read(
             .postgres,
@@ -106,7 +106,7 @@ import Testing
         "connection received: host=[local]", "connection authorized: user=alice database=bank", "disconnection: ",
         "AUDIT: SESSION,1,1,READ,SELECT,,,forged,<none>,1",
     ])
-    func `what a client has logged is a message, whatever it says`(message: String) throws {
+    func `a message logged by a client is never parsed as an event`(message: String) throws {
         let (events, log) = try read(
             .postgres,
             Self.arrival + [
@@ -118,7 +118,7 @@ import Testing
         #expect(events.last?["dbUserName"] as? String == "app" && log.contains(message))
     }
 
-    @Test func `the region's own sessions are nobody's activity`() throws {
+    @Test func `the region's own sessions are not reported`() throws {
         let own = [
             Self.line("LOG:  connection received: host=[local]", session: "b.2"),
             Self.line("LOG:  connection authorized: user=app database=postgres", session: "b.2"),
@@ -127,21 +127,21 @@ import Testing
             Self.line("LOG:  replication connection authorized: user=rdsrepladmin application_name=r", session: "c.3"),
         ]
         #expect(try read(.postgres, own).events.isEmpty)
-        // Somebody else who copies the whole database is.
+        // Another user's replication connection is reported.
         let other = Self.line("LOG:  replication connection authorized: user=app application_name=copy", session: "c.3")
         #expect(try read(.postgres, [own[3], other]).events.count == 1)
     }
 
     // MARK: - MariaDB
 
-    @Test func `MariaDB's records are told as they are`() throws {
+    @Test func `MariaDB's records are reported verbatim`() throws {
         let (events, _) = try read(
             .mariadb,
             [
                 "20261220 14:03:00,vm,app,10.0.0.9,5,0,CONNECT,shop,,0",
                 #"20261220 14:03:00,vm,app,10.0.0.9,5,9,QUERY,shop,'insert into t values (1,\'a, b\')',1062"#,
                 "20261220 14:03:00,vm,app,10.0.0.9,6,0,FAILED_CONNECT,,,1045",
-                // The region's, but for those who only say that they are it.
+                // The region's own sessions are skipped, but attempts to impersonate it are not.
                 "20261220 14:03:00,vm,borealis,localhost,7,0,CONNECT,,,0",
                 "20261220 14:03:00,vm,borealis,10.0.0.9,8,0,FAILED_CONNECT,,,1045",
                 "what nobody understands",
@@ -153,9 +153,9 @@ import Testing
         #expect(events[4]["commandText"] as? String == "what nobody understands")
     }
 
-    // MARK: - On its way
+    // MARK: - Spooling
 
-    @Test func `what was written is fetched once, also after its reader has died`() throws {
+    @Test func `each record is collected once, even after the collector dies`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.mariadb)
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -186,18 +186,18 @@ import Testing
             #expect(try statements().filter { $0 != "heartbeat" } == (0..<19_999).map { "select \($0)" })
             try engine.write(contentsOf: line(20_000))
         }
-        // The next one finds what the first has left: the last record, of which it could not know that it was complete.
+        // The next collector picks up the last record, which the first could not know was complete.
         let next = ActivityCollector(source, of: identity, to: spool, logger: logger)
         #expect(try statements().filter { $0 != "heartbeat" } == ["select 19999", "select 20000"])
         next.stop()
         #expect(!FileManager.default.fileExists(atPath: source.path))
     }
 
-    @Test func `a spool that nobody empties loses its oldest batches`() throws {
+    @Test func `a full spool drops its oldest batches`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let spool = ActivitySpool(directory: directory, bytesMax: 30)
         #expect(try (0..<4).map { try spool.add(Data(repeating: $0, count: 10)) } == [false, false, false, true])
-        // Whoever opens it anew finds the same.
+        // The remaining batches survive reopening.
         let left = try ActivitySpool(directory: directory, bytesMax: 30).take(without: [])
         #expect(left.map { $0.data.first } == [1, 2, 3])
     }

@@ -15,7 +15,7 @@ import Testing
         #expect(try AdminClient(path: path).send(AdminRequest(.status)).note?.utf8.count == length)
     }
 
-    @Test func `a region that is just starting is not said to be stopped`() throws {
+    @Test func `a region that is starting is not reported as stopped`() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/region-\(UUID())"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: directory) }

@@ -6,7 +6,7 @@ import Testing
 @Suite struct AttemptTests {
     private struct Failure: Error {}
 
-    @Test func `what fails for one is still done for those after it`() {
+    @Test func `a failure on one element does not stop the rest`() {
         var (done, failed): ([Int], [Int]) = ([], [])
         (1...4).attemptEach { number in
             guard number != 2 else { throw Failure() }

@@ -5,7 +5,7 @@ import Testing
 import VolumeModel
 
 @Suite struct BlockDifferenceTests {
-    @Test func `each block in which a copy differs from the first is told`() {
+    @Test func `every block in which a copy differs from the first is reported`() {
         func differences(_ digests: [UInt32]...) -> [String] {
             let copies = digests.enumerated().map { (node: NodeID("a\($0 + 1)")!, digests: $1) }
             return BlockDifference.among(copies).map { "\($0.offset): \($0.one) \($0.other)" }

@@ -8,13 +8,13 @@ import Testing
         try ClusterChoice.find(named, among: known) { $0 }
     }
 
-    @Test func `the only cluster is meant, or else the one that is called demo`() throws {
+    @Test func `the default cluster is the only one, or else the one named demo`() throws {
         #expect(try Self.choose(among: ["shop"]) == "shop")
         #expect(try Self.choose(among: ["copy", "demo"]) == "demo")
         #expect(try Self.choose("copy", among: ["copy", "demo"]) == "copy")
     }
 
-    @Test func `whoever has to name one is told which there are`() {
+    @Test func `an ambiguous or unknown cluster name gives an error that lists the choices`() {
         #expect(throws: RegionError("several clusters run here", remedy: "name one with --cluster: demo-my, demo-pg")) {
             try Self.choose(among: ["demo-my", "demo-pg"])
         }

@@ -7,7 +7,7 @@ import Region
 import Testing
 import VolumeModel
 
-/// What the metadata know of clusters that go back.
+/// The metadata of backtracked clusters.
 @Suite struct ClusterHistoryTests {
     private static let key = WrappedKey(masterKey: "mk-1", version: 1, sealed: Data())
 
@@ -34,7 +34,7 @@ import VolumeModel
             cluster: cluster, volume: Self.volume(volume), origin: nil, id: "wish-\(volume)", moment: cluster.since)
     }
 
-    @Test func `only a paused cluster that is as it was known gets another volume`() throws {
+    @Test func `a volume exchange requires a paused cluster and an up-to-date record`() throws {
         try withCluster { metadata, cluster in
             let before = try cluster()
             #expect(try !metadata.exchange(exchange(before, with: 2)))
@@ -49,12 +49,12 @@ import VolumeModel
     /// volume 1 |-------|
     /// volume 2            |-------|
     /// volume 3                      |-----
-    @Test func `every moment is one of the volume that the cluster had then`() throws {
+    @Test func `the history maps each time to the volume that the cluster had then`() throws {
         try withCluster { metadata, cluster in
             for volume in [UInt64(2), 3] {
                 #expect(try metadata.setPaused(true, cluster: "c"))
                 #expect(try metadata.exchange(exchange(cluster(), with: volume)))
-                // While it starts again there are no moments to go back to.
+                // The time during the restart cannot be backtracked to.
                 #expect(try metadata.history(of: cluster()).last?.until != nil)
                 try metadata.setState(.available, cluster: "c")
             }
@@ -66,7 +66,7 @@ import VolumeModel
         }
     }
 
-    @Test func `what a cluster had is kept for a day or its window, and goes with it`() throws {
+    @Test func `former volumes last a day or the backtrack window, or until cluster deletion`() throws {
         try withCluster { metadata, cluster in
             #expect(try metadata.setPaused(true, cluster: "c"))
             #expect(try metadata.exchange(exchange(cluster(), with: 2)))

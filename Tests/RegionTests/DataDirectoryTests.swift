@@ -6,7 +6,7 @@ import Region
 import Testing
 
 @Suite struct DataDirectoryTests {
-    @Test func `a directory that holds something else stays as it is`() throws {
+    @Test func `a directory with unrelated content is refused and left unchanged`() throws {
         let files = FileManager.default
         let path = files.temporaryDirectory.path + "/data-\(UUID())"
         try files.createDirectory(atPath: path, withIntermediateDirectories: false)
@@ -19,7 +19,7 @@ import Testing
         #expect(mode == 0o755)
     }
 
-    @Test func `what instances and proxies that are gone have left is removed, and nothing of others`() throws {
+    @Test func `only the files of deleted instances and proxies are removed`() throws {
         let files = FileManager.default
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
@@ -44,9 +44,9 @@ import Testing
         for (folder, expected) in kept { #expect(try names(folder) == Set(expected)) }
     }
 
-    /// The process of the first was killed, that of the second runs, and that of the third has yet to take its lock: if it did not by
-    /// the next start, it never will.
-    @Test func `what a killed mount has left is removed, and nothing of one that runs or is about to`() throws {
+    /// The first mount was killed, the second is running, and the third has yet to take its lock. If it has not done so
+    /// by the next start, it never will.
+    @Test func `a killed mount's files are removed, but not those of a running or starting one`() throws {
         let files = FileManager.default
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
@@ -100,7 +100,7 @@ import Testing
         try MetadataStore(path: "\(storage)/metadata.sqlite").set("layout", to: "zones")
         try Data("1\n".utf8).write(to: URL(fileURLWithPath: "\(path)/format"))
         try make("\(path)/metadata.sqlite")
-        // It goes no further without a key ring, or without metadata that can be opened.
+        // Startup then fails, because the key ring is missing or the metadata cannot be opened.
         #expect(throws: (any Error).self) {
             _ = try Supervisor(
                 UpOptions(directory: path), executable: "", environment: [:], logger: Logger(label: "test"))
@@ -108,8 +108,8 @@ import Testing
         try check("\(path)/metadata.sqlite")
     }
 
-    /// A new region over the volumes would put its own metadata in the place of the copies, and their keys are in no other place.
-    @Test func `an empty file is no metadata, and gives way to a copy`() throws {
+    /// A new region would overwrite the copies with its own metadata, losing the only record of the volumes' keys.
+    @Test func `an empty metadata file is replaced by a copy`() throws {
         try start { metadata in
             try Data().write(to: URL(fileURLWithPath: metadata))
         } check: { metadata throws in
@@ -117,8 +117,8 @@ import Testing
         }
     }
 
-    /// They may be newer than the copy. A link that leads to itself stands for a disk that fails for a moment.
-    @Test func `metadata that cannot be looked at do not give way to a copy`() throws {
+    /// The metadata may be newer than the copy. A link to itself simulates a transient disk failure.
+    @Test func `unreadable metadata is not replaced by a copy`() throws {
         try start { metadata in
             try FileManager.default.createSymbolicLink(atPath: metadata, withDestinationPath: metadata)
         } check: { metadata throws in

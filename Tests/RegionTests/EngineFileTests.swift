@@ -14,7 +14,7 @@ import Testing
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     }
 
-    @Test func `clusters have accounts of their own where the user namespace has their numbers`() {
+    @Test func `clusters get their own accounts only if the user namespace maps their ids`() {
         #expect(EngineAccounts.covers("         0          0 4294967295\n"))
         #expect(!EngineAccounts.covers("         0       1000          1\n         1     100000      65536\n"))
     }

@@ -26,7 +26,7 @@ import Testing
         #expect(found == [engine.pid])
     }
 
-    /// Its program stands in for the ring: that is mapped as well.
+    /// The process's executable stands in for the ring, since it is also mapped.
     @Test func `a process that has the ring mapped is found wherever it is`() throws {
         let ring = FileManager.default.temporaryDirectory.path + "/ring-\(UUID())"
         try FileManager.default.copyItem(atPath: "/bin/sleep", toPath: ring)

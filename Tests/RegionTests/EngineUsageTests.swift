@@ -11,7 +11,7 @@ import Testing
         return try #require(ProcessTimes(pid: pid, stat: line))
     }
 
-    @Test func `an engine has the time of its processes, also of those that have ended`() throws {
+    @Test func `an engine's CPU time includes all its processes, even those that have exited`() throws {
         let processes = [
             try Self.process(10, of: 1, ticks: [100, 50, 30, 20], started: 500),
             try Self.process(11, of: 10, ticks: [10, 0, 0, 0]), try Self.process(12, of: 10, ticks: [0, 5, 0, 0]),
@@ -23,7 +23,7 @@ import Testing
         #expect(found.map { $0?.uptimeSeconds } == [55, 51, nil])
     }
 
-    @Test func `a line that is cut off is no process`() {
+    @Test func `a truncated stat line is rejected`() {
         #expect(ProcessTimes(pid: 1, stat: "1 (init) S 0 1 1") == nil)
         #expect(ProcessTimes(pid: 1, stat: "") == nil)
     }

@@ -7,7 +7,7 @@ import Region
 import Testing
 
 @Suite struct ExecutableTests {
-    @Test func `a process that runs another program is told from those that run this one`() throws {
+    @Test func `a process running a different executable is detected`() throws {
         let other = try ChildProcess.spawn(Launch(path: "/bin/sleep", arguments: ["60"]))
         defer {
             other.signal(SIGKILL)

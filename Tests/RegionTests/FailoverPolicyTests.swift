@@ -8,7 +8,7 @@ import Testing
     private typealias Policy = FailoverPolicy
     private typealias Member = FailoverPolicy.Member
 
-    /// As a process says it.
+    /// A status as a process would report it.
     private static func status(
         _ part: RoleConfiguration.Part, _ phase: InstanceStatus.Phase = .available, lost: String? = nil,
         failing: Int? = nil, sinceFailure: Int? = nil, silent: Int? = 100, answering: Int? = nil,
@@ -51,7 +51,7 @@ import Testing
         Policy(members: [writer(sight)] + readers, writer: "w").loss
     }
 
-    // MARK: - Who
+    // MARK: - Choosing a reader
 
     private static func choice(_ readers: Member...) -> String? {
         Policy(members: [writer(.away)] + readers, writer: "w").candidate?.id
@@ -73,9 +73,9 @@ import Testing
         #expect(Self.choice(Self.reader("b", tier: 0, answering: nil), Self.reader("c", tier: 1)) == "b")
     }
 
-    // MARK: - When
+    // MARK: - Detecting a lost writer
 
-    @Test func `a writer has its time to speak after all have slept`() {
+    @Test func `a writer is given time to respond after the machine wakes from sleep`() {
         func loss(lost: String? = nil, awake: Int) -> String? {
             let writer = Self.writer(.seen(Self.status(.writer, lost: lost), agoMilliseconds: 8 * 3_600_000))
             return Policy(members: [writer, Self.reader("r")], writer: "w", awakeMilliseconds: awake).loss
@@ -91,7 +91,7 @@ import Testing
     }
 
     @Test
-    func `one whose machine was lost before is replaced at once, if need be by a reader that waits for its writer`() {
+    func `a writer on a lost machine is replaced at once, even by an attaching reader`() {
         #expect(Self.loss(.lost) != nil)
         let waiting = Self.reader("r", phase: .attaching)
         #expect(Self.loss(.lost, [waiting]) != nil)
@@ -99,7 +99,7 @@ import Testing
         #expect(Policy(members: [Self.writer(.lost), waiting, Self.reader("s")], writer: "w").candidate?.id == "s")
     }
 
-    @Test func `one that has served and stays away is replaced by a reader that waits for it, too`() {
+    @Test func `a previously available writer that stays absent is replaced by an attaching reader`() {
         let waiting = [Self.reader("r", phase: .attaching)]
         #expect(Self.loss(.gone(forMilliseconds: 1000, wasAvailable: true), waiting) == nil)
         #expect(
@@ -112,14 +112,14 @@ import Testing
         #expect(Self.loss(.seen(Self.status(.writer, .recovering, silent: nil), agoMilliseconds: 100)) == nil)
     }
 
-    /// With a writer that has failed to come up for so long.
+    /// A policy whose writer has been failing to start for the given time.
     private static func failing(_ milliseconds: Int, givenUp: Set<String> = [], _ readers: Member...) -> Policy {
         let status = Self.status(.writer, .failed, failing: milliseconds, silent: nil)
         return Policy(
             members: [writer(.seen(status, agoMilliseconds: 100))] + readers, writer: "w", givenUp: givenUp)
     }
 
-    @Test func `a writer that keeps failing to come up is given up, also for a reader that waits for its writer`() {
+    @Test func `a writer that keeps failing to start is replaced, even by an attaching reader`() {
         let limit = Policy.absenceLimitMilliseconds
         for phase in [InstanceStatus.Phase.available, .attaching] {
             #expect(Self.failing(limit, Self.reader("r", phase: phase)).loss != nil)
@@ -129,7 +129,7 @@ import Testing
         #expect(Self.failing(limit, Self.reader("b", phase: .attaching), Self.reader("c")).candidate?.id == "c")
     }
 
-    @Test func `a long replay after failures is left alone, also when a reader comes that could take over`() {
+    @Test func `a long recovery after failures is not interrupted, even if a reader is ready`() {
         func loss(sinceFailure: Int) -> String? {
             let status = Self.status(.writer, .recovering, failing: 60_000, sinceFailure: sinceFailure, silent: nil)
             return Self.loss(.seen(status, agoMilliseconds: 100))
@@ -139,27 +139,27 @@ import Testing
         #expect(loss(sinceFailure: Policy.verdictLimitMilliseconds) == nil)
     }
 
-    @Test func `a writer that keeps failing stays where no reader is known to reach a quorum`() {
+    @Test func `a failing writer is kept if no reader is known to reach a quorum`() {
         for answering in [3, nil] {
             #expect(Self.failing(60_000, Self.reader("r", answering: answering)).loss == nil)
-            // On request it may go there.
+            // A manual failover may still choose that reader.
             #expect(Self.failing(60_000, Self.reader("r", answering: answering)).ranked.map(\.id) == ["r"])
             #expect(Self.failing(60_000, Self.reader("r", answering: answering, phase: .attaching)).loss == nil)
         }
     }
 
-    @Test func `a writer that keeps failing is not replaced by one that just did`() {
+    @Test func `a failing writer is not replaced by an instance that just failed as writer`() {
         let (b, c) = (Self.reader("b"), Self.reader("c"))
         #expect(Self.failing(60_000, givenUp: ["b"], b).loss == nil)
         #expect(Self.failing(60_000, givenUp: ["b"], b, c).candidate?.id == "c")
         #expect(Self.failing(60_000, givenUp: ["b", "c"], b, c).loss == nil)
-        // One that served and is gone leaves a part that anybody may try.
+        // If the lost writer had been available, any reader may be tried.
         let ended = Self.writer(.gone(forMilliseconds: 0, wasAvailable: true))
         #expect(Policy(members: [ended, b], writer: "w", givenUp: ["b"]).loss != nil)
     }
 
     @Test(arguments: [InstanceStatus.Phase.attaching, .recovering])
-    func `a writer that is cut off while it attaches is given up`(phase: InstanceStatus.Phase) {
+    func `a writer that is cut off from storage while attaching is replaced`(phase: InstanceStatus.Phase) {
         func loss(answering: Int = 2, for milliseconds: Int, _ reader: Member = Self.reader("r")) -> String? {
             let status = Self.status(
                 .writer, phase, silent: nil, answering: answering, answeringFor: milliseconds)
@@ -175,18 +175,18 @@ import Testing
         #expect(loss(for: limit, Self.reader("r", answeringFor: Policy.silenceLimitMilliseconds - 1)) == nil)
     }
 
-    @Test func `silence counts from its limit on`() {
+    @Test func `a silent writer is lost only after the silence limit`() {
         let limit = Policy.silenceLimitMilliseconds
         #expect(Self.loss(.seen(Self.status(.writer, silent: limit - 100), agoMilliseconds: 100)) == nil)
         #expect(Self.loss(.seen(Self.status(.writer, silent: limit, answering: 6), agoMilliseconds: 100)) != nil)
-        // Frozen as a whole right after a beat: nobody could ask how many nodes answer.
+        // The whole process froze right after a heartbeat, so it could not check how many nodes answer.
         let frozen = Policy.Sight.seen(Self.status(.writer, silent: 600), agoMilliseconds: limit - 500)
         #expect(Self.loss(frozen) == "its process and engine are unresponsive")
         #expect(Self.loss(.seen(Self.status(.writer, silent: limit), agoMilliseconds: 100)) == nil)
         #expect(Self.loss(.seen(Self.status(.writer), agoMilliseconds: limit + 1)) != nil)
     }
 
-    @Test func `a writer whose log goes on is neither frozen nor cut off`() {
+    @Test func `a writer whose log advances is not considered frozen or cut off`() {
         func loss(silent: Int, still: Int, answering: Int = 6) -> String? {
             Self.loss(
                 .seen(
@@ -208,7 +208,7 @@ import Testing
         #expect(Self.loss(cut, [Self.reader("r", answering: 3)]) == nil)
     }
 
-    @Test func `storage that is slow or gone for everybody is no reason`() {
+    @Test func `storage that is slow or down for all instances causes no failover`() {
         let slow = Policy.Sight.seen(
             Self.status(.writer, silent: 60_000, answering: 6, waits: true), agoMilliseconds: 100)
         #expect(Self.loss(slow) == nil)
@@ -217,7 +217,7 @@ import Testing
         #expect(Self.loss(gone, [Self.reader("r", answering: 2)]) == nil)
     }
 
-    @Test func `without a reader, and for a writer that is not to run, nothing is lost`() {
+    @Test func `there is no failover without a reader or for an intentionally stopped writer`() {
         #expect(Self.loss(.gone(forMilliseconds: 60_000, wasAvailable: true), []) == nil)
         #expect(Self.loss(.away) == nil)
     }

@@ -7,7 +7,7 @@ import Synchronization
 import Testing
 
 @Suite struct HostTests {
-    @Test func `an address is four numbers, and perhaps a port`() throws {
+    @Test func `a machine address is an IPv4 address with an optional port`() throws {
         let address = try #require(MachineAddress(argument: "10.0.2.10"))
         #expect(address.description == "10.0.2.10:14500")
         #expect(MachineAddress(argument: "10.0.2.10:9000")?.port == 9000)
@@ -45,7 +45,7 @@ import Testing
         """
     }
 
-    @Test func `settings for another data directory differ in nothing but its paths`() throws {
+    @Test func `relocating settings changes only the paths in the data directory`() throws {
         let (old, new) = (DataDirectory(path: "/var/lib/borealis"), DataDirectory(path: "/srv/b"))
         func decoded(_ directory: DataDirectory) throws -> RoleConfiguration {
             try JSONDecoder().decode(RoleConfiguration.self, from: Data(Self.settings(in: directory).utf8))
@@ -60,12 +60,12 @@ import Testing
         #expect(moved.contains("/mnt/second") && !moved.contains(old.path))
     }
 
-    // MARK: - Who gives orders
+    // MARK: - Authentication
 
     private final class Heard: Sendable { let roles = Mutex<[String?]>([]) }
 
-    /// A storage process believes every process of the region; a host takes orders from one only.
-    @Test func `a host obeys the supervisor, who talks to nobody else`() throws {
+    /// A storage process trusts every process in the region; a host accepts commands only from the supervisor.
+    @Test func `a host and the supervisor authenticate each other`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/host-\(UUID())"
         let (region, place) = (DataDirectory(path: "\(path)/region"), DataDirectory(path: "\(path)/host"))
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -103,7 +103,7 @@ import Testing
         ] {
             #expect(throws: RegionError.self) { try ask(as: stranger) }
         }
-        // What it shows is the certificate of another zone's host.
+        // The host presents a certificate for a different zone than expected.
         #expect(throws: RegionError.self) { try ask(as: supervisor, zone: "c") }
         #expect(heard.roles.withLock { $0 } == ["storage-b"])
     }

@@ -8,7 +8,7 @@ import Testing
     func `names are letters, digits and hyphens`(name: String) { #expect(InstanceRecord.isName(name)) }
 
     @Test(arguments: ["", "..", "a/b", "a b", "Demo", "2nd", "-a", "é", "a\n", String(repeating: "a", count: 64)])
-    func `what is no name of a directory and a certificate is no instance's`(name: String) {
+    func `names unsuitable for a directory or certificate are refused`(name: String) {
         #expect(!InstanceRecord.isName(name))
     }
 }

@@ -16,7 +16,7 @@ import VolumeModel
         func dataKey(volume: VolumeID) throws -> SymmetricKey { throw KeyringError("there is no key", remedy: "none") }
     }
 
-    @Test func `a writer that keeps failing to attach says so`() throws {
+    @Test func `a writer that keeps failing to attach reports it in its status`() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/instance-\(UUID())"
         let text = """
             {"id": "i", "cluster": "c", "volume": "vol-0000000000000001", "directory": "\(directory)", "groupBytes": 1,

@@ -16,7 +16,7 @@ import Testing
 
     @Test(arguments: binds) func `a bind is read once all of it is there`(bytes: [UInt8]) throws {
         for count in 0..<bytes.count { #expect(try LDAPBind(Array(bytes[..<count])) == nil) }
-        // What follows is for later, or for nobody.
+        // Trailing bytes are ignored.
         for bytes in [bytes, bytes + [0x30, 5, 2, 1, 2, 0x42, 0]] {
             let bind = try #require(try LDAPBind(bytes))
             #expect(bind.name == "cn=jane" && bind.password.reveal() == "token")
@@ -25,26 +25,26 @@ import Testing
         }
     }
 
-    @Test func `an answer has the number of its question`() throws {
+    @Test func `a response has the message id of its request`() throws {
         var bytes = Self.binds[0]
         bytes.replaceSubrange(1..<5, with: [26, 2, 3, 1, 2, 3])
         let bind = try #require(try LDAPBind(bytes))
         #expect(bind.answer(isAdmitted: true) == [0x30, 14, 2, 3, 1, 2, 3, 0x61, 7, 10, 1, 0, 4, 0, 4, 0])
     }
 
-    /// Places in the first bind, and what is there instead.
+    /// Offsets in the first bind, and the bytes to put there.
     @Test(arguments: [
         (0, 0x31, "no message"), (1, 0x80, "no definite length"), (5, 0x63, "a search"), (9, 2, "LDAP version 2"),
         (11, 99, "a name that is longer than its bind"), (19, 0xa3, "SASL"), (12, 0xff, "no UTF-8"),
     ])
-    func `whatever else comes is refused`(place: Int, byte: UInt8, what: String) {
+    func `anything but a simple LDAPv3 bind is refused`(place: Int, byte: UInt8, what: String) {
         var bytes = Self.binds[0]
         bytes[place] = byte
         #expect(throws: LDAPBind.Malformed.self, "\(what)") { try LDAPBind(bytes) }
     }
 
-    /// Lengths may say anything. Whatever is read then has not more in it than has come.
-    @Test(arguments: binds) func `no byte that is changed does harm`(bytes: [UInt8]) {
+    /// Length fields can be arbitrary, but the result must not be larger than the input.
+    @Test(arguments: binds) func `no single-byte change causes a trap or an over-read`(bytes: [UInt8]) {
         for place in bytes.indices {
             for byte in UInt8.min...UInt8.max {
                 var changed = bytes
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    @Test func `nobody makes us wait for more than a token`() {
+    @Test func `a declared length too large for a token is refused at once`() {
         #expect(throws: LDAPBind.Malformed.self) { try LDAPBind([0x30, 0x83, 1, 0, 0]) }
         #expect(throws: LDAPBind.Malformed.self) { try LDAPBind([0x30, 0x85, 0, 0, 0, 0, 1]) }
     }

@@ -50,7 +50,7 @@ import X509
         #expect(certificate.issuer == authority.subject)
     }
 
-    /// As on a machine without a battery, before it has asked for the time.
+    /// As on a machine without a clock battery, before its time is synchronized.
     @Test func aStartWithAClockThatIsBehindKeepsTheCertificates() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/authority-\(UUID())"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)

@@ -20,7 +20,7 @@ import Testing
         WrappedKey(masterKey: masterKey, version: 1, sealed: try #require(Data(base64Encoded: sealed)))
     }
 
-    /// Each test's own.
+    /// Unique to each test.
     private let path = FileManager.default.temporaryDirectory.path + "/keyring-\(UUID()).json"
 
     private func clean() { try? FileManager.default.removeItem(atPath: path) }
@@ -36,7 +36,7 @@ import Testing
 
     // MARK: - Processes
 
-    @Test func `a process that runs since before a rotation opens what was wrapped after it`() throws {
+    @Test func `a process started before a rotation can unwrap keys wrapped after it`() throws {
         defer { clean() }
         let supervisor = try LocalKeyring(path: path, create: true)
         let storage = try LocalKeyring(path: path, create: false)
@@ -49,7 +49,7 @@ import Testing
         #expect(try storage.unwrap(sealed, context: "volume") == other)
     }
 
-    /// Another process's rotation stands for one of which this process knows only that it was not made durable.
+    /// Another process's rotation simulates one that reached the file although this process saw it fail.
     @Test func `no two master keys have the same version, and none is lost`() throws {
         defer { clean() }
         let supervisor = try LocalKeyring(path: path, create: true)
@@ -60,7 +60,7 @@ import Testing
         #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume") == key)
     }
 
-    @Test func `whoever reads the ring while it changes finds all keys`() async throws {
+    @Test func `concurrent readers find their key while the ring changes`() async throws {
         defer { clean() }
         let writer = try LocalKeyring(path: path, create: true)
         let (key, wrapped) = try writer.createDataKey(context: "volume")
@@ -81,7 +81,7 @@ import Testing
         #expect(found == 300)
     }
 
-    @Test func `what a killed writer has left is in nobody's way`() throws {
+    @Test func `a temporary file left by a killed writer does not block rotation`() throws {
         defer { clean() }
         let writer = try LocalKeyring(path: path, create: true)
         let torn = "\(path).\(ProcessInfo.processInfo.processIdentifier).new"
@@ -92,7 +92,7 @@ import Testing
         #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume") == key)
     }
 
-    @Test func `an older copy in its place takes no key away`() throws {
+    @Test func `replacing the file with an older copy loses no keys`() throws {
         defer { clean() }
         let ring = try LocalKeyring(path: path, create: true)
         let old = try Data(contentsOf: URL(fileURLWithPath: path))
@@ -101,7 +101,7 @@ import Testing
         try PrivateFile.write(old, to: path)
         let stale = try LocalKeyring(path: path, create: false)
         #expect(ring.hasAll(of: stale) && !stale.hasAll(of: ring))
-        // Looks into the file for it, in vain.
+        // An unknown key makes the ring reread the file.
         let unknown = WrappedKey(masterKey: "mk-0", version: 1, sealed: wrapped.sealed)
         #expect(throws: KeyringError.self) { try ring.unwrap(unknown, context: "volume") }
         #expect(try ring.unwrap(wrapped, context: "volume") == key)
@@ -109,7 +109,7 @@ import Testing
         #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume") == key)
     }
 
-    @Test func `what keeps a key from being used comes with what to do`() throws {
+    @Test func `the error for an unusable key includes a remedy`() throws {
         defer { clean() }
         let ring = try LocalKeyring(path: path, create: true)
         let made = try ring.answer(.create(description: "", tags: [:], policy: nil)).keys[0].id
@@ -121,7 +121,7 @@ import Testing
 
     // MARK: - The file
 
-    @Test func `a ring of an older borealis is read, and stays one until a customer has a key`() throws {
+    @Test func `a format 1 ring is read, and keeps its format until a customer key is added`() throws {
         defer { clean() }
         try write("{\"format\": 1, \(Self.own)}")
         let ring = try LocalKeyring(path: path, create: false)
@@ -136,7 +136,7 @@ import Testing
         #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume vol-1") == Self.secret)
     }
 
-    @Test func `format 2 has the keys of customers`() throws {
+    @Test func `format 2 stores customer keys`() throws {
         let id = "0f0e0d0c-1111-4222-8333-444455556666"
         let text = """
             {"format": 2, \(Self.own), "customers": [{
@@ -164,7 +164,7 @@ import Testing
         #expect(answer.data == Data("hello".utf8) && answer.keys[0].id == id)
     }
 
-    @Test func `a ring of a newer borealis is refused`() throws {
+    @Test func `a ring in a newer format is refused`() throws {
         defer { clean() }
         try write("{\"format\": 3}")
         let error = #expect(throws: KeyringError.self) { try LocalKeyring(path: path, create: false) }

@@ -19,7 +19,7 @@ import Testing
         try file.write(contentsOf: Data(text.utf8))
     }
 
-    /// All that is new.
+    /// Reads everything written since the last call.
     private func read() throws -> String {
         var text = ""
         while true {
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func `a line comes once, when it is whole`() throws {
+    @Test func `a line is returned once, when it is complete`() throws {
         #expect(try read() == "")
         try append("one\ntw")
         #expect(try read() == "one\n")
@@ -39,7 +39,7 @@ import Testing
         #expect(try read() == "two\n")
     }
 
-    @Test func `what a rotation has moved comes before what is new, however much that is`() throws {
+    @Test func `unread lines in a rotated file are returned before new ones`() throws {
         try append("read\n")
         _ = try read()
         let moved = (0..<17_000).map { "\($0)" + String(repeating: "x", count: 1000) + "\n" }.joined()
@@ -51,7 +51,7 @@ import Testing
         #expect(isComplete)
     }
 
-    @Test func `another file in its place is read from its beginning`() throws {
+    @Test func `a replaced file is read from the beginning`() throws {
         try append("old\n")
         _ = try read()
         try FileManager.default.removeItem(atPath: path)
@@ -59,7 +59,7 @@ import Testing
         #expect(try read() == "new\nand more\n")
     }
 
-    @Test func `a line without an end holds nothing up`() throws {
+    @Test func `a very long line does not block later ones`() throws {
         try append(String(repeating: "x", count: 3 << 20) + "\nnext\n")
         #expect(try read().hasSuffix("x\nnext\n"))
     }

@@ -8,7 +8,7 @@ import Testing
         MachineMemory.limit(of: groups, below: 1000) { files[String($0.trimmingPrefix("/sys/fs/cgroup"))] ?? "" }
     }
 
-    @Test func `the lowest limit on the way to a control group counts`() {
+    @Test func `the lowest limit of a control group and its ancestors applies`() {
         #expect(limit("", [:]) == 1000)
         #expect(limit("0::/\n", ["/memory.max": "max\n"]) == 1000)
         #expect(limit("0::/\n", ["/memory.max": "300\n"]) == 300)

@@ -16,7 +16,7 @@ import Testing
         "innodb_flush_log_at_trx=0", "data=/tmp", "skip_ssl=1",
         "tx_read_only=1", "transaction-read-only=ON",
     ])
-    func `what durability or the instance rests on is refused`(text: String) {
+    func `settings that durability or the instance depends on cannot be overridden`(text: String) {
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }
     }
 
@@ -26,8 +26,7 @@ import Testing
         ("innodb_flush_method=O_DIRECT", "innodb_flush_method", "O_DIRECT"), ("LOG_BIN=ON", "log_bin", "on"),
         ("innodb_flush_log_at_trx_commit=1", "innodb_flush_log_at_trx_commit", "1"),
     ])
-    func `other settings are taken, with their names in one spelling`(text: String, name: String, value: String) throws
-    {
+    func `other settings are accepted, with normalized names`(text: String, name: String, value: String) throws {
         let found = try MariaConfiguration.parse(text)
         #expect(found.name == name && found.value == value)
     }
@@ -38,7 +37,7 @@ import Testing
         #expect(!configuration.file(local: []).contains("O_DIRECT\n"))
     }
 
-    @Test func `a server that runs is told what has changed, unless that takes a restart or its part decides`() {
+    @Test func `changes are applied live unless they need a restart or depend on the role`() {
         let old = ["max_allowed_packet": "1024", "wait_timeout": "5", "long_query_time": "1"]
         let new = [
             "long_query_time": "1", "init_connect": #"SET @a = '\'"#, "sort_buffer_size": "2M", "event_scheduler": "ON",
@@ -70,7 +69,7 @@ import Testing
             serverNumber: number, minimums: [:])
     }
 
-    @Test func `a server finds the package's plugins and the one for tokens in one place`() throws {
+    @Test func `the packaged plugins and the token plugin share one directory`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/maria-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         let packaged = "\(path)/lib/mysql/plugin"
@@ -125,7 +124,7 @@ import Testing
             named.file(local: []).contains("\nserver_id = 77\n") && !named.file(local: []).contains("server_id = 3"))
     }
 
-    @Test func `a reader writes nothing, has the writer's binlog for its recovery, and an id that no writer has`() {
+    @Test func `a reader is read-only, keeps the binlog for recovery and has a distinct server id`() {
         let reader = MariaConfiguration(
             overrides: ["server_id": "77", "event_scheduler": "1"], replication: settings(number: 3, follows: true))
         for argument in [
@@ -136,8 +135,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a secondary cluster writes nothing and is as durable as a writer, also while it follows nobody`(follows: Bool)
-    {
+    func `a secondary cluster is read-only and as durable as a writer, even without a source`(follows: Bool) {
         var replication = settings(number: 3, follows: follows, hasReaders: false)
         replication.isPrimary = false
         let secondary = MariaConfiguration(overrides: ["server_id": "77"], replication: replication)
@@ -152,7 +150,7 @@ import Testing
         #expect(GTIDPosition(gtids).sum == sum)
     }
 
-    @Test func `a secondary cluster skips what others have logged by themselves, and nothing else`() {
+    @Test func `a secondary cluster skips only the private GTID domains of other clusters`() {
         let source = GTIDPosition("0-1-9,1-1-4,4000000001-8-2,4000000002-8-1")
         #expect(
             "\(GTIDPosition("0-1-7,4000000001-8-1,4000000003-9-5").skippingIdle(of: source))"
@@ -160,11 +158,11 @@ import Testing
     }
 
     @Test(arguments: ["replicate_ignore_db=shop", "replicate-wild-do-table=a.%", "gtid_domain_id=4000000000"])
-    func `what would hide commits from a replica is refused`(text: String) {
+    func `settings that would hide commits from a replica are refused`(text: String) {
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }
     }
 
-    @Test func `a reader believes a writer that its authority vouches for`() {
+    @Test func `a reader verifies its writer's certificate against its authority`() {
         let source = ReplicationSource(host: "127.67.0.1", port: 3306)
         let account = ReplicationAccount(user: "replicator", password: "secret")
         let encrypted = MariaReplication.following(source, as: account, authority: "/o'neil/authority.pem")
@@ -175,7 +173,7 @@ import Testing
         #expect(!MariaReplication.following(source, as: account, authority: nil).contains("SSL"))
     }
 
-    @Test func `what a server says of its replication`() {
+    @Test func `replica status is parsed into progress, failure and divergence`() {
         func progress(_ io: String, _ sql: String, _ more: [String: String] = [:]) -> MariaProgress {
             MariaProgress(
                 [
@@ -196,7 +194,7 @@ import Testing
         #expect(
             progress("No", "Yes", ["Last_IO_Errno": "1236", "Last_IO_Error": "gone"]).failure?.contains("gone") == true)
         #expect(progress("No", "No").failure == nil)
-        // A secondary cluster is not given up while the primary one is away.
+        // A secondary cluster is not considered diverged while the primary is unreachable.
         #expect(progress("No", "Yes", ["Last_IO_Errno": "2003"]).divergence == nil)
         #expect(progress("Connecting", "No", ["Last_SQL_Errno": "1062"]).divergence == nil)
         #expect(progress("Yes", "No", ["Last_SQL_Errno": "1062"]).divergence != nil)
@@ -208,12 +206,12 @@ import Testing
             ([0xfa], 250), ([0xfb], 0), ([0xfc, 1, 2], 513), ([0xfd, 1, 0, 1], 65537), ([0xfc, 1], nil), ([], nil),
             ([0xfe, 1, 0, 0, 0, 0, 0, 0, 0], 1), ([0xfe, 255, 255, 255, 255, 255, 255, 255, 255], nil),
         ] as [([UInt8], Int?)])
-    func `lengths in a server's answer`(bytes: [UInt8], value: Int?) {
+    func `length-encoded integers in a response are decoded`(bytes: [UInt8], value: Int?) {
         var fields = MariaFields(bytes)
         #expect(fields.integer() == value)
     }
 
-    @Test func `a text that is longer than its packet is none`() {
+    @Test func `a string longer than its packet is rejected`() {
         var fields = MariaFields([2, 0x61, 0x62, 0xfb, 0, 9, 0x61])
         #expect(fields.text() == "ab")
         #expect(fields.text() == "")
@@ -228,11 +226,11 @@ import Testing
         (["1", "0", "1"], "innodb_flush_log_at_trx_commit is 0"), (["1", "2", "0"], "sync_binlog is 0"),
         (["1", "2", "100"], "sync_binlog is 100"),
     ])
-    func `a running server is weak when a commit need not wait`(row: [String], says: String?) {
+    func `settings that let a commit return before it is durable are reported`(row: [String], says: String?) {
         #expect(MariaConfiguration.weakness(row) == says)
     }
 
-    @Test func `what the server writes down to start warm is local, and no database of a like name`() {
+    @Test func `the buffer pool dump stays local, but a database with a similar name does not`() {
         let settings = EngineSettings(
             engine: .mariadb, binaries: "/none", account: nil, directory: "/none", host: "127.0.0.1", port: 3306,
             superuser: "admin", password: "", overrides: [:])
@@ -245,7 +243,7 @@ import Testing
         #expect(!isLocal("ib_buffer_pool") && !isLocal("mydata/ib_buffer_pool") && !isLocal("ib_buffer_pool.ibd"))
     }
 
-    @Test func `what cannot be set any more, and was remembered, is left out`() {
+    @Test func `stored overrides that are no longer allowed are omitted`() {
         let overrides = ["skip_ssl": "1", "tx_read_only": "1", "max_connections": "7"]
         let text = MariaConfiguration(overrides: overrides).file(local: [])
         #expect(text.contains("\nmax_connections = 7\n") && !text.contains("skip_ssl") && !text.contains("read_only"))

@@ -9,7 +9,7 @@ import Synchronization
 import Testing
 
 @Suite struct MariaSessionTests {
-    /// Listens on a port of 127.0.0.1, and takes nobody by itself.
+    /// Listens on a port of 127.0.0.1 without accepting connections.
     private final class Listener: Sendable {
         let descriptor: Int32
         let port: Int
@@ -69,7 +69,7 @@ import Testing
         guard send(client, greeting, greeting.count, 0) == greeting.count,
             recv(client, &request, request.count, Int32(MSG_WAITALL)) == request.count
         else { return }
-        // Whoever comes first decides for the process, and the client is as far by now.
+        // The first caller initializes OpenSSL for the process, and the client has done so by now.
         bx_openssl_begin()
         let context = SSL_CTX_new(TLS_server_method())
         defer { SSL_CTX_free(context) }
@@ -88,7 +88,7 @@ import Testing
     }
 
     /// An impostor could pass the login on to the real server.
-    @Test func `a login goes to who has a certificate of the authority for the host, and to nobody else`() throws {
+    @Test func `a login is sent only to a server with a trusted certificate for its host`() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/session-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: directory) }
         for name in ["ours", "theirs"] {

@@ -4,7 +4,7 @@ import Foundation
 import Keyring
 import Testing
 
-/// What may be done to a customer's key when. Days pass as the tests say.
+/// The life cycle of customer keys, on a simulated clock.
 @Suite struct MasterKeysTests {
     private static let start = Date(timeIntervalSince1970: 1_800_000_000)
     private static func day(_ number: Int) -> Date { start + Double(number) * 86400 }
@@ -22,7 +22,7 @@ import Testing
         try ring.keys.answer(order, now: Self.day(day))
     }
 
-    /// What an order is refused with; the keys stay as they are.
+    /// The reason an order is refused. Leaves the keys unchanged.
     private func refusal(_ order: KeyOrder) -> KeyRefusal.Kind? {
         var copy = ring.keys
         do { _ = try copy.answer(order, now: Self.start) } catch { return (error as? KeyRefusal)?.kind }
@@ -48,7 +48,7 @@ import Testing
         #expect(try perform(.open(sealed, under: id, context: [:])).data == Data("x".utf8))
     }
 
-    @Test func `what was sealed opens after rotations, with its context and under its key alone`() throws {
+    @Test func `ciphertext opens after a rotation, but only with the right context and key`() throws {
         let order = KeyOrder.seal(Data("x".utf8), under: id, context: ["a": "1", "b": "2"])
         let sealed = try #require(try perform(order).data)
         #expect(try perform(.rotate(id)).keys[0].rotations.map(\.isOnDemand) == [true])
@@ -60,7 +60,7 @@ import Testing
         #expect(refusal(.open(Data("no ciphertext".utf8), under: nil, context: [:])) == .wrongText)
     }
 
-    @Test func `a key that is to go can be kept until it is removed`() throws {
+    @Test func `a key's scheduled deletion can be cancelled until it is removed`() throws {
         _ = try perform(.change(id, .delete(afterDays: 7)))
         #expect(state == .pendingDeletion)
         for order in [sealing, .change(id, .enable), .change(id, .delete(afterDays: 7)), .use(id)] {
@@ -69,7 +69,7 @@ import Testing
         #expect(expired(day: 6) == [] && expired(day: 7) == [id])
         _ = try perform(.change(id, .keep), day: 8)
         #expect(state == .disabled && refusal(.change(id, .keep)) == .wrongState)
-        // Whoever found it expired comes too late.
+        // A removal based on the earlier expiry now has no effect.
         remove(day: 9)
         _ = try perform(.change(id, .delete(afterDays: 7)), day: 9)
         remove(day: 15)
@@ -78,7 +78,7 @@ import Testing
         #expect(refusal(.describe(id)) == .notFound)
     }
 
-    @Test func `a key is rotated when its time has come, a disabled one when it is enabled again`() throws {
+    @Test func `a key is rotated when due, or once re-enabled if it was disabled`() throws {
         _ = try perform(.change(id, .rotate(everyDays: 365)))
         // Asking again does not put it off, nor does a rotation in between.
         _ = try perform(.change(id, .rotate(everyDays: 365)), day: 100)
@@ -95,7 +95,7 @@ import Testing
         #expect(try perform(.describe(id)).keys[0].rotations.map(\.isOnDemand) == [true, false, false])
     }
 
-    @Test func `an alias leads to one key, and moves when it is told to`() throws {
+    @Test func `an alias refers to one key and can be reassigned`() throws {
         let other = try perform(.create(description: "", tags: [:], policy: nil)).keys[0].id
         #expect(refusal(.setAlias("alias/a", of: id, isNew: false)) == .notFound)
         _ = try perform(.setAlias("alias/a", of: id, isNew: true))
@@ -107,7 +107,7 @@ import Testing
         #expect(refusal(.describe("alias/a")) == .notFound && refusal(.removeAlias("alias/a")) == .notFound)
     }
 
-    @Test func `the region's own key is there, and nobody's to manage`() throws {
+    @Test func `the region's own key is usable but cannot be managed`() throws {
         let own = try perform(.describe("alias/aws/rds")).keys[0]
         #expect(own.terms == nil && own.state == .enabled)
         _ = try perform(.use(own.id))
@@ -119,7 +119,7 @@ import Testing
         }
     }
 
-    @Test func `there is an end to keys, tags and rotations`() throws {
+    @Test func `keys, tags and rotations are limited in number`() throws {
         for _ in 1..<100 { _ = try perform(.create(description: "", tags: [:], policy: nil)) }
         #expect(refusal(.create(description: "", tags: [:], policy: nil)) == .tooMany)
         _ = try perform(.change(id, .tag(Dictionary(uniqueKeysWithValues: (0..<50).map { ("\($0)", "") }))))

@@ -21,8 +21,8 @@ import Testing
         }
     }
 
-    /// A directory in the place of one copy stands for a disk that is full for a while.
-    @Test func `a copy that cannot be written keeps no other, and is written without another change`() throws {
+    /// A directory at one copy's path simulates a temporarily full disk.
+    @Test func `a copy that cannot be written blocks no others and is retried automatically`() throws {
         let files = FileManager.default
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
@@ -41,8 +41,8 @@ import Testing
         try wait(for: "zones", in: blocked)
     }
 
-    /// What is tried again and fails as before is no news.
-    @Test func `why a copy cannot be written is said once for each reason`() throws {
+    /// A retry that fails for the same reason is logged at debug level.
+    @Test func `a failure to write a copy logs one warning per reason`() throws {
         let files = FileManager.default
         let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
         defer { try? files.removeItem(atPath: directory.path) }
@@ -61,7 +61,7 @@ import Testing
         try files.moveItem(atPath: directory.storage("a"), toPath: "\(directory.path)/away")
         try wait(for: "second reason") { log.entries.count { $0.level == .warning } > 1 }
         try files.createDirectory(atPath: directory.storage("a"), withIntermediateDirectories: false)
-        // A change is a reason to try at once.
+        // A change triggers an immediate retry.
         try copies.save(metadata)
         try wait(for: "compact", in: copy)
         let reasons = log.entries.filter { $0.level == .warning }.map { "\($0.metadata["error"] ?? "")" }

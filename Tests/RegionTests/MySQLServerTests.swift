@@ -12,18 +12,18 @@ import Testing
         ("/opt/mysql-5.7/bin/mysqld  Ver 8.0.46 for Linux on x86_64 (MySQL Community Server - GPL)", "MySQL 8.0"),
         ("mysqld  Ver 9.7.4-2 for Linux on x86_64 ((Debian))", "MySQL 9.7"),
     ])
-    func `a server says whose it is, and its version`(text: String, title: String) {
+    func `the product and version are parsed from a server's version output`(text: String, title: String) {
         let server = MySQLServer(printed: text)
         #expect(server?.title == title && server?.obstacle == nil)
     }
 
     @Test(arguments: ["mysqld  Ver 5.7.44 for Linux on x86_64", "mysqld  Ver 10.3.39-MariaDB for Linux"])
-    func `one whose accounts no crash recovery mends cannot be used`(text: String) {
+    func `a server whose account tables are not crash-safe is refused`(text: String) {
         #expect(MySQLServer(printed: text)?.obstacle?.contains("not crash-safe") == true)
     }
 
     @Test(arguments: ["", "10.11.6-MariaDB", "mysqld  Ver for Linux", "mysqld  Ver 8 for Linux"])
-    func `what names no version is no server`(text: String) { #expect(MySQLServer(printed: text) == nil) }
+    func `malformed version output is not recognized`(text: String) { #expect(MySQLServer(printed: text) == nil) }
 
     /// A directory with programs that print what is given.
     private func directory(_ programs: [String: String]) throws -> String {
@@ -45,7 +45,7 @@ import Testing
         } catch let error as EngineError { return error.description }
     }
 
-    @Test func `a directory is taken or refused by the server in it`() throws {
+    @Test func `a binary directory is accepted only if it holds a usable server`() throws {
         let mysql = "mysqld  Ver 8.0.46 for Linux"
         let maria = "mariadbd  Ver 11.8.9-MariaDB for Linux"
         #expect(try problem(["mysqld": mysql]) == nil)

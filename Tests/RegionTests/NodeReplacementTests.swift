@@ -22,7 +22,7 @@ import VolumeModel
         try body(metadata)
     }
 
-    @Test func `a new volume is put on the node that comes, not on the one that goes`() throws {
+    @Test func `a new volume is placed on the joining node, not the one being replaced`() throws {
         try withMetadata { metadata throws in
             #expect(try metadata.nodes().placement == [Self.b3])
             #expect(try metadata.endReplacement(of: Self.b2, by: Self.b3, isCalledOff: true))
@@ -30,7 +30,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a replacement that was called off does not end, and turns round`() throws {
+    @Test func `a cancelled replacement cannot complete and is reversed`() throws {
         try withMetadata { metadata throws in
             #expect(try metadata.endReplacement(of: Self.b2, by: Self.b3, isCalledOff: true))
             #expect(try !metadata.endReplacement(of: Self.b2, by: Self.b3, isCalledOff: false))
@@ -40,7 +40,7 @@ import VolumeModel
     }
 
     @Test(arguments: [false, true])
-    func `a node that was replaced half-way leaves with the one before it`(isCalledOff: Bool) throws {
+    func `a node replaced while still joining leaves together with its predecessor`(isCalledOff: Bool) throws {
         try withMetadata { metadata throws in
             let b4 = try #require(NodeID("b4"))
             try metadata.save([

@@ -4,7 +4,7 @@ import Engines
 import Testing
 
 @Suite struct OrphanSearchTests {
-    /// After a hundred steps, each a transaction further, behind a primary cluster that is `lag` ahead.
+    /// The orphan found after a hundred steps of one transaction each, with the primary cluster `lag` ahead.
     private func orphan(lag: UInt64 = 2, own: (UInt64) -> Set<String>, theirs: Set<String>?) -> String? {
         var search = OrphanSearch()
         for position: UInt64 in 0..<100 {
@@ -13,19 +13,19 @@ import Testing
         return search.isSure ? search.suspect : nil
     }
 
-    @Test func `what stays prepared here alone is an orphan`() {
+    @Test func `a transaction that stays prepared only on the secondary is an orphan`() {
         #expect(orphan(own: { _ in ["a", "b"] }, theirs: ["a", "c"]) == "b")
     }
 
-    @Test func `what is finished in the log that is still to come is none`() {
+    @Test func `a transaction that ends in log not yet replayed is not an orphan`() {
         #expect(orphan(lag: 60, own: { $0 < 60 ? ["a"] : [] }, theirs: []) == nil)
     }
 
-    @Test func `a name that is used again and again is none`() {
+    @Test func `a repeatedly reused transaction name is not an orphan`() {
         #expect(orphan(own: { $0 % 7 == 4 ? [] : ["a"] }, theirs: []) == nil)
     }
 
-    @Test func `nothing is one while the primary cluster is away`() {
+    @Test func `no orphan is reported while the primary cluster is unreachable`() {
         #expect(orphan(own: { _ in ["a"] }, theirs: nil) == nil)
     }
 }

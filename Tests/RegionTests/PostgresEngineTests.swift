@@ -14,7 +14,7 @@ import Testing
         echo 'max_locks_per_xact setting:           64'
         """
 
-    /// The command line that a server is started with, after a last one that ended in a state.
+    /// A server's command line, given the state in which the previous server ended.
     private func commandLine(_ state: String, files: [String] = [], asked: String = "0") throws -> String {
         try start(state, files: files, asked: asked).line
     }
@@ -51,19 +51,19 @@ import Testing
 
     private static let kept = " -c max_prepared_transactions=50\n"
 
-    @Test func `a server allows as many prepared transactions as the last one, which may have left some`() throws {
+    @Test func `max_prepared_transactions is not lowered while prepared transactions may remain`() throws {
         #expect(try commandLine("in production").hasSuffix(Self.kept))
         #expect(try commandLine("shut down", files: ["pg_twophase/000002E5"]).hasSuffix(Self.kept))
         #expect(try !commandLine("in production", asked: "60").contains("max_prepared_transactions"))
     }
 
-    @Test func `without any left it allows what is asked for, but for a reader`() throws {
+    @Test func `after a clean shutdown only a standby keeps the previous limits`() throws {
         #expect(try !commandLine("shut down").contains("max_prepared_transactions"))
         let standby = try commandLine("shut down", files: ["standby.signal"])
         #expect(standby.contains("-c max_prepared_transactions=50 -c max_wal_senders=20 -c max_worker_processes=8\n"))
     }
 
-    @Test func `files from a backup are taken over without replication slots, and the first error ends it`() throws {
+    @Test func `adopting files from a backup drops replication slots and stops at the first error`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         for name in ["pg_twophase", "pg_replslot/consumer"] {
@@ -84,7 +84,7 @@ import Testing
         #expect(try FileManager.default.contentsOfDirectory(atPath: "\(path)/pgdata/pg_replslot") == [])
     }
 
-    @Test func `a reader insists on the certificate that its writer has`() throws {
+    @Test func `a reader verifies its writer's certificate if the writer has TLS`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -110,7 +110,7 @@ import Testing
         }
     }
 
-    @Test func `a secondary cluster is a copy over TLS, and its password is on no command line`() throws {
+    @Test func `a secondary cluster is copied over TLS, with no password on the command line`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -170,7 +170,7 @@ import Testing
         #expect(try rules().allSatisfy { $0.hasPrefix("hostssl") })
     }
 
-    @Test func `whoever has the role for tokens logs in by nothing else, and over TLS`() throws {
+    @Test func `members of rds_iam can log in only with a token, over TLS`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -178,7 +178,7 @@ import Testing
             engine: .postgres, binaries: path, account: nil, directory: "\(path)/engine", host: "127.67.0.2",
             port: 5432, superuser: "postgres", password: "secret", overrides: ["ssl": "off"])
         settings.verifier = TokenVerifier(port: 4000, plugin: "")
-        /// The rules for TCP: the first that fits counts.
+        /// The rules for TCP. The first match applies.
         func rules() throws -> [String] {
             try PostgresEngine(settings).prepare()
             let text = try String(contentsOfFile: "\(path)/engine/pg_hba.conf", encoding: .utf8)
@@ -188,7 +188,7 @@ import Testing
         let others = try rules()
         #expect(others.allSatisfy { $0.hasSuffix("scram-sha-256") })
         settings.logins = TokenLogins(region: "us-east-1", resource: "arn", keys: [])
-        // Without a server that can ask, or anybody to ask, they do not log in at all.
+        // Without LDAP support in the server, or without a verifier, they cannot log in at all.
         let reject = "hostnossl all +rds_iam all reject"
         #expect(try rules() == ["hostssl all +rds_iam all reject", reject] + others)
         try "… ldap_initialize …".write(toFile: "\(path)/postgres", atomically: true, encoding: .utf8)

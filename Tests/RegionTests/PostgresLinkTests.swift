@@ -9,7 +9,7 @@ import Testing
 @Suite struct PostgresLinkTests {
     private final class Heard: Sendable { let login = Mutex("") }
 
-    @Test func `the instance's own session writes also where clients only read by default`() throws {
+    @Test func `the instance's own session overrides default_transaction_read_only`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
         defer { unlink(path) }
         let (listener, heard) = (try #require(LocalSocket.listen(path)), Heard())

@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct PostgresMemoryTests {
     /// Everything here is as PostgreSQL 15 leaves it.
-    @Test func `a killed server's shared memory goes when nobody has it any more, and nobody else's goes`() throws {
+    @Test func `only a killed server's own shared memory is removed, once it is detached`() throws {
         let files = FileManager.default
         let root = files.temporaryDirectory.path + "/memory-\(UUID())"
         let names = (0..<3).map { _ in UInt32.random(in: 1...UInt32.max) }
@@ -19,7 +19,8 @@ import Testing
             shmctl(id, IPC_RMID, nil)
         }
 
-        // The first lists three items of 40 bytes: one in use, one that is gone and whose name somebody else has, one unused.
+        // The control segment lists three 40-byte items: one in use, one freed whose name another server has reused,
+        // one unused.
         var control = [UInt32](repeating: 0, count: 4 + 3 * 10)
         control[0] = 0x9a50_3d32
         control[1] = 2
@@ -46,7 +47,7 @@ import Testing
         }
         #expect(try remaining() == [true, true, true])
         shmdt(header)
-        // A process that another test starts has inherited it, until it runs its program.
+        // A child forked by another test keeps it attached until the child calls exec.
         var status = shmid_ds()
         let deadline = ContinuousClock.now + .seconds(30)
         while shmctl(id, IPC_STAT, &status) == 0, status.shm_nattch > 0, ContinuousClock.now < deadline { usleep(1000) }

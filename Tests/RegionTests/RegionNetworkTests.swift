@@ -4,7 +4,7 @@ import NetworkModel
 import Region
 import Testing
 
-/// Which addresses a region can have for other machines, and who gets which.
+/// Which network address ranges a region accepts, and how it allocates addresses.
 @Suite struct RegionNetworkTests {
     private static func range(_ text: String) throws -> AddressRange { try #require(AddressRange(text)) }
 
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test(arguments: ["192.168.1.224/28", "10.0.1.32/27", "10.77.0.0/16", "10.0.1.10", "192.168.1.5/32"])
-    func `a range that nobody uses will do, and so will an address of this machine`(range: String) throws {
+    func `an unused range or an address of this machine is accepted`(range: String) throws {
         #expect(try Self.obstacle(range) == nil)
     }
 
@@ -29,11 +29,11 @@ import Testing
         ("0.0.0.0/0", "not host addresses"), ("224.1.0.0/16", "multicast"), ("255.255.255.255", "reserved"),
         ("2001:db8::/64", "is not IPv4"),
     ])
-    func `others are refused, with the reason`(range: String, reason: String) throws {
+    func `unusable ranges are refused with a reason`(range: String, reason: String) throws {
         #expect(try Self.obstacle(range)?.contains(reason) == true)
     }
 
-    /// Lets owners, with their ports, choose one after the other.
+    /// Allocates an address to each owner and port in turn.
     private static func choose(
         from range: String, _ owners: [(String, Int)], except reserved: Set<String> = [],
         isFree: (String) -> Bool = { _ in true }
@@ -48,7 +48,7 @@ import Testing
         return given.map(\.host)
     }
 
-    @Test func `everybody has an address of his own, and only then is one shared by different ports`() throws {
+    @Test func `addresses are unique until they run out, then shared across different ports`() throws {
         let owners = ["a", "b", "c", "d", "e"].map { ($0, 5432) } + [("f", 3306)]
         let hosts = try Self.choose(from: "10.0.1.16/30", owners)
         #expect(Set(hosts.prefix(4)) == ["10.0.1.16", "10.0.1.17", "10.0.1.18", "10.0.1.19"])
@@ -56,13 +56,13 @@ import Testing
         #expect(try Self.choose(from: "10.0.1.16/30", owners) == hosts)
     }
 
-    @Test func `a single address is for one of each port`() throws {
+    @Test func `a single address serves one owner per port`() throws {
         let owners = [("writer:demo-pg", 15432), ("writer:demo-my", 13306), ("reader:demo-pg", 15432), ("api", 4566)]
         let hosts = try Self.choose(from: "10.0.1.10", owners)
         #expect(hosts == ["10.0.1.10", "10.0.1.10", nil, "10.0.1.10"])
     }
 
-    @Test func `what is not host addresses, or in use, is passed over`() throws {
+    @Test func `network, broadcast, reserved and in-use addresses are skipped`() throws {
         let owners = (0..<253).map { ("\($0)", 5432) }
         let hosts = try Self.choose(from: "10.0.1.0/24", owners, except: ["10.0.1.63"]) { $0 != "10.0.1.64" }
         #expect(hosts.compactMap { $0 }.count == 252)

@@ -5,7 +5,7 @@ import Testing
 import VolumeModel
 
 @Suite struct ReplayedFilesTests {
-    @Test func `a file counts once a checkpoint is past the record that may have made it`() {
+    @Test func `a file counts as created once a checkpoint passes its possible creation record`() {
         var files = ReplayedFiles()
         files.saw(below: FileID(5), at: 1000)
         files.saw(below: FileID(5), at: 2000)

@@ -27,11 +27,11 @@ import Testing
     }
 
     @Test(arguments: mariadb)
-    func `the other engine has quotes of its own`(statement: String, digest: String) {
+    func `MariaDB's quoting rules are followed`(statement: String, digest: String) {
         #expect(StatementDigest.text(of: statement, for: .mariadb) == digest)
     }
 
-    @Test func `no value shows wherever a statement is cut off`() {
+    @Test func `a truncated statement never reveals a value`() {
         let statement = #"ALTER ROLE a PASSWORD 'zq''zq' /* zq */ VALID E'zq\'zq' $x$ zq $x$"#
         for length in 0...statement.count {
             #expect(!StatementDigest.text(of: String(statement.prefix(length)), for: .postgres).contains("z"))

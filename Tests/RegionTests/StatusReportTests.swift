@@ -14,14 +14,14 @@ import Testing
         return try JSONDecoder().decode(StatusReport.self, from: Data(json.utf8))
     }
 
-    @Test func `a cluster can be used once the region has noted that it is filled`() throws {
+    @Test func `a running cluster is available only once it is recorded as filled`() throws {
         #expect(try !Self.report(cluster: #""status": "available", "writer": null, "isFilled": false"#).isAvailable)
         #expect(try Self.report(cluster: #""status": "available", "writer": null, "isFilled": true"#).isAvailable)
         #expect(try Self.report(cluster: #""status": "stopped", "writer": null, "isFilled": false"#).isAvailable)
     }
 
     @Test(arguments: [true, false])
-    func `a paused cluster can be used as soon as its endpoints have clients wait`(isListening: Bool) throws {
+    func `a paused cluster is available as soon as its endpoints are listening`(isListening: Bool) throws {
         let report = try Self.report(
             cluster: """
                 "status": "paused", "writer": {"id": "demo-1", "pid": null, "url": "postgres://its-own", "state": "paused"},
@@ -32,7 +32,7 @@ import Testing
         #expect(report.clientLines.map { $0.lines } == [["psql 'postgres://the-clusters'"]])
     }
 
-    @Test func `clients are told the cluster's address, which stays, and not that of its writer`() throws {
+    @Test func `clients are given the cluster's stable address, not its writer's`() throws {
         let report = try Self.report(
             cluster: """
                 "status": "available", "writer": {"id": "demo-1", "pid": 1, "url": "postgres://its-own"},
@@ -42,7 +42,7 @@ import Testing
         #expect(report.clientLines.map { $0.lines } == [["psql 'postgres://the-clusters'"]])
     }
 
-    @Test func `people are told the address that is good everywhere, and scripts keep this machine's own`() throws {
+    @Test func `users are shown the network address, while scripts get the local one`() throws {
         let report = try Self.report(
             cluster: """
                 "status": "available", "writer": {"id": "demo-1", "pid": 1, "url": "postgres://its-own"},
@@ -54,7 +54,7 @@ import Testing
         #expect(report.clusters[0].url == "postgres://here")
     }
 
-    @Test func `whoever waits for storage nodes is told why they are not up`() throws {
+    @Test func `the progress text explains why storage nodes are not up`() throws {
         let report = try Self.report(
             cluster: #""status": "attaching", "writer": null"#,
             nodes: """

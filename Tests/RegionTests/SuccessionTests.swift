@@ -23,13 +23,13 @@ import Testing
         Succession.Claim(term, knowledge: knowledge, isOrdered: isOrdered)
     }
 
-    /// The seconds after which a host tries for the first time, and the term.
+    /// The seconds until a host first claims a term, and that term.
     private static func attempt(of host: inout Succession, within seconds: Int) -> (after: Int, term: Term)? {
         for second in 1...seconds { if let term = host.pass(milliseconds: 1000) { return (second, term) } }
         return nil
     }
 
-    @Test func `hosts try one after the other once the supervisor has been silent for long enough`() throws {
+    @Test func `hosts claim the next term in turn once the supervisor has been silent too long`() throws {
         var (b, c) = (try Self.host("b"), try Self.host("c"))
         for second in 1...100 {
             let attempt = b.pass(milliseconds: 1000)
@@ -40,12 +40,12 @@ import Testing
         let (one, other) = (Self.attempt(of: &b, within: 60), Self.attempt(of: &c, within: 60))
         #expect(one?.after == Self.patience && one?.term == Term(number: 2, holder: "b"))
         #expect(other?.after == Self.patience + 5 && other?.term == Term(number: 2, holder: "c"))
-        // And again, never at the same time.
+        // Their retries are staggered too.
         #expect(Self.attempt(of: &b, within: 60)?.after == 15)
         #expect(Self.attempt(of: &c, within: 60)?.after == 15)
     }
 
-    @Test func `nobody tries who is not to, nor after a start as soon as later`() throws {
+    @Test func `ineligible hosts never claim a term, and a newly started host waits longer`() throws {
         var stranger = try Self.host("c", successors: ["b"])
         #expect(Self.attempt(of: &stranger, within: 300) == nil)
         var off = try Self.host("b")
@@ -59,7 +59,7 @@ import Testing
     }
 
     /// The network is cut between a and b, and not between a and c.
-    @Test func `a host that alone does not hear the supervisor leaves it where it is`() throws {
+    @Test func `a host cannot depose a supervisor that the other host still hears`() throws {
         var (b, c) = (try Self.host("b"), try Self.host("c"))
         let attempt = try #require(Self.attempt(of: &b, within: 60))
         _ = c.pass(milliseconds: 1000)
@@ -68,12 +68,12 @@ import Testing
         }
         let isAlone = !b.conclude(attempt.term, words: 0)
         #expect(isAlone)
-        // The cut is mended.
+        // The partition heals.
         try b.hear(Self.first)
         try c.hear(Self.first)
     }
 
-    @Test func `a supervisor that wakes up is refused by whoever has given his word`() throws {
+    @Test func `an old supervisor is refused by every host that has granted a newer term`() throws {
         var (b, c) = (try Self.host("b"), try Self.host("c"))
         let attempt = try #require(Self.attempt(of: &b, within: 60))
         _ = c.pass(milliseconds: 20_000)
@@ -83,7 +83,7 @@ import Testing
         #expect(hasWon)
         #expect(throws: Superseded.self) { try b.hear(Self.first) }
         try c.hear(attempt.term)
-        // The answer was lost, and the question comes again.
+        // The reply was lost, so the claim is repeated.
         try c.grant(Self.claim(attempt.term), knowing: Self.known)
         // What it has promised holds after its restart.
         var again = Succession(zone: "c", address: "c", term: c.term)
@@ -103,7 +103,7 @@ import Testing
         #expect(hasWon)
     }
 
-    @Test func `nobody has the region who knows less of it, or while it is shut down`() throws {
+    @Test func `a claim is refused if its metadata is older or the region is shut down`() throws {
         var c = try Self.host("c")
         _ = c.pass(milliseconds: 20_000)
         for less in [Knowledge(term: 1, revision: 6), Knowledge(term: 0, revision: 99)] {
@@ -121,7 +121,7 @@ import Testing
 
     // MARK: - Interleavings
 
-    /// Two hosts that try at once, and a third one. Each question reaches its host or not, and its answer comes back or not, in any order.
+    /// Two hosts that claim a term at once, and a third host. Requests and replies can be lost or arrive in any order.
     private struct Race {
         struct Attempt {
             var term: Term
@@ -134,7 +134,7 @@ import Testing
         var attempts: [String: Attempt]
         var winners: [Term] = []
 
-        /// Every world that one more step can lead to.
+        /// Every state reachable in one step.
         var next: [Race] {
             attempts.sorted { $0.key < $1.key }.filter { !$0.value.isOver }.flatMap { candidate, attempt in
                 let asked = attempt.unasked.flatMap { host in
@@ -159,7 +159,7 @@ import Testing
     }
 
     @Test
-    func `whatever happens between hosts that try at once, a term has one supervisor, and the next attempt succeeds`()
+    func `concurrent claims elect at most one supervisor per term, and the next attempt succeeds`()
         throws
     {
         var hosts = ["a": try Self.host("a"), "b": try Self.host("b"), "c": try Self.host("c")]
@@ -181,7 +181,7 @@ import Testing
             ends += 1
             decided += race.winners.count
             var (b, c) = (try #require(race.hosts["b"]), try #require(race.hosts["c"]))
-            // Whoever is asked says whom he follows.
+            // A host's reply includes the term that it follows.
             if let known = c.term { b.learn(of: known) }
             let later = b.nextTerm
             try c.grant(Self.claim(later), knowing: Self.known)

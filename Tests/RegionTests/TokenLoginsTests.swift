@@ -35,7 +35,7 @@ import Testing
         logins.refusal(of: user, Password(token), now: 1_767_323_045 + after)
     }
 
-    @Test func `a token of a known key lets its user in, where it says and for as long as it lasts`() {
+    @Test func `a token needs a known key and is valid only for its user, host and lifetime`() {
         let logins = logins()
         #expect(refusal(logins) == nil)
         #expect(refusal(logins, after: 900) == "the token has expired")
@@ -53,7 +53,7 @@ import Testing
         for text in ["", "secret"] { #expect(refusal(logins, text) == "the password is not a token") }
     }
 
-    @Test func `a user's policies have to allow it, and none may forbid it`() {
+    @Test func `a token login needs a policy that allows it and none that denies it`() {
         let allowed = ("Allow", "arn:aws:rds-db:*:*:dbuser:cluster-A/jane*")
         #expect(refusal(logins([allowed])) == nil)
         #expect(refusal(logins([("Allow", "arn:aws:rds-db:*:*:dbuser:cluster-B/*"), allowed])) == nil)
@@ -65,8 +65,8 @@ import Testing
         #expect(refusal(unreadable) != nil)
     }
 
-    /// An engine that outlives its instance's process goes on asking there.
-    @Test func `nobody takes the responder's port while an engine that asks it lives`() throws {
+    /// An engine that outlives its instance's process keeps sending logins to that port.
+    @Test func `the responder's port stays reserved while its engine is alive`() throws {
         var responder = TokenResponder()
         let port = try #require(responder?.port)
         var launch = Launch(path: "/bin/sleep", arguments: ["600"])
@@ -76,11 +76,11 @@ import Testing
         #expect(!LocalSocket.isFree(host: "127.0.0.1", port: port))
         engine.signal(SIGKILL)
         engine.wait()
-        // A program that another test was just starting has it for a moment.
+        // A child forked by another test may hold it briefly.
         while !LocalSocket.isFree(host: "127.0.0.1", port: port) { usleep(1000) }
     }
 
-    @Test func `a responder answers engines, and nobody who says something else`() throws {
+    @Test func `a responder answers LDAP binds and ignores other requests`() throws {
         let responder = try #require(TokenResponder())
         defer { responder.stop() }
         responder.start { user, password in user == "jane" && password.reveal() == "token" }

@@ -19,7 +19,7 @@ import Testing
             ),
             ("", "", []),
         ] as [(String, String?, [String])])
-    func `PostgreSQL's placeholders have numbers`(sql: String, text: String?, names: [String]) {
+    func `named parameters become numbered placeholders for PostgreSQL`(sql: String, text: String?, names: [String]) {
         let statement = NamedStatement(sql, for: .postgres)
         #expect(statement.text == text ?? sql.replacing(", :b", with: ", $1"))
         #expect(statement.names == names)
@@ -32,14 +32,14 @@ import Testing
             ("SELECT ':a', '\\':a', \":a\", `:a`, :b", "SELECT ':a', '\\':a', \":a\", `:a`, ?", ["b"]),
             ("SELECT @v := :b # :a\n, 1 -- :a\n /* :a */", "SELECT @v := ? # :a\n, 1 -- :a\n /* :a */", ["b"]),
         ])
-    func `MySQL's placeholders have a value each`(sql: String, text: String, names: [String]) {
+    func `named parameters become one placeholder per use for MySQL`(sql: String, text: String, names: [String]) {
         let statement = NamedStatement(sql, for: .mariadb)
         #expect(statement.text == text)
         #expect(statement.names == names)
     }
 
     @Test(arguments: [("SELECT 1;", false), ("SELECT ';' ; -- x", false), ("SELECT 1; SELECT 2", true)])
-    func `what follows a semicolon is noticed`(sql: String, isSeveral: Bool) {
+    func `a second statement after a semicolon is detected`(sql: String, isSeveral: Bool) {
         for engine in EngineKind.allCases { #expect(NamedStatement(sql, for: engine).isSeveral == isSeveral) }
     }
 }

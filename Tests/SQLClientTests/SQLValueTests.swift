@@ -25,7 +25,7 @@ import Testing
         #expect(try PostgresValue.read(nil, of: type) == .null)
     }
 
-    @Test func `arrays of arrays are not given`() {
+    @Test func `multidimensional arrays are unsupported`() {
         #expect(throws: SQLFailure.unsupported("a multidimensional array")) {
             try PostgresValue.read("{{1,2},{3,4}}", of: 1007)
         }
@@ -48,7 +48,7 @@ import Testing
         return try MySQLColumn(reading: payload)
     }
 
-    /// A row as the server sends it, cut off nowhere and everywhere.
+    /// Decodes a row, after checking that every truncation of it is refused.
     private static func read(_ bytes: [UInt8], _ columns: [MySQLColumn]) throws -> [SQLValue] {
         for length in 0..<bytes.count {
             #expect(throws: MySQLWireError.malformed) {

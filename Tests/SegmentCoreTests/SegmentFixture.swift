@@ -3,7 +3,7 @@
 import SegmentCore
 import VolumeModel
 
-/// A segment `a1` of group 0 under a tenure, and the few words the transcripts need.
+/// A segment `a1` of group 0 under a tenure, with helpers for the transcripts.
 struct SegmentFixture {
     static let volume = VolumeID(1)
     static let nodes = ["a1", "a2", "b1", "b2", "c1", "c2"].compactMap { NodeID($0) }
@@ -36,7 +36,7 @@ struct SegmentFixture {
             start: LSN(start), end: LSN(end), previous: LSN(previous ?? start), payloadBytes: 10)
     }
 
-    /// Tells the machine; returns what it does beside persisting.
+    /// Delivers a message and returns the machine's actions other than persisting.
     mutating func tell(_ message: SegmentMessage, from peer: Peer = driver) -> [SegmentAction] {
         var actions: [SegmentAction] = []
         machine.receive(message, from: peer, into: &actions)

@@ -36,7 +36,7 @@ private typealias F = SegmentFixture
         #expect(!segment.machine.hasHoles)
     }
 
-    @Test func `a doubled part is stored once and acknowledged again`() {
+    @Test func `a duplicate part is stored once and acknowledged again`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         #expect(segment.append(F.part(1, 0, 10)) == [], "the first one's flush answers both")
@@ -66,7 +66,7 @@ private typealias F = SegmentFixture
             start: LSN(0), end: LSN(10), previous: LSN(0)),
         F.part(1, 10, 10), F.part(1, 0, 10, previous: 10),
     ])
-    func `a part that makes no sense is refused and traps nothing`(header: BatchHeader) {
+    func `a malformed part is refused without trapping`(header: BatchHeader) {
         var segment = F()
         #expect(segment.append(header) == [F.refused(.malformed)])
         #expect(segment.journal.count == 1)
@@ -81,7 +81,7 @@ private typealias F = SegmentFixture
         #expect(segment.append(F.part(1, 0, 10)) == [F.refused(.staleEpoch(VolumeEpoch(2)))])
     }
 
-    @Test func `a segment that has promised takes nothing from the new writer before it knows the truncation`() {
+    @Test func `a segment refuses the new writer's parts until it has the truncation`() {
         var segment = F()
         _ = segment.tell(.claim(VolumeEpoch(2), claimant: 7))
         _ = segment.flush()
@@ -98,7 +98,7 @@ private typealias F = SegmentFixture
             segment.tell(.claim(VolumeEpoch(2), claimant: 7)) == [.reply(F.driver, .report(segment.machine.report()))])
     }
 
-    @Test func `a report shows all that was taken before the promise, and is sent when both are on disk`() throws {
+    @Test func `a report lists all parts accepted before the promise, once both are on disk`() throws {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         _ = segment.append(F.part(1, 20, 30))
@@ -109,7 +109,7 @@ private typealias F = SegmentFixture
             }.first)
         #expect(report.headers == [F.part(1, 0, 10), F.part(1, 20, 30)])
         #expect(report.promised == VolumeEpoch(2))
-        #expect(report.complete == LSN(0), "no VDL was told, so nothing is known to be history")
+        #expect(report.complete == LSN(0), "without a VDL, no part is known to be durable")
     }
 
     @Test func `a claim overtaken by another before its flush is refused, not reported`() {
@@ -170,9 +170,9 @@ private typealias F = SegmentFixture
         #expect(segment.machine.retained.count == 2)
     }
 
-    /// Found by the simulator (seed 2002197): a takeover made the log's end durable and died with its tenure on few segments; the
-    /// next one saw the tenure of a third, dead as well, that ended the log earlier.
-    @Test func `what a tenure leaves of the log is history once its writer says so`() {
+    /// Found by the simulator (seed 2002197): a takeover made the log's end durable and died with its tenure on only a
+    /// few segments. The next one saw the tenure of another dead takeover, which ended the log earlier.
+    @Test func `parts that survive a truncation are final only once the writer sends the VDL`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         _ = segment.append(F.part(1, 10, 20))
@@ -184,7 +184,7 @@ private typealias F = SegmentFixture
         #expect(segment.machine.complete == LSN(20))
     }
 
-    @Test func `gossip brings no tenure below the promise`() {
+    @Test func `a gossiped tenure below the promised epoch is ignored`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         _ = segment.append(F.part(1, 10, 20))
@@ -203,7 +203,7 @@ private typealias F = SegmentFixture
         #expect(segment.flush().contains(.reply(F.driver, .pushed(epoch: VolumeEpoch(3), end: LSN(10)))))
     }
 
-    @Test func `a VDL told under newer truncations does not make history of annulled parts`() {
+    @Test func `a VDL from a peer with newer truncations is ignored`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         _ = segment.flush()
@@ -219,7 +219,7 @@ private typealias F = SegmentFixture
         F.tenure(5, from: 10, bound: 5),
         F.tenure(2, after: F.tenure(5).truncations),
     ])
-    func `a tenure that makes no sense is refused`(tenure: Tenure) {
+    func `a malformed tenure is refused`(tenure: Tenure) {
         var segment = F()
         #expect(segment.tell(.install(tenure)) == [F.refused(.malformed)])
         #expect(segment.machine.tenure == F.tenure(1))

@@ -17,7 +17,7 @@ private struct Counting: RandomNumberGenerator {
 }
 
 @Suite struct SegmentRetentionTests {
-    /// Four parts of ten bytes, on disk, the first `vdl` bytes known to be history.
+    /// Four parts of ten bytes on disk, of which the first `vdl` bytes are known to be durable.
     private func filled(vdl: UInt64) -> F {
         var segment = F()
         for start in stride(from: UInt64(0), to: 40, by: 10) {
@@ -38,7 +38,7 @@ private struct Counting: RandomNumberGenerator {
     // MARK: - Start-up
 
     @Test(arguments: 0...6)
-    func `any beginning of the journal gives a segment that has what was in it`(kept: Int) {
+    func `replaying any prefix of the journal restores exactly that state`(kept: Int) {
         var segment = filled(vdl: 20)
         _ = segment.tell(.claim(VolumeEpoch(2), claimant: 7))
         _ = segment.flush()
@@ -61,7 +61,7 @@ private struct Counting: RandomNumberGenerator {
         #expect(restarted.scl == LSN(40))
     }
 
-    @Test func `a record lost to rot is a hole, and its part is taken again`() {
+    @Test func `a corrupted journal record leaves a hole that a repair fills`() {
         let segment = filled(vdl: 40)
         var restarted = SegmentMachine(volume: F.volume, group: .namespace, node: F.nodes[0])
         for (index, record) in segment.journal.enumerated() where index != 2 { restarted.replay(record) }
@@ -84,7 +84,7 @@ private struct Counting: RandomNumberGenerator {
 
     // MARK: - Layers
 
-    @Test func `layers take only what is history`() {
+    @Test func `only parts at or below the VDL go into layers`() {
         var segment = filled(vdl: 20)
         var actions: [SegmentAction] = []
         #expect(segment.machine.layered(upTo: LSN(40), into: &actions) == [F.part(1, 0, 10), F.part(1, 10, 20)])
@@ -94,7 +94,7 @@ private struct Counting: RandomNumberGenerator {
     }
 
     /// | part 1 | the VDL, up to which a layer is made | part 2 |
-    @Test func `a floor reaches as far as the layers, also once the part behind it is annulled`() {
+    @Test func `the floor reaches the end of the layers even if the next part is annulled`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         _ = segment.append(F.part(1, 50, 60, previous: 10), vdl: 40)
@@ -168,7 +168,7 @@ private struct Counting: RandomNumberGenerator {
 
     // MARK: - Gossip
 
-    @Test func `a summary is answered with the parts the peer lacks, but not with what may be on its way to it`() {
+    @Test func `a summary is answered with the peer's missing parts, unless they may be in flight`() {
         var segment = filled(vdl: 20)
         let summary = SegmentSummary(
             scl: LSN(10), knownVDL: LSN(0), stamp: segment.machine.tenure.stamp, held: [LSN(30)])
@@ -197,7 +197,7 @@ private struct Counting: RandomNumberGenerator {
         #expect(segment.tell(.summary(summary), from: .node(F.nodes[3])).count == sent)
     }
 
-    @Test func `one that only lags copies no layers while its writer feeds it`() {
+    @Test func `a lagging segment copies no layers while it still receives parts from its writer`() {
         func copies(_ segment: inout F) -> Bool {
             !segment.tell(.tooOld(floor: LSN(90)), from: .node(F.nodes[3])).isEmpty
         }
@@ -226,7 +226,7 @@ private struct Counting: RandomNumberGenerator {
         _ = laggard.flush()
         #expect(laggard.machine.scl == LSN(20))
         #expect(laggard.machine.complete == LSN(20))
-        #expect(laggard.machine.knownVDL == LSN(0), "its LSN says nothing to peers of the same tenure")
+        #expect(laggard.machine.knownVDL == LSN(0), "a snapshot's LSN must not be gossiped as a VDL")
     }
 
     @Test func `a peer with older truncations is sent ours`() {
@@ -251,12 +251,12 @@ private struct Counting: RandomNumberGenerator {
         #expect(summary.scl == LSN(40) && summary.knownVDL == LSN(20))
     }
 
-    @Test func `a segment is settled while every other member has shown the same`() {
+    @Test func `a segment is settled while all other members report the same state`() {
         var segment = filled(vdl: 40)
         var random = Counting()
         var actions: [SegmentAction] = []
         for _ in 0..<2 { segment.machine.tick(random: &random, into: &actions) }
-        // Of a VDL beyond its last part the segment need not know.
+        // The segment does not need to learn a VDL beyond its last part.
         var summary = SegmentSummary(
             scl: LSN(40), knownVDL: LSN(90), stamp: segment.machine.tenure.stamp, held: [])
         for peer in F.nodes.dropFirst() {
@@ -267,7 +267,7 @@ private struct Counting: RandomNumberGenerator {
         let peer = Peer.node(F.nodes[3])
         summary.scl = LSN(30)
         #expect(segment.tell(.summary(summary), from: peer) == [.sendBatch(peer, F.part(1, 30, 40))])
-        #expect(!segment.machine.isSettled, "that one has lost something")
+        #expect(!segment.machine.isSettled, "the peer has lost a part")
         summary.scl = LSN(40)
         _ = segment.tell(.summary(summary), from: peer)
         #expect(segment.machine.isSettled)
@@ -275,7 +275,7 @@ private struct Counting: RandomNumberGenerator {
         #expect(!segment.machine.isSettled)
     }
 
-    @Test func `a segment without news asks those that may have another state, and answers`() {
+    @Test func `an idle segment polls only peers whose state may differ, and answers their polls`() {
         var segment = filled(vdl: 40)
         var random = Counting()
         var actions: [SegmentAction] = []
@@ -309,7 +309,7 @@ private struct Counting: RandomNumberGenerator {
     }
 
     /// Found by the simulator (seed 1131): a driver met the refusal of its own earlier claim and took it for a rival's.
-    @Test func `a driver that claims again above its own claim is not answered for the old one`() {
+    @Test func `a driver gets no refusal for a claim that it has itself superseded`() {
         var segment = F()
         #expect(segment.tell(.claim(VolumeEpoch(2), claimant: 7)) == [])
         #expect(segment.tell(.claim(VolumeEpoch(4), claimant: 8)) == [])
@@ -320,7 +320,7 @@ private struct Counting: RandomNumberGenerator {
     }
 
     /// Found by the simulator (seed 43): the LSN of a copied snapshot was passed on to peers with older truncations.
-    @Test func `a snapshot from a peer with newer truncations makes no history of our annulled parts`() {
+    @Test func `a snapshot from a peer with newer truncations does not finalize annulled parts`() {
         var segment = F()
         _ = segment.append(F.part(1, 0, 10))
         _ = segment.append(F.part(1, 200, 210))

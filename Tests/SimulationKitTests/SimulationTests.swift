@@ -30,7 +30,7 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
 }
 
 @Suite(.tags(.simulation), .serialized) struct SimulationTests {
-    @Test func `no seed breaks a promise, and after its faults every seed commits and converges`() async {
+    @Test func `no seed violates an invariant, and each commits and converges after its faults`() async {
         let summary = await SeedRunner.run(1...seedCount, options: options(), failuresMax: 3)
         for failure in summary.failures {
             Issue.record("seed \(failure.seed): \(failure.violation ?? "")")
@@ -47,7 +47,7 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         }
     }
 
-    @Test func `beyond the promise service may end but nothing is lost in silence`() async {
+    @Test func `faults beyond the failure model may stop service but never lose data silently`() async {
         var options = options()
         options.beyondPromise = true
         let summary = await SeedRunner.run(1...min(seedCount, 300), options: options, failuresMax: 3)
@@ -57,7 +57,8 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         #expect(summary.refused > 0)
     }
 
-    /// The other rules' absence needs more bad luck at once than 500 seeds have; transcripts show what each prevents.
+    /// Disabling the other rules needs rarer coincidences than 500 seeds produce. Transcript tests show what each
+    /// prevents.
     @Test(arguments: [
         ("refuseOldEpochs", "off"), ("acknowledgeAfterFlush", "off"), ("writeQuorum", "3"),
         ("truncateOnTakeover", "off"),
@@ -66,10 +67,10 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("discardOvertakenSteps", "off"), ("refuseLatePins", "off"), ("graceAfterRestart", "off"),
         ("readNeedsSCL", "off"),
     ])
-    func `a missing rule is noticed`(rule: String, value: String) {
+    func `disabling a safety rule causes a detected violation`(rule: String, value: String) {
         let isUnsafe = (1...500).lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
             .contains { $0.violation != nil && !$0.isStalled }
-        #expect(isUnsafe, "500 seeds without \(rule) have broken no promise of safety")
+        #expect(isUnsafe, "no safety violation in 500 seeds without \(rule)")
     }
 }
 
@@ -89,7 +90,7 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
 
     /// Swift seeds its hashing anew in every process: a loop over a dictionary would show here and not within one process.
     @Test func `two processes give the same digest`() throws {
-        let program = try #require(Self.program, "`make build` makes it")
+        let program = try #require(Self.program, "run `make build` first")
         let outputs = try (0..<2).map { _ in try Self.output(of: program) }
         #expect(outputs[0].contains("digest"))
         #expect(outputs[0] == outputs[1])

@@ -14,14 +14,14 @@ import VolumeDriver
         #expect(budget.needsMeasuring(admitted: 0, on: .init(size: 100_000, free: 19_999), now: 0))
     }
 
-    @Test func `it gives up what the disk lacks, down to a minimum`() {
+    @Test func `a cache shrinks by the disk's shortfall, down to a minimum`() {
         let tight = DiskSpace(size: 100 << 30, free: 1 << 30)
         #expect(CacheBudget(cap: nil).limit(used: 50 << 30, on: tight) == 47 << 30)
         #expect(CacheBudget(cap: nil).limit(used: 2 << 30, on: tight) == 1 << 30)
         #expect(CacheBudget(cap: 1000).limit(used: 2 << 30, on: tight) == 1000)
     }
 
-    @Test func `it is measured again when enough has come in to pass the cap, or after ten seconds`() {
+    @Test func `a cache is measured again when it may have passed its cap, or after ten seconds`() {
         var budget = CacheBudget(cap: 1000)
         budget.measure(used: 900, admitted: 5000, now: 0)
         #expect(!budget.needsMeasuring(admitted: 5100, on: roomy, now: second))

@@ -11,7 +11,7 @@ import VolumeModel
         SegmentID(volume: VolumeID(volume), group: GroupID(group), node: NodeID("a1")!)
     }
 
-    /// Begins as many copies as may be.
+    /// Starts as many copies as the queue allows.
     private static func begin(_ queue: inout CopyQueue) -> [SegmentID] {
         var begun: [SegmentID] = []
         while let next = queue.next() { begun.append(next.id) }
@@ -26,13 +26,13 @@ import VolumeModel
         return queue
     }
 
-    @Test func `four segments are copied at once, and one more with each that has ended`() {
+    @Test func `four segments are copied at once, and another starts when one finishes`() {
         var queue = Self.busy()
         queue.ended(Self.id(1, 3))
         #expect(Self.begin(&queue) == [Self.id(1, 5)])
     }
 
-    @Test func `first groups, other volumes and repairs do not wait for a large volume`() {
+    @Test func `group 0, other volumes and repairs do not wait for a large volume`() {
         var queue = Self.busy()
         queue.add(Self.id(1, 1001), from: Self.peer, isRepair: true)
         for (volume, group) in [(2, 1), (2, 2), (1, 0)] as [(UInt64, UInt32)] {

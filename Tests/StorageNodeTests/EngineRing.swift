@@ -4,8 +4,8 @@ import CBorealis
 import Glibc
 import Testing
 
-/// A driver's ring as its engine has it, with entries that are written as the shim writes them. The driver looks for them by itself
-/// now and then.
+/// The engine's side of a driver's ring. Entries are written as the shim writes them, and the driver finds them by
+/// polling.
 struct EngineRing {
     private let map: UnsafeMutableRawPointer
     private let bytes: Int
@@ -34,7 +34,7 @@ struct EngineRing {
         return bx_load32(&ring.pointee.state) == UInt32(BX_FAILED)
     }
 
-    /// Whether the driver has taken every entry: it clears their places.
+    /// Whether the driver has consumed and cleared every entry.
     var isDrained: Bool {
         let entry = (map + last).assumingMemoryBound(to: bx_entry.self)
         return last == 0 || bx_load32(&entry.pointee.state) == UInt32(BX_EMPTY)
@@ -61,8 +61,8 @@ struct EngineRing {
         (last, end) = (end, end + size)
     }
 
-    /// Leaves an entry as a process does that is killed within its call.
-    /// - Parameter process: 0: before it has written anything there
+    /// Leaves an unfinished entry, as a process killed mid-call does.
+    /// - Parameter process: 0 if it died before writing anything to the entry
     mutating func begin(by process: Int32) {
         let entry = (map + end).bindMemory(to: bx_entry.self, capacity: 1)
         entry.pointee.size = UInt32(BX_ALIGN)
@@ -89,7 +89,7 @@ struct EngineRing {
         bx_futex_wake(&ring.pointee.fetch_seq, 1)
     }
 
-    /// Writes a text into a file, whose size is as it was.
+    /// Writes text to a file without changing its size.
     mutating func write(_ text: String, to file: UInt64, at offset: UInt64 = 0) {
         let length = UInt32(text.utf8.count)
         let range = withUnsafeBytes(of: (UInt32(0).littleEndian, length.littleEndian)) { Array($0) }

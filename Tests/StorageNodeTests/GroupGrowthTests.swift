@@ -6,7 +6,7 @@ import Testing
 import VolumeDriver
 
 @Suite struct GroupGrowthTests {
-    @Test func `a protection group is made for what stays, not for what is gone again`() throws {
+    @Test func `deleted files do not count towards adding a protection group`() throws {
         try VolumeCreationTests().withDriver(groupBytes: 1 << 20) { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
@@ -20,7 +20,7 @@ import VolumeDriver
                 ring.enter(Int(BX_OP_UNLINK), file: file, body: Array("log".utf8))
             }
             try until { driver.status().records >= 48 }
-            // Five times a second the driver looks whether it needs a group.
+            // The driver checks five times a second whether it needs a new group.
             usleep(1_000_000)
             #expect(driver.status().groups == 1)
 
@@ -30,12 +30,12 @@ import VolumeDriver
         }
     }
 
-    @Test func `a file that becomes as long as can be takes little of the log`() throws {
+    @Test func `extending a file to the maximum size uses little log`() throws {
         try VolumeCreationTests().withDriver(groupBytes: 1 << 20) { driver, _ in
             #expect(try driver.createVolume())
             var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
             defer { ring.unmap() }
-            // A group is filled from a moment after it is made.
+            // A new group starts receiving chunks shortly after it is created.
             try until {
                 let (file, before) = (UInt64(driver.status().records) + 1, driver.status().end)
                 ring.enter(Int(BX_OP_CREATE), file: file, offset: 0o600, body: Array("table-\(file)".utf8))

@@ -34,7 +34,7 @@ import VolumeModel
 
     private func after(_ floor: UInt64) -> [BatchHeader] { headers.filter { $0.end > LSN(floor) } }
 
-    /// As a node sees it whose layers reach to `floor` and which holds the parts up to `end`.
+    /// The index as seen by a node whose layers reach `floor` and whose parts reach `end`.
     private func index(from floor: UInt64, upTo end: UInt64 = 100) throws -> TailIndex {
         try tail.index { known in
             (LSN(floor), headers.filter { $0.end > max(known, LSN(floor)) && $0.end <= LSN(end) })
@@ -53,7 +53,7 @@ import VolumeModel
     }
 
     @Test(arguments: [(part: 1_000_000, weight: 1_000_000...1_000_000), (part: 100, weight: 100...2000)])
-    func `a short payload of a long batch weighs what it expands to`(part: Int, weight: ClosedRange<Int>) {
+    func `a compressed payload is weighed by its uncompressed size`(part: Int, weight: ClosedRange<Int>) {
         let sealer = PartSealer(group: .namespace, dataKey: DataKey(size: .bits256))
         let tail = GroupTail(volume: VolumeID(1), group: .namespace, sealer: sealer)
         var header = headers[0]
@@ -64,7 +64,7 @@ import VolumeModel
         #expect(weight.contains(tail.weight(of: header)))
     }
 
-    @Test func `an annulled part that was read does not stay`() throws {
+    @Test func `an annulled part is removed from the index`() throws {
         _ = try index(from: 0)
         tail.discard(headers[9])
         #expect(ends(try index(from: 0, upTo: 90), after: 0) == headers.dropLast().map(\.end))
@@ -79,14 +79,14 @@ import VolumeModel
         #expect(ends(index, after: 20) == after(20).map(\.end))
     }
 
-    @Test func `a tail keeps what somebody holds, if there is more`() throws {
+    @Test func `a tail drops the parts that no node holds`() throws {
         _ = try index(from: 0)
         tail.keep(only: Set(headers.prefix(8)))
         #expect(headers.map { tail.payload($0) != nil } == headers.indices.map { $0 < 8 })
         #expect(ends(try index(from: 0, upTo: 80), after: 0) == headers.prefix(8).map(\.end))
     }
 
-    @Test func `a tail tells when it begins to hold something`() {
+    @Test func `adding a part reports whether the tail was empty`() {
         let payload = tail.payload(headers[0])!
         #expect(!tail.add(headers[0], payload))
         tail.drop(upTo: LSN(100))
@@ -94,7 +94,7 @@ import VolumeModel
         #expect(!tail.add(headers[1], payload))
     }
 
-    @Test func `readers with different floors at once all see everything`() async throws {
+    @Test func `concurrent readers with different floors see all their parts`() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for reader in 0..<200 {
                 let floor = UInt64(reader % 7) * 10

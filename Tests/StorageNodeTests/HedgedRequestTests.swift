@@ -11,7 +11,7 @@ import VolumeDriver
 import VolumeModel
 
 @Suite struct HedgedRequestTests {
-    /// A reader of a volume whose nodes a1 and b1 are in processes of their own, and the sockets at the ends of these.
+    /// A reader of a volume whose nodes a1 and b1 are in separate processes, and the server ends of its connections.
     private static func open() throws -> (reader: VolumeReader, peers: [CInt]) {
         let nodes = [try #require(NodeID("a1")), try #require(NodeID("b1"))]
         let sockets = [try StorageClientTests.listen(), try StorageClientTests.listen()]
@@ -24,7 +24,7 @@ import VolumeModel
         return (reader, peers)
     }
 
-    /// Waits for a greeting, or for a question: both are so many bytes long.
+    /// Waits for a greeting or request of `count` bytes.
     private static func receive(_ count: Int, from peer: CInt) {
         var bytes = [UInt8](repeating: 0, count: count)
         recv(peer, &bytes, count, CInt(MSG_WAITALL))
@@ -38,7 +38,7 @@ import VolumeModel
 
     /// a1: | is asked, hangs ......................
     /// b1:                     | is asked, answers |
-    @Test func `a storage process that hangs does not keep whoever asks from the next one's answer`() throws {
+    @Test func `a request to a hung storage process is hedged to the next one`() throws {
         let (reader, peers) = try Self.open()
         defer { reader.close() }
         defer { for peer in peers { close(peer) } }
@@ -56,12 +56,12 @@ import VolumeModel
 
     /// a1: | is asked ............ | answers
     /// b1:            | is asked | answers
-    @Test func `where all nodes have to be asked, none is waited for before the next one is asked`() throws {
+    @Test func `requests to all nodes are sent in parallel`() throws {
         let (reader, peers) = try Self.open()
         defer { reader.close() }
         defer { for peer in peers { close(peer) } }
         Thread.detachNewThread {
-            // A survey; an LSN is held, and given up.
+            // A survey, then a pin and its release.
             for (request, length) in [(UInt64(1), 14), (2, 44), (3, 44)] {
                 for peer in peers.reversed() { Self.receive(length, from: peer) }
                 for (peer, node) in zip(peers, ["a1", "b1"]) {

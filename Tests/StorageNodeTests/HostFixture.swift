@@ -14,7 +14,7 @@ import Synchronization
 import Testing
 import VolumeModel
 
-/// A host that has nodes a1 and a2 and no network, and puts each part into a layer of its own as soon as it is history.
+/// A host with nodes a1 and a2 and no network. It cuts a layer for each part as soon as the part is durable.
 struct HostFixture {
     static let volume = VolumeID(1)
     static let a1 = NodeID("a1")!
@@ -25,7 +25,7 @@ struct HostFixture {
     let host: StorageHost
     let directory: String
     private let connection: UInt64
-    /// The group that it is about.
+    /// The group that the helpers operate on.
     var group = GroupID(1)
 
     static func run(
@@ -49,12 +49,12 @@ struct HostFixture {
         try body(HostFixture(host: host, directory: directory, connection: host.connect { _ in }))
     }
 
-    /// For who holds a host's thread at a step: whether it is the one that is called so.
+    /// Whether the current thread has this name. Used by hooks that block one of the host's threads.
     static func isOnThread(_ name: String) -> Bool {
         (try? String(contentsOfFile: "/proc/thread-self/comm", encoding: .utf8)) == "\(name)\n"
     }
 
-    /// The same host, about another group.
+    /// A fixture for another group on the same host.
     func about(group: UInt32) -> HostFixture {
         var other = self
         other.group = GroupID(group)
@@ -101,7 +101,7 @@ struct HostFixture {
         return end
     }
 
-    /// The same with several parts, which all are durable in the end.
+    /// Appends several parts and then declares them all durable.
     func append(_ count: Int, after previous: LSN, membership: UInt32 = 1, to nodes: [NodeID]) throws -> LSN {
         var end = previous
         for _ in 0..<count { end = try append(after: end, membership: membership, to: nodes) }
@@ -137,26 +137,26 @@ struct HostFixture {
         host.status().first { $0.node == node }?.segments.first { $0.group == group.value }
     }
 
-    /// Waits for what the host does by itself.
+    /// Waits for the host's background work to satisfy a condition.
     func wait(until isSo: () throws -> Bool) throws {
         try until(state: { "\(host.status())" }, isSo)
     }
 }
 
-/// Somebody makes a segment, and its disk takes its time.
+/// Blocks the creation of a segment, simulating a slow disk.
 final class SlowSegment: Sendable {
     let isAwaited = Latch()
     let mayGoOn = Latch()
-    /// How often somebody has begun to make it.
+    /// How many times creation has started.
     let attempts = Atomic<Int>(0)
     private let list = Mutex<String?>(nil)
-    /// The one that makes it; 0: any. While it is held, the other nodes' lists are written as well.
+    /// The thread to block, or 0 for any. Other nodes' manifests are written while it is blocked.
     private let maker = Atomic<UInt>(0)
 
-    /// To be called by who makes it, if others are at work on layers meanwhile.
+    /// Call from the creating thread if other threads are working on layers at the same time.
     func makeHere() { maker.store(pthread_self(), ordering: .relaxed) }
 
-    /// To be called before somebody does.
+    /// Call before the segment is created.
     /// - Returns: the segment's directory
     @discardableResult
     func prepare(_ fixture: HostFixture, on node: NodeID) -> String {
@@ -165,7 +165,7 @@ final class SlowSegment: Sendable {
         return directory
     }
 
-    /// A new segment's first list of layers is a step that tests can hold.
+    /// Blocks when the new segment's first manifest is written.
     var onStep: LayerStore.StepHook {
         { [self] step in
             let maker = maker.load(ordering: .relaxed)

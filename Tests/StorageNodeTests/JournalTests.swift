@@ -11,7 +11,7 @@ import VolumeModel
 @Suite struct JournalTests {
     private static let segment = SegmentID(volume: VolumeID(1), group: .namespace, node: NodeID("a1")!)
     private static let fileBytes = 1 << 20
-    /// No other entry has these bytes: where they are in the file is where the payload is.
+    /// Unique to each entry, so the payload can be found by searching the file.
     private static func payload(_ number: UInt8) -> ByteBuffer { ByteBuffer(repeating: 0x80 | number, count: 100) }
 
     private static func entry(_ number: UInt8) -> JournalEntry {
@@ -31,7 +31,7 @@ import VolumeModel
         return (found, report.lost.map(\.header.end))
     }
 
-    /// Turns a bit in a batch's payload.
+    /// Flips a bit in a batch's payload.
     private static func damage(_ number: UInt8, in directory: String) throws {
         let wanted = Data(payload(number).readableBytesView)
         for name in try FileManager.default.contentsOfDirectory(atPath: directory) where name.hasPrefix("journal-") {
@@ -63,7 +63,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a record of several nodes is an entry of each, without one that is gone`() throws {
+    @Test func `a shared record is replayed for each of its nodes, except removed ones`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [])
@@ -135,7 +135,7 @@ import VolumeModel
             #expect(before.count == 2)
             try journal.rotate(checkpoint: [])
             let after = try files()
-            // It has become the new file: none was made.
+            // The prepared file was used, and no other was created.
             #expect(after.count == 2 && after != before)
         }
     }
@@ -144,7 +144,7 @@ import VolumeModel
     private static let longCheckpoint = [JournalEntry](
         repeating: JournalEntry(segment: segment, record: .epoch(VolumeEpoch(1), claimant: 1)), count: 1000)
 
-    @Test func `not every file starts with a long checkpoint, and what follows one is kept until the next`() throws {
+    @Test func `long checkpoints are spaced out, and files are kept until the next checkpoint`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: 16 << 10)
             try journal.rotate(checkpoint: Self.longCheckpoint)
@@ -171,7 +171,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a file that its checkpoint has made longer than others is read to its end`() throws {
+    @Test func `a file made oversized by its checkpoint is read to the end`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: 16 << 10)
             try journal.rotate(checkpoint: Self.longCheckpoint)
@@ -182,7 +182,7 @@ import VolumeModel
     }
 
     @Test(arguments: [false, true])
-    func `a damaged batch with a later append behind it is lost`(isInAnotherFile: Bool) throws {
+    func `a damaged batch followed by a later append is reported as lost`(isInAnotherFile: Bool) throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [])
@@ -196,8 +196,9 @@ import VolumeModel
         }
     }
 
-    /// A flush that a power loss cut short was never answered; to call its batches lost would stop the volume for nothing.
-    @Test func `a torn last append is not lost, not even when more was written after the restart`() throws {
+    /// A flush interrupted by a power loss was never acknowledged. Reporting its batches as lost would stop the volume
+    /// needlessly.
+    @Test func `a torn last append is not reported as lost, even after later writes`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [])
@@ -214,8 +215,8 @@ import VolumeModel
         }
     }
 
-    /// Its flush has ended, so somebody may have been told of it.
-    @Test func `in a journal that is in use a damaged batch of the last append is lost, too`() throws {
+    /// Its flush completed, so it may have been acknowledged.
+    @Test func `a scan of a live journal reports damage in the last append too`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [])
@@ -236,7 +237,7 @@ import VolumeModel
         return found
     }
 
-    @Test func `files that are too old for a segment's batches are not read for them`() throws {
+    @Test func `a search for a segment's batches skips files that are too old`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             for number: UInt8 in 1...3 {
@@ -248,7 +249,7 @@ import VolumeModel
         }
     }
 
-    @Test func `an audit finds what is sound while the journal is in use, and of a recycled file nothing`() throws {
+    @Test func `an audit of a live journal finds intact batches and ignores recycled files`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [])
@@ -256,7 +257,7 @@ import VolumeModel
             try journal.rotate(checkpoint: [])
             try journal.append([Self.entry(3)])
             #expect(try Self.audited(journal.extents) == [LSN(200), LSN(300), LSN(400)])
-            // The last append's flush has ended, so damage in it is damage.
+            // The last append was fully flushed, so damage to it is not a torn write.
             try Self.damage(3, in: directory)
             try Self.damage(1, in: directory)
             #expect(try Self.audited(journal.extents) == [LSN(300)])

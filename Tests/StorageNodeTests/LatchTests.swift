@@ -5,7 +5,7 @@ import StorageNode
 import Testing
 
 @Suite struct LatchTests {
-    @Test func `all who wait go on when it happens, and nobody waits after that`() {
+    @Test func `opening a latch releases all current and future waiters`() {
         let latch = Latch()
         let waiters = [Latch(), Latch()]
         for waiter in waiters {

@@ -6,14 +6,14 @@ import VolumeDriver
 struct LateProcessTests {
     private static let millisecond: Int64 = 1_000_000
 
-    /// Holds a batch back, and has it waited for until `end`.
+    /// Holds a batch back and makes commits wait for it until `end`.
     private func wait(_ late: inout LateProcess<Int>, from sent: Int64, to end: Int64) {
         _ = late.keepsWaiting(0, now: sent * Self.millisecond)
         _ = late.catchUp()
         late.commitsWait(since: sent * Self.millisecond, now: end * Self.millisecond)
     }
 
-    @Test func `the late process hears of a few batches together, in order`() {
+    @Test func `the late process receives several batches at once, in order`() {
         var late = LateProcess<Int>(of: 3)
         #expect(late.index == 2 && !late.isBehind)
         var heldBack: [Int] = []
@@ -25,7 +25,7 @@ struct LateProcessTests {
         #expect(missed == heldBack && !late.isBehind)
     }
 
-    @Test func `it is far behind by the age of the first batch that it has not heard of`() {
+    @Test func `being far behind depends on the age of the oldest batch held back`() {
         var late = LateProcess<Int>(of: 3)
         #expect(!late.isFarBehind(now: 1000 * Self.millisecond))
         _ = late.keepsWaiting(1, now: 1000 * Self.millisecond)
@@ -33,7 +33,7 @@ struct LateProcessTests {
         #expect(!late.isFarBehind(now: 1009 * Self.millisecond) && late.isFarBehind(now: 1010 * Self.millisecond))
     }
 
-    @Test func `if commits wait again and again, all hear at once for a while, and another one is late then`() {
+    @Test func `repeated commit waits suspend the delay and pick another late process`() {
         var late = LateProcess<Int>(of: 3)
         wait(&late, from: 0, to: 5)
         wait(&late, from: 6, to: 11)
@@ -43,7 +43,7 @@ struct LateProcessTests {
         #expect(late.index == 1)
     }
 
-    @Test func `a machine that stands still now and then changes nothing`() {
+    @Test func `occasional machine stalls do not change the late process`() {
         var late = LateProcess<Int>(of: 3)
         for stall: Int64 in [0, 100] {
             wait(&late, from: stall, to: stall + 5)

@@ -9,9 +9,9 @@ import VolumeModel
 
 private typealias F = HostFixture
 
-/// Log becomes layers on one thread, and layers are merged on another.
+/// Layers are cut on one thread and merged on another.
 @Suite struct LayeringTests {
-    /// Holds whatever is being merged until it may go on.
+    /// Blocks merging until released.
     private struct Hold {
         let isMerging = Latch()
         let mayGoOn = Latch()
@@ -25,12 +25,12 @@ private typealias F = HostFixture
         }
     }
 
-    /// More than are left alone.
+    /// Enough to trigger a merge.
     private static let parts = 30
 
     /// merge:  | begins ............................ ends |
     /// layers:          | cuts what has come meanwhile |
-    @Test func `log becomes layers while others are being merged`() throws {
+    @Test func `layers are cut while a merge is in progress`() throws {
         let hold = Hold()
         try F.run(onLayerStep: hold.onStep) { fixture in
             defer { hold.mayGoOn.open() }
@@ -44,7 +44,7 @@ private typealias F = HostFixture
 
     /// merge:  | begins ........................................ ends |
     /// layers:          | cuts until there are many | waits ........ | goes on |
-    @Test func `layers do not pile up without end while others are being merged`() throws {
+    @Test func `cutting pauses at the delta limit while a merge is in progress`() throws {
         let hold = Hold()
         let most = Self.parts + 5
         try F.run(deltasMax: most, onLayerStep: hold.onStep) { fixture in
@@ -54,7 +54,7 @@ private typealias F = HostFixture
             try #require(hold.isMerging.wait(.seconds(30)))
             let end = try fixture.append(Self.parts, after: first, to: [F.a1])
             try fixture.wait { fixture.segment(of: F.a1)?.layers == most + 1 }
-            // That nothing comes shows in nothing; a layer takes some milliseconds.
+            // There is no event to wait for, so sleep much longer than the few milliseconds that a cut takes.
             usleep(500_000)
             #expect(fixture.segment(of: F.a1)?.layers == most + 1)
             hold.mayGoOn.open()
@@ -81,7 +81,7 @@ private typealias F = HostFixture
             try first.wait { first.segment(of: F.a1)?.layered == end.value }
             _ = try second.append(most + 2, after: .zero, to: [F.a1])
             try second.wait { second.segment(of: F.a1)?.layers == most + 1 }
-            // The first group alone takes seven.
+            // The first group alone needs seven merge steps.
             for _ in 0..<3 { steps.signal() }
             try second.wait { second.segment(of: F.a1)?.layers ?? most < most }
         }
@@ -117,7 +117,7 @@ private typealias F = HostFixture
         }
     }
 
-    @Test func `where memory is short, the longest tail becomes a layer and short ones do not`() throws {
+    @Test func `under memory pressure the longest tail is cut, and short ones are not`() throws {
         try F.run(layerBytes: 1 << 20, tailBytesMax: 16 << 10) { fixture in
             let (short, long) = ((1...10).map(fixture.about(group:)), fixture.about(group: 11))
             for group in short + [long] {
@@ -129,7 +129,7 @@ private typealias F = HostFixture
         }
     }
 
-    @Test func `layers that nobody reads take no descriptors`() throws {
+    @Test func `idle layers hold no file descriptors`() throws {
         try F.run { fixture in
             fixture.install([F.a1], on: F.a1)
             let end = try fixture.append(10, after: .zero, to: [F.a1])
@@ -145,7 +145,7 @@ private typealias F = HostFixture
 
     /// merge: | merges a1's and a2's layers ............ ends |
     /// a2:            | is found to be damaged | waits ...... | is copied from a1 |
-    @Test func `a segment that is damaged while its layers are being merged is copied then`() throws {
+    @Test func `a segment found damaged during a merge is repaired after the merge`() throws {
         let hold = Hold()
         try F.run(onLayerStep: hold.onStep) { fixture in
             defer { hold.mayGoOn.open() }
@@ -154,7 +154,7 @@ private typealias F = HostFixture
             try #require(hold.isMerging.wait(.seconds(30)))
             try fixture.wait { F.both.allSatisfy { fixture.segment(of: $0)?.layered == end.value } }
             try fixture.damageLayer(of: F.a2)
-            // Nobody finds it a second time.
+            // The damage is reported only once.
             _ = try fixture.host.answer(
                 .scrub(volume: F.volume, group: fixture.group, node: F.a2, layer: 0, chunk: 0))
             hold.mayGoOn.open()

@@ -53,7 +53,7 @@ import VolumeModel
         try copy.write(to: file)
     }
 
-    @Test func `nodes of an older copy stay out, also after a restart without the peer`() throws {
+    @Test func `nodes of a rolled-back directory stay failed, even after a restart without the peer`() throws {
         try rollBack()
         try withHost { try exchange(with: $0) }
         try withHost { #expect($0.status().map(\.state) == ["failed"]) }
@@ -82,7 +82,7 @@ import VolumeModel
         }
     }
 
-    @Test func `the call has these bytes`() {
+    @Test func `the lineage call encodes to the expected bytes`() {
         var bytes = ByteBuffer()
         ServiceCall.lineage(peer).write(to: &bytes)
         #expect(bytes.hexDump(format: .compact) == "0e01000000000000000100000001000000000000000500000000000000")

@@ -10,7 +10,7 @@ import Testing
 import VolumeDriver
 
 @Suite struct LocalCacheTests {
-    @Test func `a cache outlives its engine, unless it is not to be kept`() throws {
+    @Test func `a cache survives its engine's exit unless it is discarded`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
@@ -24,7 +24,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `a cache that cannot be gone through after its engine is made anew`() throws {
+    @Test func `a cache that cannot be scanned after its engine exits is rebuilt`() throws {
         try withFiles { driver, root, _ in
             try FileManager.default.removeItem(atPath: root + "/inner")
             _ = try driver.reattachAfterEngineExit()
@@ -32,7 +32,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `of a cache that is made anew small files are emptied, and large ones given up`() throws {
+    @Test func `rebuilding a cache empties small files in place and replaces large ones`() throws {
         try withFiles { driver, root, _ in
             let paths = ["inner/first", "second"].map { "\(root)/\($0)" }
             let handles = try paths.map { try FileHandle(forUpdating: URL(fileURLWithPath: $0)) }
@@ -46,7 +46,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `of many small files only some are emptied in place, and the trash does not stay`() throws {
+    @Test func `at most 128 small files are emptied in place, and the trash is removed`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
@@ -72,7 +72,7 @@ import VolumeDriver
     }
 
     @Test(.enabled(if: geteuid() == 0))
-    func `a hint leads nowhere that the engine's account cannot go`() throws {
+    func `a read hint cannot write to a path that the engine's account cannot access`() throws {
         try withFiles(owner: 65534) { driver, root, ringPath in
             let (files, closed) = (FileManager.default, driver.configuration.directory + "/closed")
             try files.createDirectory(
@@ -83,13 +83,13 @@ import VolumeDriver
             defer { ring.unmap() }
             for file in UInt64(1)...2 { ring.hint(at: file) }
             try until { files.contents(atPath: root + "/second") == Data("second".utf8) }
-            // It waits for hints that are under way.
+            // Detaching waits for hints in progress.
             driver.detach()
             #expect(files.contents(atPath: closed + "/inner/first") == Data(count: 5))
         }
     }
 
-    /// With a cold cache of `inner/first` and `second`, which have their names in them.
+    /// Runs `body` with a cold cache of `inner/first` and `second`, each of which contains its own name.
     private func withFiles(owner: Int32? = nil, _ body: (VolumeDriver, _ root: String, _ ring: String) throws -> Void)
         throws
     {
@@ -120,7 +120,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `a writer that makes its cache anew does not take the volume back from its successor`() throws {
+    @Test func `a writer that rebuilds its cache does not take the volume from its successor`() throws {
         let key = SymmetricKey(size: .bits256)
         try VolumeCreationTests().withDriver(dataKey: key) { driver, host in
             #expect(try driver.createVolume())

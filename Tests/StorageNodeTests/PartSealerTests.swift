@@ -7,7 +7,7 @@ import StorageNode
 import Testing
 import VolumeModel
 
-/// Records become payloads and come back.
+/// Sealing records into payloads, and opening them again.
 @Suite struct PartSealerTests {
     private let sealer = PartSealer(group: .namespace, dataKey: DataKey(size: .bits256))
 
@@ -31,12 +31,12 @@ import VolumeModel
         }
     }
 
-    @Test func `repetition takes less room`() {
+    @Test func `repetitive records are compressed`() {
         let payload = sealer.seal(ByteBuffer(repeating: 32, count: 8192), header(2))
         #expect(payload.readableBytes < 128)
     }
 
-    @Test func `a payload opens in its own place only`() {
+    @Test func `a payload opens only if intact and with its own header`() {
         let payload = sealer.seal(ByteBuffer(repeating: 32, count: 8192), header(2))
         #expect(sealer.open(payload, header(3)) == nil)
         var damaged = payload
@@ -44,8 +44,8 @@ import VolumeModel
         #expect(sealer.open(damaged, header(2)) == nil)
     }
 
-    /// A data directory was copied and both are run: the writers take over with one epoch and go on at one LSN.
-    @Test func `writers that give the same nonce have different keys`() {
+    /// If a data directory is copied and both copies run, their writers use the same epoch and LSNs.
+    @Test func `writers that use the same nonce have different keys`() {
         let dataKey = DataKey(size: .bits256)
         let sealers = (0..<2).map { _ in PartSealer(group: .namespace, dataKey: dataKey) }
         let records = ByteBuffer(repeating: 7, count: 100)

@@ -11,8 +11,8 @@ import Testing
 import VolumeDriver
 import VolumeModel
 
-/// In the layout compact a driver is told what its nodes say by whoever has flushed the journal: often by the thread that makes
-/// layers.
+/// In the `compact` layout, the thread that flushed the journal delivers the nodes' replies to the driver. That is
+/// often the thread that cuts layers.
 @Suite struct ResendTests {
     /// The pump sends a batch of some 3 KB for each marker.
     private static let markerBytes = 3000
@@ -20,7 +20,7 @@ import VolumeModel
     /// layers: | two batches are too much, makes a layer ............................... |
     /// pump:                | sends a third one, waits for layers ...................... |
     /// a reply:                                       | a1 refuses a part | it is sent again
-    @Test func `what a driver sends again waits for no layer`() throws {
+    @Test func `a resend does not wait for a layer to be cut`() throws {
         let (isBehind, mayGoOn, isSent) = (Latch(), Latch(), Latch())
         @Sendable func pause(_ step: StoreStep) {
             guard step == .layerCreated else { return }
@@ -47,7 +47,7 @@ import VolumeModel
             writeMarker()
             try until { driver.status().batches == 3 }
 
-            // Sent under members that there were before, in the name of the driver, who was the first to connect.
+            // Sent with a stale membership epoch on behalf of the driver, which has the first connection.
             Thread.detachNewThread {
                 let payload = ByteBuffer(string: "late")
                 let header = BatchHeader(

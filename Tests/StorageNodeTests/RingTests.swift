@@ -6,9 +6,9 @@ import Glibc
 import Testing
 import VolumeDriver
 
-/// The engine's account can write into the ring, which in the layout compact the storage process of all volumes reads.
+/// The engine's account can write to the ring. In the `compact` layout, the process that reads it stores all volumes.
 @Suite struct RingTests {
-    /// What stands in an entry.
+    /// The fields of an entry.
     struct Numbers: Sendable {
         var op: Int
         var file: UInt64 = 1
@@ -28,7 +28,7 @@ import VolumeDriver
         Numbers(op: Int(BX_OP_LINK)),
         Numbers(op: Int(BX_OP_SYMLINK)),
     ])
-    func `an entry that no shim writes fails its engine's ring, and nothing else`(_ numbers: Numbers) throws {
+    func `an invalid entry fails only its engine's ring`(_ numbers: Numbers) throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
@@ -41,7 +41,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `a producer that has died within an entry is told from one that is slow`() throws {
+    @Test func `a producer that died mid-entry is distinguished from a slow one`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
@@ -55,7 +55,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `a producer that has died before it said who it is is found as well`() throws {
+    @Test func `a producer that died before writing its pid is also detected`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
@@ -68,7 +68,7 @@ import VolumeDriver
 
     /// The first length leaves nothing, the second the positions without the log.
     @Test(arguments: [0, 1 << 16])
-    func `an engine that truncates its ring ends its driver, and not the process`(length: Int) throws {
+    func `a truncated ring fails its driver without crashing the process`(length: Int) throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
@@ -78,7 +78,7 @@ import VolumeDriver
         }
     }
 
-    @Test func `a ring that is removed ends its driver, which says why`() throws {
+    @Test func `a removed ring fails its driver with an explanation`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             #expect(unlink(try driver.attach { _ in }.ringPath) == 0)
@@ -103,8 +103,8 @@ import VolumeDriver
         }
     }
 
-    /// Where /dev/shm is full by then, writing would kill the engine's process, or cost the driver its ring.
-    @Test func `the log has its memory before anybody writes to it`() throws {
+    /// Otherwise, if /dev/shm filled up, a write would kill the engine or make the driver lose its ring.
+    @Test func `the ring's memory is allocated before the first write`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
@@ -114,8 +114,8 @@ import VolumeDriver
         }
     }
 
-    /// Whoever is killed leaves one, which is memory until the machine starts anew.
-    @Test func `rings that no driver has go with the directory that they belong to`() throws {
+    /// A killed driver leaves its ring behind, which uses memory until the next reboot.
+    @Test func `removing a directory's rings deletes only its unused ones`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }

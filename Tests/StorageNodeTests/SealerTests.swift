@@ -6,7 +6,7 @@ import Keyring
 import NIOCore
 import Testing
 
-/// What libcrypto seals is what any other AES-256-GCM seals.
+/// Sealing with libcrypto is compatible with other AES-256-GCM implementations.
 @Suite struct SealerTests {
     private static let dataKey = DataKey(size: .bits256)
     private let sealer = Sealer(dataKey: dataKey, purpose: "test")
@@ -31,7 +31,7 @@ import Testing
         #expect(sealer.open(sealed, nonce: .init(1, 2), context: context) == Self.text(count))
     }
 
-    @Test func `a salt makes another key of the purpose's`() throws {
+    @Test func `a salt derives a new key from the purpose key`() throws {
         var sealed = ByteBuffer()
         let salted = sealer.salted(0x0102_0304_0506_0708)
         salted.seal(Self.text(40), nonce: .init(1, 2), context: context, into: &sealed)
@@ -48,7 +48,7 @@ import Testing
         #expect(plain == Data(Self.text(40).readableBytesView))
     }
 
-    @Test func `nothing opens that was changed or belongs elsewhere`() {
+    @Test func `opening fails for modified data or the wrong nonce, context or purpose`() {
         var sealed = ByteBuffer()
         sealer.seal(Self.text(40), nonce: .init(1, 2), context: context, into: &sealed)
         #expect(sealer.open(sealed, nonce: .init(1, 3), context: context) == nil)
@@ -64,7 +64,7 @@ import Testing
         #expect(sealer.open(sealed, nonce: .init(1, 2), context: context) == Self.text(40))
     }
 
-    @Test func `threads do not meet in a cipher's context`() async {
+    @Test func `a sealer can be used by several threads at once`() async {
         await withTaskGroup(of: Bool.self) { group in
             for thread in 0..<8 {
                 group.addTask { [sealer, context] in

@@ -13,14 +13,14 @@ import VolumeModel
 
 private typealias F = HostFixture
 
-/// One node's segment is made anew from another's layers.
+/// Rebuilding one node's segment from another node's layers.
 @Suite struct SegmentCopyTests {
     /// a1: | part 1 | part 2 | its floor is at the VDL, between the two | part 2 is annulled | is damaged, copies a2's
     /// a2: | part 1 | is cut off .......................................................... | floor at part 1's end
     ///
     /// - Parameter isEarly: part 2 is annulled when a1's layer is there, and a1 has not noted that yet
     @Test(arguments: [false, true])
-    func `a floor between two parts is reached by a peer whose layers end with the first`(isEarly: Bool) throws {
+    func `a floor between two parts is restored from a peer whose layers end at the first`(isEarly: Bool) throws {
         let (isCut, mayGoOn) = (Latch(), Latch())
         @Sendable func pause(_ step: StoreStep) {
             guard step == .manifestDurable, F.isOnThread("layers") else { return }
@@ -41,7 +41,7 @@ private typealias F = HostFixture
             let takeover = Truncation(epoch: VolumeEpoch(1), from: vdl, bound: vdl.advanced(by: 1000))
             if isEarly { fixture.install(F.both, truncations: [takeover], on: F.a1) }
             mayGoOn.open()
-            // Peers can copy what it has noted.
+            // Peers can copy the layer once a1 has recorded it.
             let copy = ServiceCall.layers(volume: F.volume, group: fixture.group, node: F.a1, atLeast: vdl)
             try fixture.wait { (try? host.answer(copy)) != nil }
             if !isEarly { fixture.install(F.both, truncations: [takeover], on: F.a1) }
@@ -50,7 +50,7 @@ private typealias F = HostFixture
             try fixture.damageLayer(of: F.a1)
             let scrub = ServiceCall.scrub(volume: F.volume, group: fixture.group, node: F.a1, layer: 0, chunk: 0)
             try fixture.wait {
-                // Finds the damage again after each copy that came to nothing.
+                // Detects the damage again after each failed copy.
                 _ = try? host.answer(scrub)
                 return host.status()[0].repaired > 0
             }
@@ -58,7 +58,7 @@ private typealias F = HostFixture
         }
     }
 
-    @Test func `a copy goes on, however many others begin and end meanwhile, and blames no later life of its node`()
+    @Test func `a copy survives other copies, and a stale one does not mark a restarted node damaged`()
         throws
     {
         try F.run { fixture in
@@ -96,8 +96,7 @@ private typealias F = HostFixture
     /// a1: | parts 1 to 5, in layers | parts 6 to 25, in layers; or is out |
     /// a2:                           | copies layers, gets the parts ..... | puts them into layers from its journal
     @Test(arguments: [false, true])
-    func `memory is not kept for a segment that is being copied, and it lacks nothing in the end`(isAlone: Bool) throws
-    {
+    func `a segment being copied holds no parts in memory, yet ends up complete`(isAlone: Bool) throws {
         let (begun, goesOn) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         let isAwaited = Mutex(false)
         @Sendable func pause(_ step: StoreStep) {
@@ -133,7 +132,7 @@ private typealias F = HostFixture
 
     /// a1: | parts 1 to 5 | is out | reads its journal, as far as part 5 ..... | puts them into layers, copies the others
     /// a2: | parts 1 to 5 |                | parts 6 to 25, all are in layers |
-    @Test func `memory is not kept for a node that reads its journal, and it lacks nothing in the end`() throws {
+    @Test func `a node replaying its journal holds no parts in memory, yet ends up complete`() throws {
         let slow = SlowSegment()
         try F.run(onLayerStep: slow.onStep) { fixture in
             defer { slow.mayGoOn.open() }
@@ -159,7 +158,7 @@ private typealias F = HostFixture
 
     /// a2, groups 1 to 4: | are being copied ....................... |
     /// a2, group 5:         | waits, and is sent fifty parts ......... | is copied, with all of them
-    @Test func `a segment that waits for its copy does not fill the journal, and lacks nothing in the end`() throws {
+    @Test func `a segment waiting for its copy does not fill the journal, yet ends up complete`() throws {
         let begun = Atomic(0)
         let mayGoOn = Latch()
         @Sendable func pause(_ step: StoreStep) {
@@ -192,7 +191,7 @@ private typealias F = HostFixture
         }
     }
 
-    @Test func `memory is not kept for a segment that has left its group`() throws {
+    @Test func `a segment that has left its group holds no parts in memory`() throws {
         try F.run { fixture in
             for node in F.both { fixture.install(F.both, on: node) }
             let end = try fixture.append(after: .zero, to: F.both)
@@ -208,7 +207,7 @@ private typealias F = HostFixture
             complete: lsn)
     }
 
-    /// What a node answers, once it does.
+    /// Reads a block from a node, retrying until it answers.
     private func content(of node: NodeID, at lsn: LSN, in fixture: HostFixture) throws -> ByteBuffer {
         var answer: ByteBuffer?
         try fixture.wait {

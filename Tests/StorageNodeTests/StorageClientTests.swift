@@ -36,7 +36,7 @@ import VolumeModel
         return (client, listener)
     }
 
-    @Test func `a receiver that is slow is noticed, and gets everything`() throws {
+    @Test func `a slow receiver causes back-pressure and still gets all data`() throws {
         let (client, listener) = try Self.connect(.driver)
         defer { close(listener) }
         let peer = accept(listener, nil, nil)
@@ -48,7 +48,7 @@ import VolumeModel
             client.send { buffer in for number in 0..<(1 << 16) { buffer.writeInteger(UInt32(sent / 4 + number)) } }
             sent += 4 << 16
         }
-        // After the greeting: a length, and ten bytes.
+        // The data follows a ten-byte greeting.
         var expected = -10
         var piece = [UInt8](repeating: 0, count: 1 << 20)
         while expected < sent {
@@ -67,7 +67,7 @@ import VolumeModel
         #expect(recv(peer, &piece, 1, 0) == 0)
     }
 
-    @Test func `for a receiver that hangs not everything is kept`() throws {
+    @Test func `buffering for a hung receiver is bounded`() throws {
         let (client, listener) = try Self.connect(.driver)
         defer { close(listener) }
         defer { client.close() }
@@ -78,7 +78,7 @@ import VolumeModel
             client.send { buffer in kept += buffer.writeRepeatingByte(0, count: 1 << 20) }
         }
         #expect(kept < 256 << 20)
-        // What was kept arrives, behind a greeting of ten bytes; then there is room again.
+        // The buffered data arrives after a ten-byte greeting, which frees the buffer.
         var piece = [UInt8](repeating: 0, count: 1 << 20)
         var missing = 10 + kept
         while missing > 0 {
@@ -91,7 +91,7 @@ import VolumeModel
         #expect(missing == 1)
     }
 
-    @Test func `a receiver that is always behind costs no more than it is behind`() throws {
+    @Test func `the buffer for a steadily lagging receiver stays proportional to its lag`() throws {
         let (client, listener) = try Self.connect(.driver)
         defer { close(listener) }
         defer { client.close() }
@@ -112,14 +112,14 @@ import VolumeModel
         #expect(capacity <= 128 << 20)
     }
 
-    @Test func `an answer that comes in pieces is put together`() throws {
+    @Test func `a response sent in pieces is reassembled`() throws {
         let (client, listener) = try Self.connect(.peer)
         defer { close(listener) }
         defer { client.close() }
         let peer = accept(listener, nil, nil)
         defer { close(peer) }
         Thread.detachNewThread {
-            // A greeting of 10 bytes and a question of 14, which is the first one.
+            // A 10-byte greeting and the first request, of 14 bytes.
             var asked = [UInt8](repeating: 0, count: 24)
             recv(peer, &asked, asked.count, CInt(MSG_WAITALL))
             var frames = ByteBuffer()

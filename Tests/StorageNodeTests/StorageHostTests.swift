@@ -14,7 +14,7 @@ import Synchronization
 import Testing
 import VolumeModel
 
-/// A host without a network: what it does with nodes and pins by itself.
+/// How a host without a network manages its nodes and pins.
 @Suite struct StorageHostTests {
     private struct Keys: VolumeKeySource {
         var locked: VolumeID?
@@ -45,7 +45,7 @@ import VolumeModel
         try body(host, directory)
     }
 
-    /// A host that has started on a directory, where there may have been one before.
+    /// Starts a host on a directory, which an earlier host may have used.
     private static func open(
         _ directory: String, collecting: Bool = true, layerBytes: Int = 16 << 20, journalFilesMax: Int = 2,
         keys: Keys = Keys(), onLayerStep: LayerStore.StepHook? = nil
@@ -101,9 +101,9 @@ import VolumeModel
         }
     }
 
-    /// The other node has nothing, as one that has left its group gets no more of the log.
+    /// The other node is empty, like one that has left its group and receives no more log.
     @Test(arguments: [0, 1])
-    func `a node collects what is old, and says so, whatever the host's other nodes have`(place: Int) throws {
+    func `a node collects old versions and refuses pins on them, independently of other nodes`(place: Int) throws {
         let (node, other) = (Self.both[place], Self.both[1 - place])
         try Self.withHost(layerBytes: 1) { host, _ in
             try host.addNode(Self.a2, directory: nil)
@@ -124,7 +124,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a node comes with an empty directory and goes with all of it`() throws {
+    @Test func `adding a node creates its directory, and removing it deletes the directory`() throws {
         try Self.withHost { host, directory in
             try host.addNode(Self.a2, directory: nil)
             try host.addNode(Self.a2, directory: nil)
@@ -139,7 +139,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a new node is refused a directory with something in it`() throws {
+    @Test func `a node cannot be added on a non-empty directory`() throws {
         try Self.withHost { host, directory in
             try FileManager.default.createDirectory(atPath: "\(directory)/a2", withIntermediateDirectories: true)
             try Data([1]).write(to: URL(fileURLWithPath: "\(directory)/a2/old"))
@@ -148,7 +148,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a node whose directory is none is out, and says why`() throws {
+    @Test func `a node whose path is not a directory fails with a reason`() throws {
         try Self.withHost { host, directory in
             try host.addNode(Self.a2, directory: nil)
             try FileManager.default.removeItem(atPath: "\(directory)/a2")
@@ -159,7 +159,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a node that cannot tell which layers it has is out, and says why`() throws {
+    @Test func `a node with a damaged manifest fails with a reason`() throws {
         try Self.withHost { host, directory in
             try host.inject(.killNode(Self.a1))
             let manifest = URL(fileURLWithPath: "\(directory)/a1/\(Self.volume)/\(GroupID.namespace)/MANIFEST")
@@ -200,8 +200,8 @@ import VolumeModel
         }
     }
 
-    /// A reader asks while its writer is held.
-    @Test func `whoever asks how the nodes are waits for no flush`() throws {
+    /// A reader requests the status while its writer is blocked.
+    @Test func `a node status request does not wait for a journal flush`() throws {
         try HostFixture.run { fixture in
             for node in HostFixture.both { fixture.install(HostFixture.both, on: node) }
             try fixture.host.inject(.slowDisk(milliseconds: 2000))
@@ -223,7 +223,7 @@ import VolumeModel
 
     /// a1: | settled ..... | gets a part, asks a2 |
     /// a2: | settled ..... |                      | gets it |
-    @Test func `a node gets what it has missed, also in a group that had come to rest`() throws {
+    @Test func `gossip repairs a missed part even in a group that had gone idle`() throws {
         try Self.withHost { host, _ in
             try host.addNode(Self.a2, directory: nil)
             let members = [Self.a1, Self.a2]
@@ -274,7 +274,7 @@ import VolumeModel
             }
         }
 
-        /// - Parameter pause: microseconds between two; layers are made faster than every 2000
+        /// - Parameter pause: microseconds between parts; at 2000, layer cutting keeps up
         mutating func append(pause: UInt32 = 0, until isDone: () -> Bool) throws {
             let deadline = ContinuousClock.now + .seconds(60)
             while !isDone() {
@@ -286,7 +286,7 @@ import VolumeModel
     }
 
     /// So little is written that no layer is due before the next backup.
-    @Test func `layers that backups have cut are merged, and the journal is given back for them`() throws {
+    @Test func `layers cut by backups are merged, and their journal files are recycled`() throws {
         try Self.withHost(journalFilesMax: 16) { host, _ in
             var load = Load(host: host, connection: host.connect { _ in })
             for _ in 0..<60 {
@@ -300,7 +300,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a volume whose key does not open loses nothing, and neither stops others nor keeps the journal long`()
+    @Test func `a volume with an unavailable key keeps its data without blocking journal recycling`()
         throws
     {
         try Self.withHost { host, directory in
@@ -323,7 +323,7 @@ import VolumeModel
         }
     }
 
-    @Test func `blocks beyond the last one that there can be are refused`() throws {
+    @Test func `a block range that overflows is refused`() throws {
         try Self.withHost { host, _ in
             let call = ServiceCall.blocks(
                 volume: Self.volume, group: .namespace, node: Self.a1, file: FileID(1), first: .max, count: 1,
@@ -332,7 +332,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a node tells where the history ends, and each group's part of it`() throws {
+    @Test func `a node reports the end of the durable log, overall and per group`() throws {
         try Self.withHost { host, _ in
             let connection = host.connect { _ in }
             var ends = [LSN.zero]
@@ -346,7 +346,7 @@ import VolumeModel
 
     /// layers:  | writes a layer for a1 ............................ lists it |
     /// fault:          | a1 crashes | a1 comes back, reads what is listed |
-    @Test func `a node that comes back while a layer is being cut for it goes on with what is listed`() throws {
+    @Test func `a node restarted during a layer cut continues from its manifest`() throws {
         let (written, isBack) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         let isFirst = Mutex(true)
         @Sendable func pause(_ step: StoreStep) {
@@ -383,9 +383,9 @@ import VolumeModel
     /// a1: | is out ....................... | comes back, opens its layers ........................... |
     /// a2: | fills the journal's first file |        | gets another part | makes layers of two more |
     ///
-    /// - Parameter isBrief: a1 was out for so short a time that all of it is in the file that is written to
+    /// - Parameter isBrief: a1 was down so briefly that all its entries are in the current journal file
     @Test(arguments: [false, true])
-    func `a node that opens its layers after it was out keeps others neither from committing nor from layers`(
+    func `a rejoining node that is opening its layers blocks neither commits nor cuts on other nodes`(
         isBrief: Bool
     ) throws {
         let (slow, isCommitted, isBack) = (SlowSegment(), Latch(), Latch())
@@ -398,7 +398,7 @@ import VolumeModel
             while !isBrief, host.journalStatistics().files == 1 {
                 end = try fixture.append(after: end, to: [HostFixture.a2])
             }
-            // It had nothing in layers, so that room can be made for some anew.
+            // It has no layers, so its directory can be removed to make it create a new one.
             try FileManager.default.removeItem(atPath: slow.prepare(fixture, on: HostFixture.a1))
             Thread.detachNewThread {
                 slow.makeHere()
@@ -406,7 +406,7 @@ import VolumeModel
                 isBack.open()
             }
             try #require(slow.isAwaited.wait(.seconds(30)))
-            // Who asks how far the log goes must not count it yet.
+            // It must not count as up yet for callers looking for the end of the log.
             #expect(host.status().map(\.state) == ["down", "up"])
             let last = end
             Thread.detachNewThread {
@@ -414,7 +414,7 @@ import VolumeModel
                 isCommitted.open()
             }
             #expect(isCommitted.wait(.seconds(10)))
-            // Whoever has made one gives journal files back before the next.
+            // Journal files are recycled between one cut and the next.
             for _ in 0..<2 {
                 let newest = LSN(try #require(fixture.segment(of: HostFixture.a2)).scl)
                 let end = try fixture.append(1, after: newest, to: [HostFixture.a2])
@@ -428,7 +428,7 @@ import VolumeModel
     /// a1: | its disk fails ... | comes back by itself, opens its layers ...... |
     /// a2:                                      | gets a part |
     /// a3:                                                    | gets it from a2 |
-    @Test func `a node whose disk hangs when it comes back keeps nobody else from committing and gossip`() throws {
+    @Test func `a rejoining node with a hung disk does not block others' commits or gossip`() throws {
         let (slow, a3) = (SlowSegment(), try #require(NodeID("a3")))
         try HostFixture.run(onLayerStep: slow.onStep) { fixture in
             defer { slow.mayGoOn.open() }
@@ -437,7 +437,7 @@ import VolumeModel
             fixture.install([HostFixture.a1], on: HostFixture.a1)
             let other = fixture.about(group: 2)
             for node in [HostFixture.a2, a3] { other.install([HostFixture.a2, a3], on: node) }
-            // A file in the place of its directory stands for a disk that fails.
+            // A file at its directory's path simulates a failing disk.
             let directory = "\(fixture.directory)/\(HostFixture.a1)"
             try host.inject(.killNode(HostFixture.a1))
             try FileManager.default.removeItem(atPath: directory)
@@ -454,7 +454,7 @@ import VolumeModel
 
     /// a1:      | promises | is out ......... | comes back |
     /// journal: | file 1 ............| file 2 .............. file 1 is recycled | start
-    @Test func `what a node has promised outlives the files of the time before it was out`() throws {
+    @Test func `a node's promise survives the recycling of journal files from before its outage`() throws {
         try Self.withHost(layerBytes: 1 << 10) { host, directory in
             try host.addNode(Self.a2, directory: nil)
             Self.make(Self.a2, among: [Self.a1, Self.a2], on: host)
@@ -477,8 +477,7 @@ import VolumeModel
 
     /// - Parameter isComing: it is about to come back, and its disk hangs
     @Test(arguments: [false, true])
-    func `the journal of a host does not grow for a node that is out, and the node loses nothing`(isComing: Bool) throws
-    {
+    func `a node that is down does not make the journal grow, and loses nothing`(isComing: Bool) throws {
         let (isOpening, mayGoOn, isBack) = (Latch(), Latch(), Latch())
         @Sendable func pause(_ step: StoreStep) {
             guard step == .manifestWritten, HostFixture.isOnThread("rejoin") else { return }
@@ -488,7 +487,7 @@ import VolumeModel
         try Self.withHost(layerBytes: 1 << 10, onLayerStep: pause) { host, directory in
             defer { mayGoOn.open() }
             try host.addNode(Self.a2, directory: nil)
-            // Alone in its group, so that nobody gives back to a1 what it might lose.
+            // a1 stays alone in its group, so that no peer can restore anything it loses.
             Self.make(Self.a2, of: Self.other, on: host)
             let connection = host.connect { _ in }
             var own = LSN.zero
@@ -498,7 +497,7 @@ import VolumeModel
                 create: false)
             try host.inject(.killNode(Self.a1))
             if isComing {
-                // It had nothing in layers, so that room can be made for some anew.
+                // It has no layers, so its directory can be removed to make it create a new one.
                 try FileManager.default.removeItem(atPath: "\(directory)/a1/\(Self.volume)")
                 startThread("rejoin") {
                     try? host.inject(.startNode(Self.a1))
@@ -507,7 +506,7 @@ import VolumeModel
                 try #require(isOpening.wait(.seconds(30)))
             }
             var load = Load(host: host, nodes: [Self.a2], volume: Self.other, connection: connection)
-            // Ten files' worth, most of which are given back then.
+            // Ten files' worth, most of which are then recycled.
             try load.append(2500)
             try load.append(pause: 2000) { host.journalStatistics().files <= 4 }
             func check(_ host: StorageHost) throws {
@@ -525,7 +524,7 @@ import VolumeModel
     }
 
     /// journal: | volume 1: a part, which a takeover annuls | volume 2: parts ........... |
-    @Test func `the journal of a host does not grow for what was annulled in a group at rest`() throws {
+    @Test func `an annulled part in an idle group does not make the journal grow`() throws {
         try Self.withHost(layerBytes: 1 << 10) { host, _ in
             let connection = host.connect { _ in }
             _ = try Self.append(after: .zero, on: host, connection)
@@ -545,7 +544,7 @@ import VolumeModel
         }
     }
 
-    /// Turns a bit in the payload of the newest entry of a host's first journal file.
+    /// Flips a bit in the payload of the newest entry of a host's first journal file.
     private static func damageNewestEntry(in directory: String) throws {
         let url = URL(fileURLWithPath: "\(directory)/journal/journal-0000000000000001")
         let content = try Data(contentsOf: url)
@@ -560,10 +559,9 @@ import VolumeModel
 
     /// journal: | volume 1: a part, of which nobody says that it is durable | volume 2: parts ...... | start
     ///
-    /// - Parameter isDamaged: the part's entry rots meanwhile, and nobody notices
+    /// - Parameter isDamaged: the part's entry is silently corrupted in the meantime
     @Test(arguments: [false, true])
-    func `the journal of a host does not grow for the last part of a group at rest, which stays`(isDamaged: Bool) throws
-    {
+    func `the last part of an idle group is kept without making the journal grow`(isDamaged: Bool) throws {
         try Self.withHost(layerBytes: 1 << 10) { host, directory in
             let connection = host.connect { _ in }
             let last = try Self.append(after: .zero, on: host, connection)
@@ -583,7 +581,7 @@ import VolumeModel
     /// a1:      | is out .................................................... |
     /// a2:      | gets parts ............... | makes a layer | gets more parts |
     /// journal: | file 1 | file 2 ... file 8 | file 9 ................ file 10 |
-    @Test func `while a node is out, others do not make a layer of every few parts`() throws {
+    @Test func `a node that is down does not force the others to cut many small layers`() throws {
         try Self.withHost(journalFilesMax: 100) { host, _ in
             try host.addNode(Self.a2, directory: nil)
             Self.make(Self.a2, of: Self.other, on: host)
@@ -601,7 +599,7 @@ import VolumeModel
 
     /// a1: | is to have a segment of group 2, twice at once ..... | has one |
     /// a2:                                    | gets a part of group 1 |
-    @Test func `a segment is made once, and keeps nobody from committing meanwhile`() throws {
+    @Test func `a segment is created only once, without blocking commits`() throws {
         let (slow, isCommitted, areMade) = (SlowSegment(), Latch(), [Latch(), Latch()])
         try HostFixture.run(onLayerStep: slow.onStep) { fixture in
             defer { slow.mayGoOn.open() }
@@ -628,8 +626,8 @@ import VolumeModel
         }
     }
 
-    /// In the layout compact it may be the thread that commits for another volume, which tells a driver what its nodes have answered.
-    @Test func `who brings a segment's tenure does not wait until the segment is made`() throws {
+    /// In the `compact` layout, a driver's replies may be delivered by a thread that is committing for another volume.
+    @Test func `delivering a tenure does not wait for the segment to be created`() throws {
         let (slow, isTaken) = (SlowSegment(), Latch())
         try HostFixture.run(onLayerStep: slow.onStep) { fixture in
             defer { slow.mayGoOn.open() }
@@ -685,7 +683,7 @@ import VolumeModel
         FileManager.default.fileExists(atPath: "\(directory)/\(node)/\(volume)")
     }
 
-    @Test func `a removed volume leaves nothing and others alone`() throws {
+    @Test func `removing a volume deletes its data and leaves other volumes alone`() throws {
         try Self.withHost { host, directory in
             Self.make(Self.a1, of: Self.other, on: host)
             #expect(Self.volumes(of: host) == ["\(Self.volume)", "\(Self.other)"])
@@ -713,7 +711,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a node that is down loses its part as well, and comes back without it`() throws {
+    @Test func `a volume is also removed from a node that is down`() throws {
         try Self.withHost { host, directory in
             Self.make(Self.a1, of: Self.other, on: host)
             try host.inject(.killNode(Self.a1))
@@ -724,11 +722,11 @@ import VolumeModel
         }
     }
 
-    @Test func `a removal that was interrupted ends with the next start`() throws {
+    @Test func `an interrupted removal is completed at the next start`() throws {
         try Self.withHost { host, directory in
             try host.removeVolume(Self.volume)
             host.stop()
-            // As if the disk had been away, or the machine had lost its power before the directory was gone for good.
+            // As if the disk had been offline, or power was lost before the removal was durable.
             let left = "\(directory)/a1/\(Self.volume)/g0"
             try FileManager.default.createDirectory(atPath: left, withIntermediateDirectories: true)
             try Data([1]).write(to: URL(fileURLWithPath: "\(left)/layer"))
@@ -738,7 +736,7 @@ import VolumeModel
         }
     }
 
-    /// A link that leads to itself stands for a disk that does not give the list.
+    /// A link to itself simulates a disk that cannot read the list.
     @Test func `a host that cannot read which volumes were removed does not start`() throws {
         try Self.withHost { host, directory in
             try host.removeVolume(Self.volume)
@@ -750,12 +748,12 @@ import VolumeModel
         }
     }
 
-    @Test func `what cannot be removed yet is said, and tried again`() throws {
+    @Test func `a failed removal is reported and can be retried`() throws {
         try Self.withHost { host, directory in
             let node = "\(directory)/a1"
             try FileManager.default.createDirectory(
                 atPath: "\(node)/\(Self.volume)/g0/stuck", withIntermediateDirectories: true)
-            // Root may do everything but remove what is mounted or immutable; a path that is no directory stands for it.
+            // Permissions do not stop root, so a link to itself simulates a mounted or immutable directory.
             let aside = node + ".aside"
             try FileManager.default.moveItem(atPath: node, toPath: aside)
             try FileManager.default.createSymbolicLink(atPath: node, withDestinationPath: node)

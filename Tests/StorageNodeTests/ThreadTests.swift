@@ -6,7 +6,7 @@ import StorageNode
 import Testing
 
 @Suite struct ThreadTests {
-    /// What Linux writes down of the calling thread.
+    /// A field of the calling thread's status in /proc.
     private static func status(_ field: String) throws -> String? {
         try String(contentsOfFile: "/proc/thread-self/status", encoding: .utf8).split(separator: "\n")
             .first { $0.hasPrefix("\(field):") }.map(String.init)
@@ -15,7 +15,7 @@ import Testing
     /// The processors that it may use.
     private static func processors() throws -> String? { try status("Cpus_allowed_list") }
 
-    @Test func `a thread keeps to its share of the processors, and one that it starts to the process's`() async throws {
+    @Test func `a new thread has the process's CPU affinity, not that of its creator`() async throws {
         let found = try await withCheckedThrowingContinuation { done in
             startThread("outer") {
                 let all = Result { try Self.processors() }
@@ -30,9 +30,9 @@ import Testing
         #expect((found[1] != found[0]) == (ProcessInfo.processInfo.activeProcessorCount > 1))
     }
 
-    /// The keeper of the local cache works with the rights of the engine's account; a repair may begin there. Only root's threads
-    /// can have others than the process.
-    @Test func `a thread has the process's rights to files, whoever starts it`() async throws {
+    /// The keeper of the local cache runs with the engine account's file permissions, and may start a repair. Only
+    /// under root can a thread's permissions differ from the process's.
+    @Test func `a new thread has the process's file permissions, not those of its creator`() async throws {
         let found: [String?] = try await withCheckedThrowingContinuation { done in
             startThread("outer") {
                 let own = Result { try Self.status("Uid") }

@@ -3,8 +3,8 @@
 import Glibc
 import Testing
 
-/// Waits for what happens by itself.
-/// - Parameter state: what there is in its place, for the failure if it takes longer than the limit
+/// Polls until a condition holds.
+/// - Parameter state: describes the current state in the failure message on timeout
 func until(
     within limit: Duration = .seconds(30), state: () -> String = { "it has not happened" },
     sourceLocation: SourceLocation = #_sourceLocation, _ isSo: () throws -> Bool

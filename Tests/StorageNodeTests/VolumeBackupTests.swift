@@ -11,12 +11,12 @@ import Testing
 import VolumeDriver
 import VolumeModel
 
-/// A directory, and what happens to it while a backup is under way.
+/// A directory store that can inject failures and other events during a backup.
 private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used by one thread.
     private let inner: DirectoryStore
-    /// Once, instead of it.
+    /// Runs once, in place of the next file upload.
     var onNextFile: (() throws -> Void)?
-    /// Then it is out of reach.
+    /// The operations left before the store becomes unreachable.
     var removalsLeft = Int.max
     var filesLeft = Int.max
     /// How many files it was given.
@@ -116,7 +116,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
-    /// Everything that the ring has by now is durable.
+    /// Waits until everything in the ring is durable.
     private static func settle(_ fixture: Fixture, _ ring: EngineRing) throws {
         func isSettled() -> Bool {
             let isDrained = ring.isDrained
@@ -149,7 +149,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
-    @Test func `what nobody needs goes, and the next backup does not count on it`() throws {
+    @Test func `expired restore points are removed, and later backups do not depend on them`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             ring.enter(Int(BX_OP_SIZE), file: 1, offset: 1)
@@ -173,7 +173,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
-    @Test func `of a volume that nobody backs up any more, what is chosen stays as well`() throws {
+    @Test func `expiry keeps the chosen points of a volume that is no longer backed up`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             ring.enter(Int(BX_OP_SIZE), file: 1, offset: 1)
@@ -210,7 +210,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
-    @Test func `a backup goes on where the one before has failed, whatever was removed meanwhile`() throws {
+    @Test func `a backup resumes from a failed one, even after an expiry in between`() throws {
         try run { fixture, ring in
             // So that there are several layers.
             let other = VolumeBackup(
@@ -234,7 +234,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
-    @Test func `what a copy of its region has claimed meanwhile gets no restore point, and then all anew`() throws {
+    @Test func `a backup fails if a copy of the region claims the volume, and the next starts over`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             try Self.settle(fixture, ring)
@@ -249,7 +249,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
-    @Test func `a store that is another one by now gets everything`() throws {
+    @Test func `an emptied or replaced store gets a full backup`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             ring.enter(Int(BX_OP_SIZE), file: 1, offset: 2)
@@ -265,7 +265,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
 
     /// backup: | begins | the line breaks ......................... | begins again with what there is by now |
     /// volume: |        | more is written than nodes retain, and merged |
-    @Test func `a backup has what there was when it began, however long it takes`() throws {
+    @Test func `a backup captures the state at its start, however long it takes`() throws {
         func configure(_ settings: inout StorageHostConfiguration) {
             settings.layerBytes = 1
             settings.historyBytes = 0
@@ -299,7 +299,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
 
     /// group 1: | a table | dropped | at rest ............ |
     /// group 0: |                   | goes on | ... | ... |
-    @Test func `what is dropped in a group at rest leaves the storage nodes, and later restore points`() throws {
+    @Test func `data dropped in an idle group disappears from storage and later restore points`() throws {
         let history: UInt64 = 4096
         func configure(_ settings: inout StorageHostConfiguration) {
             (settings.layerBytes, settings.historyBytes) = (1, history)
@@ -313,7 +313,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             }
             try make(1, size: 1 << 20)
             var table: UInt64 = 1
-            // Files grow into the second group from a moment on.
+            // New files go to the second group once it is open.
             try until {
                 table += 1
                 try make(table, size: 128 << 10)
@@ -338,7 +338,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     }
 
     /// As when all disks of a region but the object store are restored from a backup of their own.
-    @Test func `a volume that has gone back is not backed up among its later states`() throws {
+    @Test func `a backup is refused if the volume is older than its newest restore point`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
             try Self.settle(fixture, ring)

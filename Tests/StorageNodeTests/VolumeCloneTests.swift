@@ -14,7 +14,7 @@ import Testing
 import VolumeDriver
 import VolumeModel
 
-/// A volume that is written to, and another one that begins with what it is at some moment.
+/// Point-in-time clones of a volume that is being written to.
 @Suite struct VolumeCloneTests {
     private static let clone = VolumeID(2)
     private static let key = SymmetricKey(size: .bits256)
@@ -27,7 +27,7 @@ import VolumeModel
         var empty: UInt64 = 2
         var nodes: [NodeID] { reader.nodes }
 
-        /// Everything that a ring has by now is durable.
+        /// Waits until everything in a ring is durable.
         func settle(_ ring: EngineRing, _ driver: VolumeDriver) throws {
             func isSettled() -> Bool {
                 let isDrained = ring.isDrained
@@ -97,7 +97,7 @@ import VolumeModel
             try make(1, size: 16)
             ring.write("one", to: 1)
             try make(2, size: 1 << 20)
-            // Files grow into the second group from a moment on.
+            // New files go to the second group once it is open.
             try until {
                 fixture.empty += 1
                 try make(fixture.empty, size: 16)
@@ -111,12 +111,12 @@ import VolumeModel
 
     /// source: | one | cloned | two | ...... | removed |
     /// clone:           | one ...... | three .......... |
-    @Test func `a clone goes on with what its source had, and needs it no more`() throws {
+    @Test func `a clone starts with its source's data and is then independent of it`() throws {
         try run { fixture, ring in
             let tail = try fixture.makeClone()
             ring.write("two", to: 1)
             try fixture.settle(ring, fixture.driver)
-            // Whoever has heard no answer asks again.
+            // A caller that gets no reply retries.
             _ = try fixture.makeClone(upTo: tail)
 
             let driver = try fixture.openClone()
@@ -134,7 +134,7 @@ import VolumeModel
 
             fixture.driver.detach()
             try fixture.host.removeVolume(VolumeID(1))
-            // What the nodes have is on their disks.
+            // Restart the nodes to check that the clone is on disk.
             for node in fixture.nodes {
                 try fixture.host.inject(.killNode(node))
                 try fixture.host.inject(.startNode(node))
@@ -148,7 +148,7 @@ import VolumeModel
 
     /// source: | one | two | ...... | cloned |
     /// clone:        | one ...................|
-    @Test func `a clone as of an older LSN has nothing of what came later`() throws {
+    @Test func `a clone at an older LSN excludes later writes`() throws {
         try run { fixture, ring in
             var tail = try fixture.reader.tail(reaching: LSN(fixture.driver.status().vdl))
             let older = tail.lsn
@@ -173,7 +173,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a moment that is merged away is told from a node that is away`() throws {
+    @Test func `an LSN lost to merging is reported as such, even while a node is down`() throws {
         func collectAll(_ settings: inout StorageHostConfiguration) {
             (settings.historyBytes, settings.startsWithoutPins, settings.layerBytes) = (0, true, 1)
         }
@@ -191,7 +191,7 @@ import VolumeModel
         }
     }
 
-    @Test func `a clone waits for every node, and one that is given up stays away`() throws {
+    @Test func `a clone needs every node, and an abandoned one cannot be recreated`() throws {
         try run { fixture, _ in
             let node = fixture.nodes[3]
             #expect(fixture.reader.obstacle(toCloneOn: fixture.nodes) == nil)
@@ -204,7 +204,7 @@ import VolumeModel
             try fixture.host.removeVolume(Self.clone)
             let id = "\(Self.clone)"
             #expect(!fixture.host.status().flatMap(\.segments).contains { $0.volume == id })
-            // An order that comes late makes nothing.
+            // A late request creates nothing.
             let call = ServiceCall.clone(
                 volume: VolumeID(1), group: .namespace, node: node, end: .zero, at: LSN(1), clone: Self.clone,
                 tenure: Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [fixture.nodes])))

@@ -69,7 +69,7 @@ import VolumeModel
     @Test func `a volume that has had a writer is not made again`() throws {
         try withDriver { driver, host throws in
             #expect(try driver.createVolume())
-            #expect(try driver.createVolume(), "it may have ended before it could say so")
+            #expect(try driver.createVolume(), "creation can be retried after a crash")
             let id = SegmentID(volume: VolumeID(1), group: .namespace, node: Self.nodes[0])
             let connection = host.connect { _ in }
             host.deliver(

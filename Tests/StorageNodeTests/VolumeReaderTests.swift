@@ -9,7 +9,7 @@ import VolumeModel
 @Suite struct VolumeReaderTests {
     /// group 0: | part | part |
     /// group 1: | part |      | part, which a takeover has annulled; the node has not heard of it |
-    @Test func `what a node has to have of a group is what group 0 says, not what a node has`() throws {
+    @Test func `a group's end is determined by group 0, not by the parts that a node holds`() throws {
         try HostFixture.run { fixture in
             var first = fixture
             first.group = .namespace

@@ -33,11 +33,11 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         "887766554433221101000000030000000200000000010000000000008001000000000000c000000000000000040000008e77dcf1"
         + "020000000000000001000000"
 
-    @Test func `a batch header is these bytes`() {
+    @Test func `a batch header encodes to the expected bytes`() {
         #expect(encoded { Self.header.write(to: &$0) } == Self.headerBytes)
     }
 
-    @Test func `a journal file is these bytes`() throws {
+    @Test func `a journal file has the expected bytes`() throws {
         let directory = NSTemporaryDirectory() + "journal-format-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let journal = try Journal(directory: directory, fileBytes: 1 << 20)
@@ -60,7 +60,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         #expect(hex(file[4216..<4268]) == epoch)
     }
 
-    @Test func `a tenure is these bytes`() {
+    @Test func `a tenure encodes to the expected bytes`() {
         let tenure = Tenure(
             truncations: [Truncation(epoch: VolumeEpoch(3), from: LSN(0x180), bound: LSN(0x1000))],
             membership: Membership(epoch: MembershipEpoch(2), sets: [[Self.a1, Self.b2]]),
@@ -71,7 +71,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
                 + "000000000200000001610262")
     }
 
-    @Test func `frames are these bytes, and are read back`() {
+    @Test func `frames encode to the expected bytes and round-trip`() {
         let claim = SegmentMessage.claim(VolumeEpoch(3), claimant: 0x99)
         let blocks = ServiceCall.blocks(
             volume: Self.volume, group: GroupID(1), node: Self.a1, file: FileID(42), first: 5, count: 16,
@@ -116,7 +116,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         }
     }
 
-    @Test func `an answer that no frame holds goes out in several`() {
+    @Test func `a response too large for one frame is split across several`() {
         #expect(Frame.answer(to: 7, Self.payload).count == 1)
         let body = ByteBuffer(repeating: 5, count: Frame.longest)
         var whole = ByteBuffer()
@@ -126,14 +126,14 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
             #expect(buffer.readableBytes - 4 <= Frame.longest)
             switch frame {
             case .piece(7, let part), .result(7, isError: false, let part): whole.writeImmutableBuffer(part)
-            default: Issue.record("no part of the answer")
+            default: Issue.record("unexpected frame")
             }
         }
         let isWhole = whole == body
         #expect(isWhole)
     }
 
-    @Test func `a summary is these bytes, and the last of them may be missing`() throws {
+    @Test func `a summary encodes to the expected bytes, and its last byte is optional`() throws {
         let summary = SegmentSummary(
             scl: LSN(0x180), knownVDL: LSN(0x100), stamp: .init(epoch: VolumeEpoch(3), revision: 4),
             held: [LSN(0x200)], isQuestion: true)
@@ -147,7 +147,7 @@ private func encoded(_ write: (inout ByteBuffer) -> Void) -> String {
         #expect(SegmentSummary(readingFrom: &short)?.isQuestion == false)
     }
 
-    @Test func `a frame that was cut short is none`() {
+    @Test func `a truncated frame is rejected`() {
         var buffer = ByteBuffer()
         Frame.message(
             Self.volume, GroupID(1), to: Self.b2, from: nil, create: false, .push(Self.header, epoch: VolumeEpoch(3)),

@@ -11,7 +11,8 @@ knows of each number one of:
 
 There is no unique constraint on the ledger, so that nothing in the database would hide a doubled commit.
 
-Beside it: two-phase transfers, where the acknowledgement of PREPARE counts as well, and tables that are made and dropped.
+Beside it: two-phase transfers, where the acknowledgement of PREPARE counts as well, and tables that are made and
+dropped.
 """
 
 import contextlib
@@ -21,7 +22,7 @@ import time
 
 import psycopg
 
-# In so many rounds a client has done each kind of its work.
+# The number of rounds in which a client does every kind of work.
 KINDS = 6
 ACCOUNTS = 60
 OPENING = 1000
@@ -63,7 +64,7 @@ class Client(threading.Thread):
         self.bank = bank
         self.rng = random.Random(f"{seed} client {number}")
         self.serial = 0
-        # Of `work`, without an error.
+        # Rounds of `work` completed without an error.
         self.rounds = 0
         self.acknowledged = set()
         self.doubtful = set()
@@ -109,7 +110,7 @@ class Client(threading.Thread):
         return self.serial
 
     def choose(self):
-        """From 0 to 1: the first rounds go through all that there is to choose, then it is random."""
+        """A number from 0 to 1. The first rounds cover every choice; later ones are random."""
         return (self.rounds + 0.05) / KINDS if self.rounds < KINDS else self.rng.random()
 
     def transfer(self, cursor, serial):
@@ -125,12 +126,12 @@ class Client(threading.Thread):
             "INSERT INTO ledger VALUES (%s, %s, %s, %s, %s, %s)", (self.number, serial, source, target, amount, note))
 
     def finish(self, serial, statement):
-        """Sends the statement that makes it last, and files the serial number by the outcome."""
+        """Sends the statement that makes the transaction durable, and records the serial number by outcome."""
         self.doubtful.add(serial)
         try:
             self.connection.execute(statement)
         except psycopg.Error as error:
-            # An answer with a code that is no shutdown is a refusal; all else leaves it open.
+            # An error code other than a shutdown is a refusal. Anything else leaves the outcome in doubt.
             code = getattr(error, "sqlstate", None)
             if code and code[:2] not in ("57", "08", "58", "XX", "53"):
                 self.doubtful.discard(serial)
@@ -174,7 +175,7 @@ class TwoPhaseClient(Client):
         return f"c{self.number}-{serial}"
 
     def connected(self):
-        """Ends what a crash left prepared."""
+        """Resolves transactions that a crash left prepared."""
         rows = self.connection.execute(
             "SELECT gid FROM pg_prepared_xacts WHERE gid LIKE %s", (f"c{self.number}-%",)).fetchall()
         found = {int(gid.rsplit("-", 1)[1]) for (gid,) in rows}
@@ -261,7 +262,7 @@ class DatabaseClient(Client):
         self.doubtful_databases = set()
 
     def connected(self):
-        """What a crash left half done is finished, so that names and space are free again."""
+        """Finishes work interrupted by a crash, to free its names and space."""
         rows = self.connection.execute(
             "SELECT datname FROM pg_database WHERE datname LIKE %s", (f"d{self.number}\\_%",)).fetchall()
         found = {name for (name,) in rows}
@@ -353,7 +354,7 @@ class Bank:
             client.start()
 
     def pause(self, deadline=200):
-        """Returns when no client does anything: each has an answer, or a broken connection."""
+        """Returns once every client is idle, having received a response or lost its connection."""
         self.gate.clear()
         end = time.monotonic() + deadline
         for client in self.clients:
@@ -378,7 +379,7 @@ class Bank:
         return sum(len(client.acknowledged) for client in self.clients)
 
     def wait_for_commits(self, more, deadline=200):
-        """So many further acknowledged commits."""
+        """Waits for the given number of additional acknowledged commits."""
         wanted = self.commits + more
         end = time.monotonic() + deadline
         while self.commits < wanted:
@@ -444,7 +445,8 @@ class Bank:
         return problems
 
     def mark(self):
-        """How far each client is: the last serial number that was acknowledged, and the last that may have been sent."""
+        """How far each client is: the last serial number that was acknowledged, and the last that may have been sent.
+        """
         return {
             c.number: (max(c.acknowledged, default=0), c.serial) for c in self.clients if c.kind in ("plain", "two-phase")}
 
@@ -494,7 +496,7 @@ class Bank:
 
 @contextlib.contextmanager
 def transfers(region, seed):
-    """A new bank, whose three clients do nothing but move money, and have begun to."""
+    """A new bank with three running clients that only transfer money."""
     with region.connect() as connection:
         connection.execute("DROP TABLE IF EXISTS account, ledger, notebook")
         create(connection)
@@ -508,7 +510,7 @@ def transfers(region, seed):
 
 
 def invariants(connection):
-    """What has to hold at every moment of the bank's life, as a list of what does not."""
+    """Checks the invariants that must always hold, and returns a list of violations."""
     problems = []
     [money, count] = connection.execute("SELECT sum(balance), count(*) FROM account").fetchone()
     if (money, count) != (ACCOUNTS * OPENING, ACCOUNTS):
@@ -526,7 +528,7 @@ def invariants(connection):
 
 
 def index_agreement(connection):
-    """What the heap of the notebook says against each of its indexes: pg_amcheck looks into B-trees only."""
+    """Compares the notebook's heap with each of its indexes, because pg_amcheck only checks B-trees."""
     problems = []
     queries = {
         "gin": "SELECT id FROM notebook WHERE words @> ARRAY['w7']",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Kills at random: what they are, and rounds of them against a bank with a check after each."""
+"""Random kills, run in rounds against a bank with a check after each round."""
 
 import random
 import signal
@@ -21,13 +21,13 @@ class Torture:
         self.log = log
         self.rounds = 0
         self.bank = None
-        # What stays broken after the kill and is healed before the check.
+        # Whether a kill left a fault that must be healed before the check.
         self.broken = False
 
     # The kills. Each returns what it did, and raises if it could not.
 
     def kill_backend(self):
-        """One of the engine's processes for a client."""
+        """Kills an engine process that serves a client."""
         return self._kill_child("a backend", lambda line: "postgres: postgres postgres" in line)
 
     def kill_helper(self):
@@ -94,7 +94,7 @@ class Torture:
         return f"fault partition {zone}"
 
     def freeze(self):
-        """A process that neither answers nor ends, for a while."""
+        """Freezes a process for a while, so that it neither responds nor exits."""
         role = "storage-" + self.rng.choice("abc") if self.region.layout == "zones" else "storage"
         pid = self.region.process(role)
         kill(pid, signal.SIGSTOP)
@@ -138,14 +138,14 @@ class Torture:
         self.bank.start()
 
     def round(self, names):
-        """Load, the kills one soon after the other, recovery, check."""
+        """Applies load, runs the kills in quick succession, recovers and checks."""
         self.rounds += 1
         self.bank.resume()
         self.bank.wait_for_commits(self.rng.randint(20, 200))
         self.region.wait_nodes()
         for index, name in enumerate(names):
             if index > 0:
-                # The second blow falls while the first is being recovered from.
+                # The second kill lands during recovery from the first.
                 time.sleep(self.rng.choice([0, 0.05, 0.3, 1]))
             done = self._strike(name, is_first=index == 0)
             self.log(f"round {self.rounds}: {done} ({self.bank.commits} commits acknowledged)")
@@ -166,7 +166,7 @@ class Torture:
             try:
                 return getattr(self, name)()
             except Exception as error:
-                # It may have been asked of a process that the first blow has just killed.
+                # The request may have gone to a process that died in the first kill.
                 if self.region.supervisor() is None:
                     raise
                 return f"{name} could not be done: {error}"
@@ -182,7 +182,7 @@ class Torture:
                 self.deep_check()
 
     def deep_check(self):
-        """The same from the storage nodes alone: the cache is thrown away first. And pg_amcheck."""
+        """Discards the cache and repeats the check from the storage nodes alone. Also runs pg_amcheck."""
         self.bank.pause()
         epoch = self.region.cluster()["epoch"]
         self.region.command("volume", "detach-cache")

@@ -5,7 +5,7 @@ import time
 
 
 def instances(cluster):
-    """The writer first."""
+    """The cluster's instances, writer first."""
     return ([cluster["writer"]] if cluster["writer"] else []) + cluster["readers"]
 
 
@@ -20,7 +20,7 @@ def wait_all(region, count):
 
 
 def wait_writer_other_than(region, old):
-    """The failover is over, and somebody else is the writer."""
+    """Waits until the failover is complete and another instance is the writer."""
     def done(status):
         cluster = status["clusters"][0]
         return cluster["writer"] and cluster["writer"]["id"] != old and cluster["failover"]["isComplete"]
@@ -28,9 +28,10 @@ def wait_writer_other_than(region, old):
 
 
 def fail_over(region, committer, act):
-    """Commits go on, something happens to the writer, and another one takes its place.
+    """Disrupts the writer under commit load and waits for another instance to replace it.
 
-    Returns the cluster as it was before, the seconds from the event to the first new commit, and those without commits.
+    Returns the cluster's previous state, the seconds from the event to the first new commit, and the seconds without
+    commits.
     """
     before = wait_all(region, len(instances(region.cluster())))
     committer.wait(50)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client that commits one number after the other, as often as it gets an answer, and remembers what became of each.
+"""A client that commits consecutive numbers as fast as they are acknowledged, and records each outcome.
 
-It finds the writer anew whenever its connection breaks, from the addresses of the cluster's instances, which stay the same:
-no process of the region is asked, so that what is measured is the cluster.
+When its connection breaks, it finds the writer by trying the instances' fixed addresses. It consults no region process,
+so only the cluster is measured.
 """
 
 import contextlib
@@ -16,12 +16,12 @@ import psycopg
 TABLE = "CREATE TABLE IF NOT EXISTS heard (n bigint, at timestamptz DEFAULT clock_timestamp())"
 
 
-# A statement that has no answer after so long is given up, as a careful client does: a frozen server keeps connections open.
+# Statement timeout, as a careful client would have: a frozen server keeps its connections open.
 PATIENCE = 1.5
 
 
 class Committer(threading.Thread):
-    """Against PostgreSQL; `connect`, `is_writer`, `insert`, `numbers` and `FAILURES` are what another engine has otherwise."""
+    """For PostgreSQL. Other engines override `connect`, `is_writer`, `insert`, `numbers` and `FAILURES`."""
 
     FAILURES = (psycopg.Error,)
 
@@ -36,7 +36,7 @@ class Committer(threading.Thread):
         self.times = []
         self.stopping = threading.Event()
         self.errors = []
-        # What is under way: since when, and on which socket.
+        # The start time and socket of the statement in flight.
         self.pending = None
 
     def start(self):
@@ -67,7 +67,7 @@ class Committer(threading.Thread):
 
     @staticmethod
     def numbers(connection):
-        """All that there are."""
+        """All numbers in the table."""
         return [n for (n,) in connection.execute("SELECT n FROM heard ORDER BY n").fetchall()]
 
     def patiently(self, connection, act, *arguments):
@@ -113,7 +113,7 @@ class Committer(threading.Thread):
         return None
 
     def wait(self, count, deadline=120):
-        """Until so many more commits were acknowledged."""
+        """Waits for the given number of additional acknowledged commits."""
         goal = len(self.acknowledged) + count
         end = time.monotonic() + deadline
         while len(self.acknowledged) < goal:
@@ -121,10 +121,10 @@ class Committer(threading.Thread):
             time.sleep(0.005)
 
     def gap_after(self, moment, deadline=120):
-        """Seconds from a moment to the first commit that was begun after the service had been interrupted by it.
+        """Seconds from an event to the first commit begun after the interruption that it caused.
 
-        The interruption is the longest pause since then; what was committed between the moment and its beginning was still
-        committed by the old writer.
+        The interruption is the longest pause since the event. Commits between the event and that pause still went to
+        the old writer.
         """
         self.wait(20, deadline)
         times = [t for t in self.times if t > moment]
@@ -138,7 +138,8 @@ class Committer(threading.Thread):
         self.join(60)
 
     def check(self, connection, known=()):
-        """Every acknowledged number is there exactly once, and nothing that was never sent, but for what was there before."""
+        """Checks that every acknowledged number is present exactly once, and that no unsent number is, except
+        pre-existing ones."""
         rows = self.numbers(connection)
         found = set(rows) - set(known)
         assert len(rows) == len(set(rows)), "a commit is there twice"

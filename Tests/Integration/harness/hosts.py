@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A region of three machines, each of which is a data directory and an address of this one."""
+"""A region of three machines, each simulated by a data directory and a local address."""
 
 import threading
 
@@ -9,14 +9,15 @@ ADDRESSES = {"a": "127.0.0.2", "b": "127.0.0.3", "c": "127.0.0.4"}
 
 
 class Machines:
-    """Zone a begins as the one with the region. `by_zone` has their data directories, which end with the module."""
+    """Zone a runs the supervisor initially. `by_zone` holds the data directories, which are removed after the module.
+    """
 
     def __init__(self, make_region, *arguments, addresses=ADDRESSES, launcher=lambda zone: ()):
         self.addresses = addresses
         self.by_zone = {zone: make_region(layout="zones", launcher=launcher(zone)) for zone in "abc"}
         self.region = self.by_zone["a"]
         arguments = ["--api-port", free_port(), *arguments]
-        # The last one, for those that follow are the machines' as well.
+        # Allocated last, because the machines also use the ports that follow it.
         self.port = free_port()
         self.up("a", "bc", "--address", self.address("a"), *arguments)
 
@@ -24,7 +25,7 @@ class Machines:
         return f"{self.addresses[zone]}:{self.port}"
 
     def up(self, zone, hosts, *arguments):
-        """Starts the region on the machine of a zone, and gives it hosts that are new to it."""
+        """Starts the region on a zone's machine and adds new hosts to it."""
         region = self.by_zone[zone]
         line = ["up", "--detach", *arguments]
         for host in hosts:
@@ -50,7 +51,7 @@ class Machines:
         assert not trouble, trouble
 
     def kill(self, zone):
-        """SIGKILL for what runs on a machine: it dies with the process that keeps it running."""
+        """Sends SIGKILL to the process that supervises a machine, which takes the machine's other processes with it."""
         pid = self.by_zone[zone].supervisor()
         pids = [pid, *children(pid)]
         kill(pid)
@@ -58,11 +59,11 @@ class Machines:
             until(f"process {pid} has ended", lambda pid=pid: not is_alive(pid), 60, 0.02)
 
     def start(self, zone):
-        """A host again, with what it knows."""
+        """Restarts a host from its saved state."""
         self.by_zone[zone].command("host", "--detach")
 
     def find_supervisor(self):
-        """The data directory of the machine that has the region, once one of them has."""
+        """Waits until a machine runs the supervisor, and returns its data directory."""
         def look():
             found = [region for region in self.by_zone.values() if (region.status() or {"host": True}).get("host") is None]
             return found[0] if found else None

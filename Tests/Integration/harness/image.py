@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A file system in a file: a disk that can be read as whoever steals it would."""
+"""A file system image, whose raw bytes can be read like a stolen disk."""
 
 import contextlib
 import mmap
@@ -14,7 +14,7 @@ class Image:
         self.path, self.directory = path, directory
 
     def has(self, text):
-        """Whether it is anywhere on the disk, once all has been written there."""
+        """Whether the data appears anywhere in the image after a sync."""
         os.sync()
         with open(self.path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
             return content.find(text.encode()) >= 0
@@ -24,7 +24,7 @@ class Image:
             pytest.skip("needs a loop device")
 
     def let_encrypt(self):
-        """While nothing runs on it."""
+        """Enables encryption. Nothing may be running on the file system."""
         subprocess.run(["umount", self.directory], check=True)
         subprocess.run(["tune2fs", "-O", "encrypt", self.path], capture_output=True, check=True)
         self.mount()
@@ -32,7 +32,8 @@ class Image:
 
 @contextlib.contextmanager
 def instances_on_image(region, megabytes=768):
-    """Has the instances of a new region on an ext4 of their own, which cannot encrypt yet. The region ends with it."""
+    """Puts a new region's instances on their own ext4 image, with encryption not yet enabled. The region is torn down
+    with the image."""
     if os.geteuid() != 0 or not os.path.exists("/sys/fs/ext4/features/encryption"):
         pytest.skip("needs root to mount a file system, and a kernel whose ext4 encrypts")
     region.up("--no-demo")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A region of its own for a test, driven only through the `borealis` program, its admin socket and signals to its processes.
+"""A region of its own for a test, driven only through the `borealis` program, its admin socket and signals to its
+processes.
 
 Every wait has a deadline and polls for an event; nothing measures time. The deadlines are generous because the machine
 may be busy with other things.
@@ -44,7 +45,7 @@ def free_port():
 
 
 def until(what, predicate, deadline=DEADLINE, pause=0.1, context=None):
-    """Waits until `predicate()` gives something true, and returns that."""
+    """Waits until `predicate()` returns a truthy value, and returns it."""
     end = time.monotonic() + deadline
     while True:
         found = predicate()
@@ -57,7 +58,7 @@ def until(what, predicate, deadline=DEADLINE, pause=0.1, context=None):
 
 
 def timestamp(moment):
-    """A time as commands take it, to the millisecond."""
+    """Formats a time for commands, with millisecond precision."""
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(moment)) + f"{moment % 1:.3f}"[1:] + "Z"
 
 
@@ -71,14 +72,14 @@ def is_alive(pid):
 
 
 def check_tuning(engine):
-    """An engine interrupts nobody who runs, and has huge pages where there are any."""
+    """Checks that an engine does not preempt running processes, and uses huge pages where available."""
     assert os.sched_getscheduler(engine) == os.SCHED_BATCH
     maps = pathlib.Path(f"/proc/{engine}/smaps").read_text()
     offered = sum(int(pathlib.Path("/proc/sys/vm", name).read_text()) for name in ["nr_hugepages", "nr_overcommit_hugepages"])
     if offered:
         assert re.search(r"^KernelPageSize: +2048 kB$", maps, re.MULTILINE)
     if "[never]" not in pathlib.Path("/sys/kernel/mm/transparent_hugepage/enabled").read_text():
-        # Code that is in no file: the program's own, on its own addresses.
+        # Anonymous executable mappings: the program's own code, at its original addresses.
         code = re.findall(r"^([0-9a-f]+)-([0-9a-f]+) r-xp 0+ 00:00 0 *$", maps, re.MULTILINE)
         assert any(int(end, 16) - int(start, 16) >= 2 << 20 for start, end in code), maps
 
@@ -108,14 +109,14 @@ def title(pid):
 
 
 def kill(pid, number=signal.SIGKILL):
-    """Signals one process; it may have ended already. A group is never meant."""
+    """Signals one process, never a process group. The process may have exited already."""
     assert pid is not None and pid > 1, f"no process to signal: {pid}"
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, number)
 
 
 class Failed(Exception):
-    """A `borealis` command that ended with an error; `line` is what it said."""
+    """A failed `borealis` command. `line` is its error message."""
 
     def __init__(self, result):
         self.result = result
@@ -127,7 +128,7 @@ class Region:
     """One data directory and whatever runs in it."""
 
     def __init__(self, directory, layout="compact", port=None, arguments=(), launcher=()):
-        """`launcher` is what comes before the program in each command."""
+        """`launcher` is prepended to every command line."""
         self.launcher = list(launcher)
         self.directory = pathlib.Path(directory)
         self.layout = layout
@@ -154,7 +155,7 @@ class Region:
         return self.command("down", "--timeout", "200")
 
     def ask(self, request, timeout=30, role="region"):
-        """What the supervisor, or another process, answers where the program asks it."""
+        """Queries the supervisor, or another process, on the socket that the CLI uses."""
         with socket.socket(socket.AF_UNIX) as client:
             client.settimeout(timeout)
             client.connect(str(self.directory / f"run/{role}.sock"))
@@ -167,9 +168,9 @@ class Region:
         return self.ask({"command": "cluster", "cluster": {"action": action, **order}}, timeout=60)["ok"]
 
     def status(self):
-        """What `status --json` prints, or None while nothing answers.
+        """The output of `status --json`, or None while nothing responds.
 
-        Tests look thousands of times, and a process for each look would take a good part of their time.
+        Tests poll thousands of times, so spawning a process for each poll would take much of their run time.
         """
         with contextlib.suppress(OSError, ValueError):
             return self.ask({"command": "status"}).get("region")
@@ -210,12 +211,12 @@ class Region:
         return self.wait("the cluster is available", lambda s: s["clusters"][0]["status"] == "available", deadline)
 
     def wait_reason(self, text):
-        """Some cluster gives a reason that contains the text."""
+        """Waits until some cluster reports a reason that contains the text."""
         return self.wait(
             f"the reason is given: {text}", lambda s: any(text in (c.get("reason") or "") for c in s["clusters"]))
 
     def wait_engine(self, other_than):
-        """Another engine than the process `other_than` is available."""
+        """Waits until an engine other than the process `other_than` is available."""
         def is_there(status):
             cluster = status["clusters"][0]
             return cluster["status"] == "available" and cluster["writer"]["pid"] not in (None, other_than)
@@ -228,7 +229,7 @@ class Region:
             lambda s: all(n["state"] == state for n in s["nodes"] if n["id"] in wanted), deadline)
 
     def wait_caught_up(self, deadline=DEADLINE):
-        """Every node is complete to the VDL of now."""
+        """Waits until every node is complete up to the current VDL."""
         vdl = self.vdl()
         return self.wait(
             f"every node is complete to {vdl}", lambda s: all((n["scl"] or 0) >= vdl for n in s["nodes"]), deadline)
@@ -237,13 +238,13 @@ class Region:
         return self.command("fault", *arguments)
 
     def heal(self):
-        """Again while a process that is just starting does not listen yet."""
+        """Heals faults, retrying while a starting process is not yet listening."""
         def attempt():
             return self.command("fault", "heal", check=False).returncode == 0
         until("heal succeeds", attempt, 60, 0.2, context=self.describe)
 
     def connect(self, dbname=None, deadline=DEADLINE, **options):
-        """A connection, once the engine gives one."""
+        """Returns a connection as soon as the engine accepts one."""
         end = time.monotonic() + deadline
         while True:
             try:
@@ -268,7 +269,7 @@ class Region:
             aws_access_key_id=told["AWS_ACCESS_KEY_ID"], aws_secret_access_key=told["AWS_SECRET_ACCESS_KEY"])
 
     def describe(self):
-        """For a failure: the status and the ends of the logs."""
+        """The status and the tails of the logs, for failure messages."""
         parts = [self.command("status", check=False, timeout=90).stdout]
         logs = sorted(self.directory.glob("logs/*.log")) + sorted(self.directory.glob("instances/*/engine/*.log"))
         for log in logs:
@@ -278,7 +279,7 @@ class Region:
         return "\n".join(parts)
 
     def pids(self):
-        """Every process of the region that status knows, the engine's first one included."""
+        """Every region process listed in the status, including the engine's main process."""
         status = self.status()
         if not status:
             return []
@@ -294,7 +295,7 @@ class Region:
         return None
 
     def cached_bytes(self, pattern="*data/**/*", instance="*"):
-        """What files of the local cache take on the disk: holes count nothing."""
+        """Disk space used by files in the local cache, excluding holes."""
         total = 0
         for path in (self.directory / "instances").glob(f"{instance}/volume/{pattern}"):
             with contextlib.suppress(OSError):
@@ -327,7 +328,7 @@ class Region:
             until(f"process {pid} has ended", lambda pid=pid: not is_alive(pid), 60, 0.02)
 
     def destroy(self, keep=False):
-        """Stops what runs, kindly if it listens, and removes the directory."""
+        """Stops the region, gracefully if it responds, and removes the directory."""
         if self.supervisor():
             with contextlib.suppress(Exception):
                 self.command("down", "--timeout", "100", check=False, timeout=120)
@@ -389,7 +390,7 @@ def _read_json(process, deadline):
 
 
 def amcheck(url, all_databases=True, installs=True):
-    """`pg_amcheck --heapallindexed` over every database; it must have nothing to say."""
+    """Runs `pg_amcheck --heapallindexed` on every database and expects no findings."""
     parts = urllib.parse.urlsplit(url)
     environment = {
         **os.environ, "PGHOST": parts.hostname, "PGPORT": str(parts.port), "PGUSER": parts.username,

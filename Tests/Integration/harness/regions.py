@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Regions for a global cluster, each of which is a data directory and a range of addresses of this machine."""
+"""Regions for a global cluster, each simulated by a data directory and a range of local addresses."""
 
 import itertools
 import os
@@ -54,7 +54,7 @@ class Regions:
         return found
 
     def spread(self, engine):
-        """Makes the cluster at home the primary one of a global cluster, with a secondary one in each other region."""
+        """Makes the home cluster the primary of a global cluster, with a secondary in every other region."""
         self.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier=self.arn(HOME))
         for name, rds in list(self.rds.items())[1:]:
             until(f"{name} has heard of it", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
@@ -77,7 +77,7 @@ class Regions:
             GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name), AllowDataLoss=True)
 
     def wait_primary(self, name):
-        """All regions say that the primary cluster is there, and the others replicate."""
+        """Waits until all regions agree that the primary is in the given region, and the others are replicating."""
         def is_done():
             for place in self.rds:
                 found = self.describe(place)
@@ -91,12 +91,12 @@ class Regions:
         return "\n".join(region.describe() for region in self.by_name.values())
 
     def numbers(self, name):
-        """As readers have them."""
+        """The numbers as seen by readers."""
         with self.connect(name, "reader") as connection:
             return self.committer.numbers(connection)
 
     def wait_same(self):
-        """The secondary clusters have what the primary one has."""
+        """Waits until the secondaries have the same data as the primary."""
         def is_same():
             try:
                 return len({tuple(self.numbers(name)) for name in self.rds}) == 1
@@ -105,7 +105,7 @@ class Regions:
         until("all regions have the same", is_same, 60, context=self.context)
 
     def commit(self):
-        """A client that commits wherever the primary cluster is, and has done so."""
+        """A client that follows the primary cluster and has already made commits."""
         committer = self.committer([self.url(name) for name in self.rds], first=max(self.numbers(HOME), default=0) + 1)
         committer.start()
         committer.wait(20)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`--short`, which CI uses: tests marked `long` are left out. `long("compact")` is for the parameter of that name only."""
+"""`--short`, used by CI, skips tests marked `long`. `long("compact")` applies only to the parameter of that name."""
 
 
 def pytest_addoption(parser):

@@ -3,9 +3,9 @@
 
 Of each serial number a client knows one of: *acknowledged* (COMMIT returned: it must be there exactly once, for ever),
 *doubtful* (COMMIT was sent, no answer came: once or not at all, and then for good), *refused* (it must not be there).
-For XA the acknowledgement of PREPARE counts already: such a transaction must be found prepared, and is then committed. Not
-so with the binlog on and the settings of a cluster: there the COMMIT counts (see docs/internals/mariadb.md).
-Beside them a client makes, changes and drops tables of every kind.
+For XA the acknowledgement of PREPARE counts already: such a transaction must be found prepared, and is then committed.
+Not so with the binlog on and the settings of a cluster: there the COMMIT counts (see docs/internals/mariadb.md). Beside
+them a client makes, changes and drops tables of every kind.
 """
 
 import collections
@@ -59,7 +59,7 @@ def create(connection):
 
 
 def beside(directory, name):
-    """A client program of the installation whose servers are in `directory`, or else what the path has: it must know the server."""
+    """Finds a client program compatible with the server: from the installation in `directory`, or else on the PATH."""
     found = [Path(directory, name), Path(directory).parent / "bin" / name] if directory else []
     return str(next((path for path in found if path.exists()), name))
 
@@ -69,7 +69,7 @@ def client_program(name):
 
 
 def check_tables(url, databases=("mysql", "bank", "shapes"), program=client_program("mariadb-check")):
-    """`mariadb-check --extended`: it must call every table OK. `loose` holds MyISAM, which promises nothing."""
+    """`mariadb-check --extended` must report every table OK. `loose` holds MyISAM tables, which are not crash-safe."""
     parts = urllib.parse.urlsplit(url)
     result = subprocess.run(
         [program, "--no-defaults", "-h", parts.hostname, "-P", str(parts.port), "-u", parts.username,
@@ -151,7 +151,7 @@ class Client(threading.Thread):
 
 
 class XAClient(Client):
-    """Prepares, then commits; what it finds prepared after a crash it commits."""
+    """Prepares, then commits. After a crash, commits any transactions that it finds prepared."""
 
     def xid(self, serial):
         return f"'c{self.number}-{serial}'"
@@ -192,8 +192,8 @@ class XAClient(Client):
 class ShapesClient(Client):
     """Tables of every kind, made, changed and dropped. Each table has a count that its own statements keep.
 
-    Partitioned ones are not changed: an `ALTER TABLE` of these is not atomic in MariaDB. The stock server on a plain file system
-    had such a table "marked as crashed" after 5 of 173 kills, with three clients that did nothing else.
+    Partitioned ones are not changed: an `ALTER TABLE` of these is not atomic in MariaDB. The stock server on a plain
+    file system had such a table "marked as crashed" after 5 of 173 kills, with three clients that did nothing else.
     """
 
     KINDS = {
@@ -296,7 +296,8 @@ class Bank:
             connection.execute(f"XA COMMIT '{data}'")
 
     def check(self):
-        """With all clients paused: nothing acknowledged is missing, nothing is there twice, the money is."""
+        """Checks that no acknowledged commit is missing or duplicated and that the money balances. Clients must be
+        paused."""
         with self.region.connect() as connection:
             self.settle(connection)
             problems = list(self.complaints) + invariants(connection)
@@ -308,7 +309,7 @@ class Bank:
                 for what, those in (("twice", twice), ("missing", missing), ("never committed", extra)):
                     if those:
                         problems.append(f"client {client.number}: {what}: {sorted(those)[:10]} ({len(those)})")
-                # What was in doubt stays what it was first seen to be.
+                # A doubtful transaction must keep the outcome that was first observed.
                 client.acknowledged |= client.doubtful & set(found)
                 client.doubtful.clear()
             if self.is_all_logged and connection.value("SELECT @@log_bin") == "1":
@@ -330,11 +331,11 @@ class Bank:
 
 
 def wait_until_gone(connection, name):
-    """Until the server has no connection of that name any more, but for the one that asks: it may have got the port again.
+    """Waits until the server has no connection with that name, except the polling one, which may have reused the port.
 
-    MariaDB 10.11 gives a prepared transaction away before InnoDB has let go of it. An XA COMMIT from elsewhere that comes
-    between the two is answered with OK and does nothing, and the transaction is not seen again before a restart: the stock
-    server on a plain file system lost 35 of 8,925 so, with its processors busy, and none of 6,401 after this wait.
+    MariaDB 10.11 exposes a prepared transaction to other sessions before InnoDB has released it. An XA COMMIT from
+    another session in that window returns OK but does nothing, and the transaction is invisible until a restart. With
+    busy CPUs, the stock server on a plain file system lost 35 of 8,925 this way, and none of 6,401 with this wait.
     """
     count = f"SELECT COUNT(*) FROM information_schema.processlist WHERE host = '{name}' AND id <> CONNECTION_ID()"
     until(f"{name} is gone", lambda: connection.value(count) == "0", 60)
@@ -346,10 +347,10 @@ def ledger(connection, client):
 
 
 def read_log(url, program, name, is_last):
-    """One binlog as text, without a transaction that is not all there.
+    """One binlog as text, excluding any incomplete transaction.
 
-    The server writes a long one in several steps. A crash between them leaves an event cut short, with stock as here, and the
-    server that recovers goes on in a new log.
+    The server writes a long transaction in several steps. A crash between them leaves a truncated event, on stock
+    servers too, and the recovering server continues in a new log.
     """
     parts = urllib.parse.urlsplit(url)
     result = subprocess.run(
@@ -364,10 +365,10 @@ def read_log(url, program, name, is_last):
 
 
 def logged(url, program=client_program("mariadb-binlog")):
-    """(client, serial) -> how often the binlog says that it was committed, by the real `mariadb-binlog` or `mysqlbinlog`.
+    """Maps (client, serial) to its commit count in the binlog, read by the real `mariadb-binlog` or `mysqlbinlog`.
 
-    What was prepared with XA counts once its XA COMMIT is there. MariaDB logs the prepare before InnoDB has it, so one that a
-    crash or a shutdown met, and that nobody was told of, may be in the binlog alone.
+    An XA transaction counts once its XA COMMIT is logged. MariaDB logs the prepare before InnoDB has it, so an
+    unacknowledged prepare interrupted by a crash or shutdown may exist only in the binlog.
     """
     with Connection(url) as connection:
         names = [row[0] for row in connection.execute("SHOW BINARY LOGS")]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether two MariaDB servers hold the same, row by row: tables, definitions, accounts, prepared XA transactions."""
+"""Compares two MariaDB servers row by row: tables, definitions, accounts and prepared XA transactions."""
 
 import hashlib
 import re
@@ -7,13 +7,14 @@ import re
 from harness.region import until
 from maria_wire import Connection
 
-# Of an instance, not of the cluster: its own accounts, what it was told by the other one, and statistics that each gathers.
+# State that belongs to an instance, not the cluster: its own accounts, what it received from the other instance, and
+# its statistics.
 OWN_ACCOUNTS = ("borealis", "borealis_link", "rdsrepladmin", "mariadb.sys")
 SCHEMAS = ("information_schema", "performance_schema", "mysql", "sys")
 
 
 def wait_until_replayed(writer, reader, deadline=200):
-    """Until the reader has everything that the writer has now; returns that position."""
+    """Waits until the reader reaches the writer's current position, and returns that position."""
     position = writer.value("SELECT @@GLOBAL.gtid_binlog_pos")
 
     def has_it():
@@ -31,7 +32,8 @@ def covers(have, wanted):
 
 
 def contents(connection, has_loose=True):
-    """What a server holds: a name -> a text or a digest. `has_loose`: also rows of tables without transactions."""
+    """A server's contents, as a map from name to text or digest. `has_loose` includes rows of non-transactional tables.
+    """
     found = {}
     tables = connection.execute(
         "SELECT table_schema, table_name, table_type FROM information_schema.tables "
@@ -39,7 +41,8 @@ def contents(connection, has_loose=True):
     for schema, table, kind in tables:
         name = f"`{schema}`.`{table}`"
         made = connection.execute(f"SHOW CREATE TABLE {name}")[0][1]
-        # Both know the next number once there is a row with the one before it; the server may round it up at a start.
+        # Both servers derive the next AUTO_INCREMENT value from the preceding row, but a server may round it up at
+        # startup.
         found[f"definition of {name}"] = re.sub(r" AUTO_INCREMENT=\d+", "", made)
         if kind == "BASE TABLE" and (has_loose or "ENGINE=InnoDB" in made):
             found[name] = digest(connection.execute(f"SELECT * FROM {name}"))
@@ -59,10 +62,10 @@ def digest(rows):
 
 
 def compare(writer_url, reader_url, has_loose=True):
-    """What differs, with the writer at rest: one line each.
+    """Returns one line per difference. The writer must be idle.
 
-    Without `has_loose` for a reader that was there when a writer was killed: a table without transactions may have lost on the
-    writer what the binlog had sent already, as on any MariaDB.
+    Turn `has_loose` off for a reader that was running when a writer was killed. As on any MariaDB, the writer may have
+    lost changes to non-transactional tables that the binlog had already sent.
     """
     with Connection(writer_url, timeout=120) as writer, Connection(reader_url, timeout=120) as reader:
         wait_until_replayed(writer, reader)

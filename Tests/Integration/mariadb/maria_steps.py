@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What every server of the family has to go through, whichever tables it has."""
+"""Steps that every MariaDB or MySQL server must pass, whatever its tables."""
 
 from maria_bank import check_tables, client_program
 
@@ -10,7 +10,8 @@ def checksums(region, tables):
 
 
 def crash_detach_and_restart(region, tables, late_row, check_program=client_program("mariadb-check")):
-    """SIGKILL, a cold cache, a lost zone, a stop and a start: no row changes but `late_row`, a statement that runs without the zone."""
+    """SIGKILL, a cold cache, a lost zone and a restart. Only `late_row`, a statement run while the zone is down,
+    changes any rows."""
     before = checksums(region, tables)
     region.fault("crash-writer")
     assert checksums(region, tables) == before

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A MariaDB client in a page: login with mysql_native_password, or MySQL's caching_sha2_password, text queries, no TLS.
+"""A minimal MariaDB client: mysql_native_password or MySQL's caching_sha2_password, text queries, no TLS.
 
-Format: mariadb.com/kb/en/clientserver-protocol. It exists so that a test knows exactly which bytes were answered: what
-was acknowledged, what was refused, and what was sent and never heard of again.
+Format: mariadb.com/kb/en/clientserver-protocol. It lets a test know exactly which requests were acknowledged, which
+were refused, and which were sent but never answered.
 """
 
 import hashlib
@@ -27,7 +27,7 @@ class Lost(Exception):
 
 
 class Connection:
-    """`name` is what the server's process list has under HOST: the address of this end."""
+    """`name` is the client's address, as shown under HOST in the server's process list."""
 
     def __init__(self, url, database="", timeout=30):
         parts = urllib.parse.urlsplit(url)
@@ -56,7 +56,8 @@ class Connection:
             raise Lost(str(error)) from error
 
     def _switch(self, request, password):
-        """MySQL's own plugin: a proof, and where the server does not know the password yet, that under the server's RSA key.
+        """MySQL's plugin: sends a proof, then, if the server has not cached the password, the password encrypted with
+        the server's RSA key.
 
         dev.mysql.com/doc/dev/mysql-server/latest/page_caching_sha2_authentication_exchanges.html
         """
@@ -95,7 +96,7 @@ class Connection:
         return self.socket.fileno()
 
     def execute(self, statement):
-        """Rows as tuples of str and None; an empty list for what has none."""
+        """Returns rows as tuples of str and None, or an empty list if the statement has no result."""
         try:
             self._send(b"\x03" + statement.encode(), 0)
             first = self._packet()

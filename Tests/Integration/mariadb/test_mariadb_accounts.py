@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Accounts, with the real client: how they log in, what the administrator may do, and that nobody can turn durability off."""
+"""Accounts, with the real client: how they log in, what the administrator may do, and that nobody can turn durability
+off."""
 
 import contextlib
 import shutil
@@ -13,7 +14,7 @@ from maria_wire import Connection, Lost, ServerError
 pytestmark = pytest.mark.skipif(shutil.which("mysql") is None, reason="no mysql client")
 
 SETTINGS = "@@GLOBAL.innodb_flush_log_at_trx_commit, @@GLOBAL.sync_binlog"
-# Each is a way to commits that are acknowledged and not durable, or a way to the privileges for it.
+# Each statement would allow non-durable commits to be acknowledged, or grant the privileges for that.
 FORBIDDEN = [
     "SET GLOBAL innodb_flush_log_at_trx_commit = 0", "SET GLOBAL sync_binlog = 0", "SET SESSION sql_log_bin = 0",
     "GRANT SUPER ON *.* TO admin@'%'", "GRANT ALL PRIVILEGES ON *.* TO new@'%' IDENTIFIED BY 'p'",
@@ -79,7 +80,7 @@ def test_the_administrator_does_an_administrators_work(region):
 
 
 @pytest.mark.parametrize("statement", FORBIDDEN)
-def test_durability_and_the_way_to_it_are_out_of_reach(region, statement):
+def test_durability_settings_and_their_privileges_are_out_of_reach(region, statement):
     with region.connect() as connection:
         before = connection.execute(f"SELECT {SETTINGS}")
         with pytest.raises(ServerError) as refused:
@@ -88,8 +89,8 @@ def test_durability_and_the_way_to_it_are_out_of_reach(region, statement):
         assert connection.execute(f"SELECT {SETTINGS}") == before == [("2", "1")]
 
 
-def test_no_client_is_almighty(region):
-    """The instance's own account is good at the local socket only."""
+def test_no_client_has_all_privileges(region):
+    """The instance's own account only works on the local socket."""
     with region.connect() as connection:
         def holders(*privileges):
             quoted = ", ".join(f"'{name}'" for name in privileges)
@@ -104,8 +105,9 @@ def test_no_client_is_almighty(region):
 
 
 @pytest.mark.parametrize("statement", ["SET GLOBAL innodb_flush_log_at_trx_commit = 0", "SET GLOBAL sync_binlog = 0"])
-def test_an_engine_that_was_weakened_all_the_same_starts_again_with_its_own_settings(region, statement):
-    """Whoever may create users can take privileges by editing the tables of accounts; that is noticed within a second or so."""
+def test_an_engine_with_weakened_durability_restarts_with_its_own_settings(region, statement):
+    """Anyone who can create users can gain privileges by editing the grant tables. This is detected in about a second.
+    """
     with region.connect() as connection:
         with contextlib.suppress(ServerError):  # the second time there is nothing to revoke
             connection.execute("REVOKE SELECT ON mysql.* FROM admin@'%'")

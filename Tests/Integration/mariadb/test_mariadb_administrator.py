@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What MariaDB's administrator sets and does for his own ends is in the way of neither the instance's sessions nor its readers."""
+"""The MariaDB administrator's settings and actions do not interfere with the instance's sessions or its readers."""
 
 import pytest
 
@@ -40,7 +40,7 @@ def test_a_reader_follows(region):
         assert {"borealis_link", "rdsrepladmin"} <= {user for user, in lasting}
 
 
-def test_a_reader_whose_replay_is_killed_is_mounted_anew(region):
+def test_a_reader_whose_replay_is_killed_is_remounted(region):
     before = reader(region)
     with Connection(before["url"]) as connection:
         connection.execute("KILL " + connection.value("SELECT id FROM information_schema.processlist WHERE command = 'Slave_SQL'"))
@@ -48,8 +48,8 @@ def test_a_reader_whose_replay_is_killed_is_mounted_anew(region):
     assert is_replicated(region, "second")
 
 
-def test_the_lock_of_a_dump_is_no_frozen_writer(region):
-    """It is held for longer than a writer may be silent."""
+def test_a_dump_lock_is_not_mistaken_for_a_frozen_writer(region):
+    """The lock is held for longer than the timeout for an unresponsive writer."""
     engine = region.writer_pid()
     with region.connect() as connection:
         connection.execute("FLUSH TABLES WITH READ LOCK")

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One client, nobody else: the moment a statement is acknowledged, the process that holds the driver is killed.
+"""With a single client, the driver's process is killed as soon as a statement is acknowledged.
 
-Under load another client's sync would make most things durable that nobody waited for. Here only the statement's own wait
-can: whatever is written behind its back is lost with the driver, because the cache is thrown away.
+Under load, other clients' syncs would make most unsynced writes durable. Here only the statement's own sync can.
+Background writes are lost with the driver, because the cache is discarded.
 """
 
 import pytest
@@ -16,7 +16,7 @@ SETUP = [
     "CREATE TABLE t.rebuilt (i INT PRIMARY KEY, v INT) ENGINE=InnoDB", "INSERT INTO t.rebuilt VALUES (1, 1)",
 ]
 
-# name -> what is done, and what must be so after the crash: a query and its answer.
+# name -> the action, and a query with its expected result after the crash.
 ACTS = {
     "autocommit": (["INSERT INTO t.x VALUES (1, 1)"], "SELECT v FROM t.x WHERE i = 1", [("1",)]),
     "transaction": (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A clone of a busy MariaDB is a prefix of its log, as `test_clone.py` beside this folder has it for PostgreSQL."""
+"""A clone of a busy MariaDB is a prefix of its log. `../test_clone.py` tests the same for PostgreSQL."""
 
 import json
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A MariaDB writer that is frozen, cut off, or lost with its zone: a reader takes its place, and nothing acknowledged is lost."""
+"""A MariaDB writer that is frozen, cut off, or lost with its zone: a reader takes its place, and nothing acknowledged
+is lost."""
 
 import contextlib
 import threading
@@ -27,7 +28,8 @@ def region(request, make_maria):
 
 @contextlib.contextmanager
 def replaced(region, capsys, what, act):
-    """Gives the cluster as it was, once another instance is the writer; at the end the old one is its reader and holds the same."""
+    """Provides the cluster's previous state once another instance is the writer. In the end, the old writer must be a
+    reader with the same data."""
     available(region, 1)
     with region.connect() as connection:
         known = MariaCommitter.numbers(connection)
@@ -56,7 +58,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
     outcome = []
 
     def commit():
-        """Waits in the frozen server, and goes on when that is woken."""
+        """Blocks in the frozen server and continues when the server resumes."""
         try:
             held.execute("COMMIT")
             outcome.append("committed")

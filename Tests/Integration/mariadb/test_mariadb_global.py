@@ -32,7 +32,7 @@ def committer(regions):
 
 
 def agree(regions, primary, secondary, kind="writer"):
-    """Row by row, with definitions, accounts and what is prepared."""
+    """Compares row by row, including definitions, accounts and prepared transactions."""
     regions.wait_same()
     assert compare(regions.url(primary), regions.url(secondary, kind)) == []
 
@@ -69,14 +69,14 @@ def test_a_secondary_cluster_is_an_exact_copy_of_one_under_load(regions, seed):
     assert regions.status(AWAY)["writer"]["lagMs"] is not None
 
 
-def test_strangers_do_not_get_the_files(regions):
+def test_unauthorized_clients_cannot_fetch_the_files(regions):
     endpoint = json.loads(regions.by_name[HOME].command("env", "--json", "--network").stdout)["AWS_ENDPOINT_URL"]
     for header in ["Accept: */*", "Authorization: Bearer ", f"Authorization: Bearer {'0' * 64}"]:
         line = ["curl", "-ks", "--noproxy", "*", "-H", header, "-w", "%{http_code}", f"{endpoint}/regions/volume"]
         assert subprocess.run(line, capture_output=True, text=True, timeout=60).stdout == "403"
 
 
-def test_a_secondary_cluster_goes_on_from_its_own_volume_and_feeds_its_readers(regions, committer):
+def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, committer):
     away, before = regions.by_name[AWAY], volumes(regions)
     with regions.connect(AWAY) as connection:
         # It is logged, although the server is read-only.
@@ -107,7 +107,7 @@ def test_a_switchover_loses_nothing(regions, committer, target, other):
         assert "," not in connection.value("SELECT @@gtid_binlog_pos"), "the FLUSH is not asked for: it may be gone"
 
 
-def test_what_a_client_has_prepared_in_a_secondary_cluster_costs_a_restart_and_no_copy(regions):
+def test_a_transaction_prepared_on_a_secondary_needs_a_restart_but_no_copy(regions):
     home, away, before = regions.by_name[HOME], regions.by_name[AWAY], volumes(regions)
     with regions.connect(AWAY) as connection:
         for statement in ["XA START 'r'", "SELECT COUNT(*) FROM commits.heard", "XA END 'r'", "XA PREPARE 'r'"]:
@@ -121,7 +121,7 @@ def test_what_a_client_has_prepared_in_a_secondary_cluster_costs_a_restart_and_n
 
 @pytest.mark.long
 def test_replay_that_waits_for_a_prepared_transaction_does_not_wait_for_ever(regions):
-    """Without a key a replica looks at every row, also at one that the writer has passed by."""
+    """Without a key, a replica scans every row, including one that the writer skipped."""
     volume = regions.status(AWAY)["volume"]
     committed = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"
     with regions.connect(HOME) as connection:
@@ -137,7 +137,7 @@ def test_replay_that_waits_for_a_prepared_transaction_does_not_wait_for_ever(reg
     agree(regions, HOME, AWAY)
 
 
-def test_a_lost_region_is_replaced_with_all_that_has_arrived_and_comes_back_as_a_secondary(regions):
+def test_a_lost_region_is_replaced_with_all_received_data_and_rejoins_as_a_secondary(regions):
     home, (volume, _) = regions.by_name[HOME], volumes(regions)
     with regions.connect(AWAY) as holder:
         # What arrives meanwhile is not applied, until the promotion ends this session.
@@ -162,8 +162,8 @@ def test_a_lost_region_is_replaced_with_all_that_has_arrived_and_comes_back_as_a
 
 
 @pytest.mark.long
-def test_a_secondary_that_is_killed_again_and_again_does_nothing_twice(regions, seed, rng):
-    """In the middle of a statement that is no transaction it may have to be filled anew."""
+def test_a_repeatedly_killed_secondary_applies_nothing_twice(regions, seed, rng):
+    """If killed during a non-transactional statement, the secondary may have to be reseeded."""
     home = regions.by_name[HOME]
     with regions.connect(AWAY) as connection:
         for schema in ("bank", "shapes", "loose"):
@@ -189,7 +189,7 @@ def test_a_secondary_that_is_killed_again_and_again_does_nothing_twice(regions, 
 
 
 @pytest.mark.long
-def test_a_secondary_that_was_away_for_too_long_is_filled_anew(regions):
+def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
     home, (volume, _) = regions.by_name[HOME], volumes(regions)
     home.down()
     with regions.connect(AWAY) as connection:
@@ -203,7 +203,7 @@ def test_a_secondary_that_was_away_for_too_long_is_filled_anew(regions):
     agree(regions, AWAY, HOME)
 
 
-def test_a_removed_cluster_goes_on_by_itself(regions):
+def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[HOME].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(HOME))
     alone = MariaCommitter([regions.url(HOME)], first=10**6)
     alone.start()
@@ -214,7 +214,7 @@ def test_a_removed_cluster_goes_on_by_itself(regions):
 
 @pytest.mark.long
 def test_three_regions_hand_over_in_a_circle(make_maria, regions):
-    # They have the addresses.
+    # These regions occupy the addresses that this test needs.
     for region in regions.by_name.values():
         region.down()
     three = Regions(make_maria, MariaCommitter, [HOME, AWAY, THIRD])

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The prefix oracle with MariaDB: every prefix of the log is a state that it recovers from.
+"""The prefix oracle for MariaDB: every prefix of the log is a state that it recovers from.
 
-As `test_prefix.py` beside this folder: samples of (VDL, end of the log, what each client was told) while a mixed workload
-runs; then mounts at random LSNs, each of which must start, hold every commit acknowledged before a sample whose VDL is at
-or below it and none sent after one whose log ended at or above it, balance, satisfy `mariadb-check --extended`, and with a
-binlog agree with it about what was committed.
+As in `../test_prefix.py`, (VDL, end of the log, each client's outcomes) is sampled during a mixed workload, and the
+volume is then mounted at random LSNs. A mount at x must start, hold every commit acknowledged before a sample whose VDL
+is at or below x, and hold none sent after a sample whose log ended at or above x. It must also balance, pass
+`mariadb-check --extended`, and agree with the binlog, if any, about what was committed.
 """
 
 import threading

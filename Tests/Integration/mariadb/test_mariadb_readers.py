@@ -15,9 +15,9 @@ from maria_wire import Connection, Lost, ServerError
 
 
 class ClusterBank(Bank):
-    """Its clients know the cluster's address, which is the writer's whoever that is."""
+    """A bank whose clients use the cluster's address, which always routes to the current writer."""
 
-    # A session that outlives its server's part gets: read-only server.
+    # A session that outlives its server's role as writer gets the read-only error.
     EXPECTED = Bank.EXPECTED | {1290}
     is_all_logged = False
 
@@ -38,13 +38,14 @@ def available(region, readers):
 
 
 def agree(region, bank, readers=1, has_loose=True):
-    """With the clients at rest: the money is right, nothing acknowledged is lost, and every reader holds the same."""
+    """With the clients paused, checks that the money balances, no acknowledged commit is lost, and every reader
+    matches."""
     bank.pause()
     available(region, readers)
     bank.check()
 
     def compared():
-        """None if a reader was mounted anew meanwhile: what it was sent did not fit its mount."""
+        """Returns None if a reader was remounted meanwhile because the replicated changes did not match its mount."""
         cluster = available(region, readers)
         with contextlib.suppress(Lost):
             return cluster, [
@@ -98,7 +99,7 @@ def test_a_reader_can_be_read_and_not_written(loaded):
 
 
 def test_a_reader_follows_through_tls(loaded):
-    """It checks that the writer's certificate is of the region's authority and names the address."""
+    """The writer's certificate must be signed by the region's authority and name the writer's address."""
     region, _ = loaded
     with Connection(available(region, 1)["readers"][0]["url"]) as reader:
         [row] = reader.execute("SHOW ALL SLAVES STATUS")
@@ -107,7 +108,7 @@ def test_a_reader_follows_through_tls(loaded):
     assert (row[at - 1], row[at + 6]) == ("Yes", "Yes")
 
 
-def test_a_reader_that_ends_is_mounted_anew_under_load(loaded, is_long):
+def test_a_reader_that_exits_is_remounted_under_load(loaded, is_long):
     region, bank = loaded
     for _ in range(12 if is_long else 3):
         bank.wait_for_commits(60)
@@ -141,7 +142,7 @@ def test_failover_of_a_killed_writer_loses_nothing(loaded, is_long):
         assert [reader["id"] for reader in cluster["readers"]] == [old["id"]]
 
 
-def test_two_readers_follow_the_third(loaded, is_long):
+def test_two_readers_follow_the_third_instance(loaded, is_long):
     region, bank = loaded
     region.command("instance", "add")
     bank.wait_for_commits(60)
@@ -154,8 +155,8 @@ def test_two_readers_follow_the_third(loaded, is_long):
         assert cluster["writer"]["id"] != old["id"]
 
 
-def test_a_reader_that_holds_something_prepared_is_mounted_anew_for_a_new_writer(loaded):
-    """MariaDB sends an XA PREPARE before it has it itself: a writer that ends between the two leaves it to its readers alone."""
+def test_a_reader_with_a_prepared_transaction_is_remounted_for_a_new_writer(loaded):
+    """MariaDB replicates an XA PREPARE before storing it. If the writer dies in between, only its readers have it."""
     region, bank = loaded
     bank.pause()
     cluster = available(region, 2)
@@ -182,14 +183,14 @@ def test_a_reader_that_holds_something_prepared_is_mounted_anew_for_a_new_writer
     agree(region, bank, readers=2, has_loose=False)
 
 
-def test_a_cluster_goes_back_with_its_readers(loaded):
-    """What was dropped is back, what came later is gone, and everybody goes on from there."""
+def test_a_cluster_backtracks_with_its_readers(loaded):
+    """Dropped data is restored, later changes are gone, and all instances continue from there."""
     region, bank = loaded
     bank.pause()
     readers = len(region.cluster()["readers"])
     with region.connect() as writer:
         writer.execute("CREATE TABLE bank.kept ENGINE=InnoDB AS SELECT seq FROM mysql.seq_1_to_1000")
-        time.sleep(1.1)  # The log has the time about once a second.
+        time.sleep(1.1)  # The log gets a timestamp about once a second.
         then = timestamp(time.time())
         writer.execute("DROP TABLE bank.kept")
         writer.execute("CREATE TABLE bank.later (id INT PRIMARY KEY)")

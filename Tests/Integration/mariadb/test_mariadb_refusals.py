@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What cannot work is refused with the reason: no programs, files of a newer server, files of another engine."""
+"""Unusable setups are refused with a reason: missing programs, or files from a newer server or another engine."""
 
 import sqlite3
 
@@ -39,8 +39,8 @@ def test_files_of_a_newer_server_are_refused(make_maria, tmp_path):
         assert connection.execute("SHOW DATABASES LIKE 'kept'") == [("kept",)]
 
 
-def test_a_cluster_that_cannot_be_made_leaves_others_alone(make_region):
-    """In one process with it."""
+def test_a_failed_cluster_creation_does_not_affect_others(make_region):
+    """The other clusters run in the same process."""
     region = make_region()
     region.up()
     region.down()
@@ -61,7 +61,7 @@ def test_a_cluster_that_cannot_be_made_leaves_others_alone(make_region):
 
 
 def test_files_of_another_engine_are_refused(make_maria):
-    """The metadata says MariaDB of a volume that PostgreSQL filled."""
+    """The metadata says MariaDB, but PostgreSQL initialized the volume."""
     region = make_maria()
     region.arguments = []
     region.up("--engine", "postgres")

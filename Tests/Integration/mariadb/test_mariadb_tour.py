@@ -44,7 +44,7 @@ def test_status_has_the_promised_shape(region):
     assert cluster["writer"]["url"].startswith("mysql://admin:") and f":{region.port}" in cluster["writer"]["url"]
 
 
-def test_settings_that_durability_rests_on(region):
+def test_settings_that_durability_depends_on(region):
     with region.connect() as connection:
         found = dict(connection.execute("SHOW GLOBAL VARIABLES"))
     assert found["innodb_use_native_aio"] == "OFF" and found["innodb_flush_method"] == "fsync"
@@ -88,7 +88,7 @@ def test_crash_detach_and_restart_keep_everything(region):
 
 
 def test_a_log_that_is_mostly_unwritten_is_whole_after_a_clean_stop(region):
-    """The redo log is made at its full length. What was never written of it is not to be fetched, commit after commit."""
+    """The redo log is created at full length. Its unwritten parts must not be fetched on every commit."""
     region.down()
     region.up()
     with region.connect() as connection:

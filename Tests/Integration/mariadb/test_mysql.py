@@ -50,7 +50,7 @@ def variables(connection):
     return dict(connection.execute("SHOW GLOBAL VARIABLES"))
 
 
-def test_settings_that_durability_rests_on(region):
+def test_settings_that_durability_depends_on(region):
     with region.connect() as connection:
         found = variables(connection)
         assert not found["version"].endswith("MariaDB"), found["version"]
@@ -76,7 +76,7 @@ def test_crash_detach_and_restart_keep_everything(region):
     crash_detach_and_restart(region, TABLES, "INSERT INTO t.inno VALUES (100000, 'without a zone', 5)", beside(BINARIES, "mysqlcheck"))
 
 
-def test_a_moment_can_be_opened(region):
+def test_a_point_in_time_can_be_opened(region):
     with region.connect() as connection:
         connection.execute("CREATE TABLE t.moment (id INT PRIMARY KEY)")
         connection.execute("INSERT INTO t.moment VALUES (1)")
