@@ -196,7 +196,8 @@ let package = Package(
         .testTarget(name: "PostgresWireTests", dependencies: ["PostgresWire", nioCore]),
         .testTarget(name: "MySQLWireTests", dependencies: ["MySQLWire", crypto, nioCore]),
         .testTarget(
-            name: "ProxyCoreTests", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", nioCore]),
+            name: "ProxyCoreTests",
+            dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", "SimulationKit", nioCore]),
         .testTarget(name: "ProxyTests", dependencies: ["Proxy", "ProxyCore", "NetworkModel"]),
         .testTarget(name: "SimulationKitTests", dependencies: ["SimulationKit"]),
         .testTarget(

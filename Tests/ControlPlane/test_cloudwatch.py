@@ -88,7 +88,7 @@ def test_metrics_of_an_engine(api, watch, postgres):
         "CPUUtilization", "DatabaseConnections", "EngineUptime", "FreeableMemory", "WriteIOPS", "WriteThroughput"}
     for point in datapoints(watch, "CPUUtilization", of(writer), "Minimum", "Maximum", "SampleCount"):
         assert 0 <= point["Minimum"] <= point["Maximum"] <= 101 and point["Unit"] == "Percent" and point["SampleCount"] == 1
-    assert all(point["ExtendedStatistics"]["p50"] >= 0 for point in datapoints(watch, "CPUUtilization", of(writer), "p50"))
+    assert min(point["ExtendedStatistics"]["p50"] for point in datapoints(watch, "CPUUtilization", of(writer), "p50")) >= 0
     # The same samples can be queried by cluster and by the instance's role.
     whole = [{"Name": "DBClusterIdentifier", "Value": postgres}]
     # Only completed minutes.

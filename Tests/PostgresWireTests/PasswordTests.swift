@@ -27,12 +27,13 @@ import Testing
     }
 
     @Test func `the published example of RFC 7677 verifies`() throws {
-        var client = SCRAMClient(password: Secret("pencil"), nonce: "rOprNGfwEbeRWgbNEkqO")
-        let challenge = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"
-        let final = try client.receiveChallenge(challenge) {
-            PasswordDigests.saltedPassword(Secret("pencil"), salt: $0, iterations: $1)
-        }
-        #expect(final.hasPrefix("c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p="))
+        let salt = try #require(Base64.decode("W22ZaJ0SNY7soEsUEjb6gQ=="))
+        var server = SCRAMServer(verifier: SCRAMVerifier(password: Secret("pencil"), salt: salt))
+        let (clientNonce, serverNonce) = ("rOprNGfwEbeRWgbNEkqO", "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0")
+        _ = try server.receiveFirst("n,,n=user,r=\(clientNonce)", serverNonce: serverNonce)
+        let signature = try server.receiveFinal(
+            "c=biws,r=\(clientNonce)\(serverNonce),p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=")
+        #expect(signature == "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")
     }
 
     @Test func `md5 matches what the server stores`() {

@@ -4,6 +4,7 @@ import FuzzKit
 import NIOCore
 import PostgresWire
 import ProxyCore
+import SimulationKit
 import Testing
 
 /// A few thousand inputs from `make fuzz`, and minimal regression tests for bugs that it found.
@@ -14,7 +15,17 @@ import Testing
     }
 
     @Test func `a seed gives the same input again`() {
-        for seed in UInt64(1)...50 { #expect(FuzzRun.run(seed: seed)?.violation == FuzzRun.run(seed: seed)?.violation) }
+        /// The generator's state after a run shows how many choices the run made.
+        func trace(_ target: any FuzzTarget.Type, _ seed: UInt64) -> UInt64 {
+            var random = SimulationRandom(seed: seed)
+            _ = target.run(&random)
+            return random.next()
+        }
+        for target in FuzzRun.targets {
+            for seed in UInt64(1)...200 {
+                #expect(trace(target, seed) == trace(target, seed), "\(target.name) \(seed)")
+            }
+        }
     }
 
     // MARK: Regressions

@@ -259,7 +259,6 @@ private enum Server {
         #expect(got.getInteger(at: got.readerIndex + 5, endianness: .little, as: UInt32.self) == 1)
         got.setInteger(UInt32(77), at: got.readerIndex + 5, endianness: .little)
         #expect(got == Server.packets(description))
-        // Executed with types, then without, on a backend that has never seen it.
         let typed: [UInt8] = [1, 0, 0, 0, 0, 1, 0, 0, 0, 0, 1, 8, 0, 9, 0, 0, 0, 0, 0, 0, 0]
         try first.say(.execute) { $0.writeBytes(typed) }
         try first.answer(Server.rows([[0, 0, 9]]))
@@ -275,6 +274,13 @@ private enum Server {
         #expect(sent.readBytes(length: 9) == [22, 0, 0, 0, 0x17, 9, 0, 0, 0])
         try second.answer(Server.rows([[0, 0, 9]]))
         #expect(second.releases == 1)
+
+        // A client sends the types only once, so the proxy adds them for a backend that has never seen them.
+        second.backend = Relay.newBackend()
+        try second.say(.execute) { $0.writeBytes(typed[..<10] + [0] + typed[13...]) }
+        #expect(second.takeSentText() == "SELECT ?")
+        try second.answer(Server.packets([[0, 9, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], Array("def".utf8), Server.eof()]))
+        #expect(second.takeSent().readableBytesView.dropFirst(9).elementsEqual(typed[4...]))
     }
 
     @Test func `statements of clients from different pools stay separate on one backend`() throws {
