@@ -48,6 +48,7 @@
 static const char *root, *mirror, *shim, *patterns = "", *user, *attach;
 static bool evict, local_mode, discard, compare = true;
 static long latency, kill_after, fail_after;
+static uint32_t highest_penalty;
 static uint64_t log_bytes = 32 << 20;
 static char ring_path[PATH_MAX], tree[PATH_MAX], objects[PATH_MAX];
 static bx_ring *ring;
@@ -274,6 +275,8 @@ static bool drain(void) {
     }
     if (head == from) return false;
     if (latency) usleep((useconds_t)latency);
+    // The last value would not do: a waiter that is preempted until its flush ends resets it.
+    if (ring->flushes.penalty > highest_penalty) highest_penalty = ring->flushes.penalty;
     __atomic_store_n(&ring->head, head, __ATOMIC_SEQ_CST);
     __atomic_store_n(&ring->durable, head, __ATOMIC_SEQ_CST);
     __atomic_fetch_add(&ring->durable_seq, 1, __ATOMIC_SEQ_CST);
@@ -686,7 +689,7 @@ int main(int count, char **arguments) {
             result, problems, compared, (unsigned long long)ring->tail / 1024, (unsigned long long)rest, (unsigned long long)ring->writes,
             (unsigned long long)ring->write_bytes / 1024, (unsigned long long)ring->shipped_bytes / 1024,
             (unsigned long long)ring->creates, (unsigned long long)ring->syncs, (unsigned long long)ring->sync_waits,
-            (unsigned long long)ring->wakes, ring->flushes.penalty, (unsigned long long)ring->fetches, (unsigned long long)hints,
+            (unsigned long long)ring->wakes, highest_penalty, (unsigned long long)ring->fetches, (unsigned long long)hints,
             (unsigned long long)punched);
     static const char *ops[16] = {"", "pad", "create", "write", "zero", "size", "rename", "link", "unlink", "mkdir", "rmdir", "symlink", "chmod", "marker"};
     for (int op = 1; op < 14; op++)

@@ -125,6 +125,6 @@ import Testing
         let store = FragileStore()
         try await store.commit([.put(StoreKey(kind: "subnetGroup", id: "a"), Data(#"{"id": "a"}"#.utf8))])
         let error = await #expect(throws: ControlError.self) { try await StateKeeper(store: store) }
-        #expect(error?.problem == "the metadata's record subnetGroup a has no description")
+        #expect(error?.problem == "the metadata record subnetGroup a has no description field")
     }
 }

@@ -32,6 +32,22 @@ def query(url, text):
         return connection.execute(text).fetchone()
 
 
+def stop_in_io(pid):
+    """Stops a process if it is in a system call on one of its descriptors, and otherwise lets it continue.
+
+    Linux clears the parent-death signal when a process changes its ids. One that is stopped before it sets the signal
+    again outlives its parent until it continues.
+    """
+    process = pathlib.Path(f"/proc/{pid}")
+    kill(pid, signal.SIGSTOP)
+    until("it is stopped", lambda: "(stopped)" in (process / "status").read_text(), 30, pause=0.001)
+    first = int((process / "syscall").read_text().split()[1], 16)
+    if first > 2 and (process / f"fd/{first}").exists():
+        return True
+    kill(pid, signal.SIGCONT)
+    return False
+
+
 class TestPostgres:
     @pytest.fixture(scope="class")
     @staticmethod
@@ -117,7 +133,7 @@ class TestPostgres:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             restored = pool.submit(restore, region, "resumed", "--snapshot", "kept")
             filling = until("files are written", writing, pause=0.005)
-            kill(filling, signal.SIGSTOP)
+            until("it is stopped outside a change of ids", lambda: stop_in_io(filling), 30, pause=0.001)
             rings = set(re.findall(r"/dev/shm/borealis-\S+", pathlib.Path(f"/proc/{filling}/maps").read_text()))
             assert [os.stat(ring).st_uid for ring in rings] == [os.getuid()]
             kill(storage)
