@@ -591,7 +591,9 @@ int main(int count, char **arguments) {
     MUST(fd >= 0 && pwrite(fd, "after", 5, 100) == 5);
     close(fd);
     MUST(rename(foreign, "imported") == 0 && size_of("imported") == 20); // replaces
-    MUST(rename("imported", "out.tmp") == 0 && rename("out.tmp", "back") == 0);
+    // A rename out of the volume that races with an eviction gets EXDEV, which makes the caller copy the file.
+    if (rename("imported", "out.tmp") == 0) MUST(rename("out.tmp", "back") == 0);
+    else MUST(errno == EXDEV && getenv("IS_EVICTING") && rename("imported", "back") == 0);
     FAILS(link("local2.tmp", "y") < 0, EXDEV);
     fd = open("local2.tmp", O_WRONLY | O_CREAT, 0600);
     MUST(write(fd, page, 10) == 10);

@@ -99,7 +99,8 @@ test_calls() {
     # The same calls while any block may be evicted at any time.
     fresh nobody calls
     rm -rf "$work/calls.mirror"
-    (cd "$work/calls" && mirror nobody calls --evict --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls")
+    (cd "$work/calls" && mirror nobody calls --evict --mirror "$work/calls.mirror" --local '*.tmp' -- \
+        env IS_EVICTING=1 "$out/calls")
 }
 
 test_linked() { # the path to the root contains a symbolic link, as /var/lib/borealis may be
