@@ -263,10 +263,7 @@ package struct MariaConfiguration: Sendable {
     /// Why a pinned setting may have no other value, where the reasons above do not say it.
     private static let warnings: [String: String] = [
         "innodb_flush_log_at_trx_commit":
-            """
-            a commit would be acknowledged before a write quorum has it \
-            (with the binlog on, 2 is used automatically unless you set 3)
-            """,
+            "a commit would be acknowledged before a write quorum has it (with the binlog, 2 is used unless you set 3)",
         "sync_binlog": "a commit would be acknowledged before a write quorum has it",
         "innodb_flush_method": "a method without syncs acknowledges commits before a write quorum has them",
     ]

@@ -134,7 +134,8 @@ extension StorageHost {
         startThread("copy") { [self] in
             for segment in segments {
                 do { try endCopy(of: segment.id, segment) } catch {
-                    logger.error("segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
+                    logger.error(
+                        "segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
                     state.withLock { _ in segment.isCopying = false }
                     noteTrouble(segment.id, segment.layers, error)
                 }
