@@ -71,16 +71,9 @@ package final class LayerStore: Sendable {
         let directory = try StoreDirectory(path)
         self.directory = directory
         let names = try directory.names()
-        var manifest = Manifest()
         // The manifest is written before the first layer. If it is missing, keep the layers in case it is restored.
         let isNew = !names.contains { $0 == Manifest.name || $0.hasPrefix("layer-") }
-        if !isNew {
-            let file = try StoreFile(directory.file(Manifest.name))
-            guard let bytes = try file.read(at: 0, count: Int(try file.length)) else {
-                throw LayerStoreError.badManifest("file is truncated")
-            }
-            manifest = try Manifest(decoding: bytes, identity)
-        }
+        let manifest = try isNew ? Manifest() : Manifest(readingFrom: path, identity)
         let listed = Set(manifest.layers.map { LayerFormat.name($0.number) })
         for name in names {
             let isLayer = name.hasPrefix("layer-") && !listed.contains(name)
@@ -94,8 +87,10 @@ package final class LayerStore: Sendable {
 
     // MARK: - State
 
-    /// The file without which a directory is not a store.
-    package static let manifestName = Manifest.name
+    /// Whether a directory holds an intact manifest of the segment. Unlike opening the store, this changes nothing.
+    package static func hasValidManifest(of identity: SegmentID, in directory: String) -> Bool {
+        (try? Manifest(readingFrom: directory, identity)) != nil
+    }
 
     var current: LayerSet { state.withLock { $0.set } }
 

@@ -84,8 +84,10 @@ extension StorageHost {
                 } catch {
                     logger.error("cannot open segment", metadata: ["segment": "\(id)", "error": "\(error)"])
                     let path = segmentDirectory(id, state.directories[id.node])
-                    if let failure = StorageFailure(error) ?? (error is LayerStoreError ? .damagedLayers(path) : nil) {
-                        takeOut(id.node, failure.isLoss ? .lostLayers(path) : failure, in: &state)
+                    if let failure = StorageFailure(error) {
+                        takeOut(id.node, failure.isLoss ? .lostLayers(of: id, in: path) : failure, in: &state)
+                    } else if error is LayerStoreError {
+                        takeOut(id.node, .damagedLayers(of: id, in: path), in: &state)
                     } else {
                         state.locked.insert(id.volume)
                     }

@@ -76,6 +76,14 @@ struct Manifest: Hashable, Sendable {
 
     init() {}
 
+    init(readingFrom directory: String, _ identity: SegmentID) throws(LayerStoreError) {
+        let file = try StoreFile("\(directory)/\(Self.name)")
+        guard let bytes = try file.read(at: 0, count: Int(try file.length)) else {
+            throw .badManifest("file is truncated")
+        }
+        try self.init(decoding: bytes, identity)
+    }
+
     init(decoding bytes: ByteBuffer, _ identity: SegmentID) throws(LayerStoreError) {
         var bytes = bytes
         let length = bytes.readableBytes - 4

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Glibc
+internal import VolumeModel
 
 /// A file operation of the host that failed: what, on what, why.
 package struct StorageFailure: Error, CustomStringConvertible, Sendable {
     package var action: String
     package var path: String
     package var errno: Int32
+    /// The segment whose files must be restored, if any. `path` is then its directory.
+    private(set) var segment: SegmentID?
 
     package init(_ action: String, path: String, errno: Int32) {
         self.action = action
@@ -14,14 +17,18 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
         self.errno = errno
     }
 
-    /// Layers that were there are not there any more. `path` is the segment's directory.
-    static func lostLayers(_ path: String) -> StorageFailure {
-        StorageFailure("find the layers", path: path, errno: ENOENT)
+    /// Layers that were there are not there any more.
+    static func lostLayers(of id: SegmentID, in path: String) -> StorageFailure {
+        var failure = StorageFailure("find the layers", path: path, errno: ENOENT)
+        failure.segment = id
+        return failure
     }
 
-    /// The list of layers is unreadable. `path` is the segment's directory.
-    static func damagedLayers(_ path: String) -> StorageFailure {
-        StorageFailure("read the list of layers", path: path, errno: EBADMSG)
+    /// The list of layers is unreadable.
+    static func damagedLayers(of id: SegmentID, in path: String) -> StorageFailure {
+        var failure = StorageFailure("read the list of layers", path: path, errno: EBADMSG)
+        failure.segment = id
+        return failure
     }
 
     var isLoss: Bool { errno == ENOENT }

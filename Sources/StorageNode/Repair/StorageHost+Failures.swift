@@ -55,7 +55,8 @@ extension StorageHost {
         guard failure.path == directory || failure.path.hasPrefix(directory + "/") else { return }
         let isNew = state.withLock { state in
             guard isMeant(state), !state.isOut(id.node) else { return false }
-            takeOut(id.node, failure.isLoss ? .lostLayers(segmentDirectory(id, directory)) : failure, in: &state)
+            let path = segmentDirectory(id, directory)
+            takeOut(id.node, failure.isLoss ? .lostLayers(of: id, in: path) : failure, in: &state)
             return true
         }
         if isNew { layering.signal() }
@@ -96,8 +97,8 @@ extension StorageHost {
     /// Whether the node's directory holds what it should, and has room for some layers.
     private func isUsable(_ node: NodeID) -> Bool {
         let directory = nodeDirectory(node)
-        if let failure = state.withLock({ $0.failed[node] }), failure.isLoss,
-            access("\(failure.path)/\(LayerStore.manifestName)", R_OK) != 0
+        if let failure = state.withLock({ $0.failed[node] }), let id = failure.segment,
+            !LayerStore.hasValidManifest(of: id, in: failure.path)
         {
             return false
         }
@@ -124,7 +125,7 @@ extension StorageHost {
                 let path = segmentDirectory(id, state.directories[id.node])
                 // The empty store that was just created must not be mistaken for the original.
                 if segment.layers.statistics.layers == 0 { removeTree(path) }
-                takeOut(id.node, .lostLayers(path), in: &state)
+                takeOut(id.node, .lostLayers(of: id, in: path), in: &state)
             }
         }
     }

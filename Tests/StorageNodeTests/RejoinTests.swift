@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Foundation
+import SegmentCore
+import StorageNode
+import Testing
+import VolumeModel
+
+private typealias F = HostFixture
+
+/// When a node that was taken out comes back.
+@Suite struct RejoinTests {
+    /// a1: | fails | ........................... | is due, and stays out |
+    /// a2:         | fails | its manifest is back |                      | is due, and rejoins |
+    @Test func `a node does not replay its journal while its manifest is damaged`() throws {
+        try F.run { fixture in
+            let (host, damaged) = (fixture.host, fixture.about(group: 2))
+            func manifest(of node: NodeID) -> URL { URL(fileURLWithPath: "\(damaged.layers(of: node))/MANIFEST") }
+            fixture.install([F.a1], on: F.a1)
+            for node in F.both { damaged.install(F.both, on: node) }
+            let intact = try Data(contentsOf: manifest(of: F.a2))
+            for node in F.both {
+                try host.inject(.killNode(node))
+                try Data(repeating: 7, count: 200).write(to: manifest(of: node))
+                try host.inject(.startNode(node))
+            }
+            // A replay would open a1's intact segment, which removes this file.
+            let leftover = "\(fixture.layers(of: F.a1))/MANIFEST.tmp"
+            try Data().write(to: URL(fileURLWithPath: leftover))
+            try intact.write(to: manifest(of: F.a2))
+            try fixture.wait { host.status().map(\.state) == ["failed", "up"] }
+            #expect(FileManager.default.fileExists(atPath: leftover))
+        }
+    }
+}
