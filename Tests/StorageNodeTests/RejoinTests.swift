@@ -32,4 +32,19 @@ private typealias F = HostFixture
             #expect(FileManager.default.fileExists(atPath: leftover))
         }
     }
+
+    @Test func `a node that lost the layers of a volume rejoins once the volume is removed`() throws {
+        try F.run { fixture in
+            let host = fixture.host
+            fixture.install([F.a1], on: F.a1)
+            try host.inject(.killNode(F.a1))
+            // Leaves a layer file without a manifest.
+            let directory = fixture.layers(of: F.a1)
+            try FileManager.default.moveItem(atPath: "\(directory)/MANIFEST", toPath: "\(directory)/layer-1")
+            try host.inject(.startNode(F.a1))
+            #expect(host.status()[0].reason?.contains("find the layers") == true)
+            try host.removeVolume(F.volume)
+            try fixture.wait { host.status()[0].state == "up" }
+        }
+    }
 }

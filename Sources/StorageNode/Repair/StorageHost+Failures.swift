@@ -97,7 +97,7 @@ extension StorageHost {
     /// Whether the node's directory holds what it should, and has room for some layers.
     private func isUsable(_ node: NodeID) -> Bool {
         let directory = nodeDirectory(node)
-        if let failure = state.withLock({ $0.failed[node] }), let id = failure.segment,
+        if let failure = state.withLock({ $0.failed[node] }), let id = failure.segment, !isRemoved(id.volume),
             !LayerStore.hasValidManifest(of: id, in: failure.path)
         {
             return false
