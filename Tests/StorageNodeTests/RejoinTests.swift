@@ -47,4 +47,32 @@ private typealias F = HostFixture
             try fixture.wait { host.status()[0].state == "up" }
         }
     }
+
+    /// a1:      | promises | is out ..... | is refused | ............. | rejoins |
+    /// journal: | is filled by a2 | cannot create a file | recovers |
+    ///
+    /// - Parameter target: of a link in place of the next file, whose creation then fails with EISDIR or ENOENT
+    @Test(arguments: [".", "missing/file"])
+    func `a node does not rejoin until a failed journal has recovered`(target: String) throws {
+        try F.run(layerBytes: 1 << 20) { fixture in
+            let (host, other) = (fixture.host, fixture.about(group: 2))
+            fixture.install([F.a1], on: F.a1)
+            other.install([F.a2], on: F.a2)
+            fixture.tell(F.a1, .claim(VolumeEpoch(7), claimant: 1))
+            var end = try other.append(after: .zero, to: [F.a2])
+            try host.inject(.killNode(F.a1))
+            let link = "\(fixture.directory)/journal/spare-ahead.new"
+            try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
+            try fixture.wait {
+                end = try other.append(after: end, to: [F.a2])
+                return host.status()[1].state == "failed"
+            }
+            #expect(throws: StorageFailure.self) { try host.inject(.startNode(F.a1)) }
+            #expect(fixture.segment(of: F.a1) == nil)
+
+            #expect(unlink(link) == 0)
+            try fixture.wait { host.status().map(\.state) == ["up", "up"] }
+            #expect(fixture.segment(of: F.a1)?.promised == 7)
+        }
+    }
 }
