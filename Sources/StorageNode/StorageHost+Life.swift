@@ -38,7 +38,8 @@ extension StorageHost {
         startWork("scrub") { [self] in runScrub() }
     }
 
-    private func startWork(_ name: String, _ body: @escaping @Sendable () -> Void) {
+    /// Starts a thread that `stop` waits for.
+    func startWork(_ name: String, _ body: @escaping @Sendable () -> Void) {
         working.add(1, ordering: .relaxed)
         startThread(name) { [self] in
             body()
@@ -50,7 +51,7 @@ extension StorageHost {
     /// How long `stop` waits for a hung disk.
     private static let stopLimit = Duration.seconds(3)
 
-    /// Waits up to `stopLimit` for the background loops to exit, so that the directory can be reopened.
+    /// Waits up to `stopLimit` for the background loops and copies to end, so that the directory can be reopened.
     package func stop() {
         isStopping.store(true, ordering: .releasing)
         layering.signal()

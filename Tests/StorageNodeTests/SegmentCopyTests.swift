@@ -91,6 +91,29 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `stopping a host waits for a copy that is writing a layer`() throws {
+        let hasBegun = Latch()
+        let isWriting = Mutex(false)
+        @Sendable func pause(_ step: StoreStep) {
+            guard step == .layerCreated, F.isOnThread("copy") else { return }
+            isWriting.withLock { $0 = true }
+            hasBegun.open()
+            // A slow disk: longer than the other threads take to stop.
+            usleep(700_000)
+            isWriting.withLock { $0 = false }
+        }
+        try F.run(onLayerStep: pause) { fixture in
+            fixture.install(F.both, on: F.a1)
+            let end = try fixture.append(5, after: .zero, to: [F.a1])
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+            fixture.install(F.both, on: F.a2)
+            try #require(hasBegun.wait(.seconds(30)))
+            fixture.host.stop()
+            let isStillWriting = isWriting.withLock { $0 }
+            #expect(!isStillWriting)
+        }
+    }
+
     // MARK: - Memory
 
     /// a1: | parts 1 to 5, in layers | parts 6 to 25, in layers; or is out |

@@ -32,7 +32,7 @@ extension StorageHost {
         guard !isStopping.load(ordering: .acquiring), let (id, node) = state.withLock({ $0.copies.next() }) else {
             return
         }
-        startThread("copy") { [self] in
+        startWork("copy") { [self] in
             copy(id, from: node)
             state.withLock { $0.copies.ended(id) }
             copyNext()
@@ -46,6 +46,7 @@ extension StorageHost {
             try copySegment(id, segment, from: node)
             logger.notice("segment copied", metadata: ["segment": "\(id)", "from": "\(node)"])
         } catch {
+            guard !isStopping.load(ordering: .acquiring) else { return }
             logger.error("cannot copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
             try? endCopy(of: id, segment, patience: 1)
@@ -83,6 +84,7 @@ extension StorageHost {
         description.layeredLSN = max(description.layeredLSN, own.lsn)
         let importer = try segment.layers.importer(description)
         while let (layer, offset) = importer.wanted {
+            guard !isStopping.load(ordering: .acquiring) else { throw CallFailure("the process is stopping") }
             let bytes = try ask(
                 .layerContent(copy: copy, layer: layer, offset: offset, count: Self.copyBytes), of: node)
             guard bytes.readableBytes > 0 else { throw CallFailure("the peer's layer \(layer) is too short") }
@@ -119,7 +121,7 @@ extension StorageHost {
                 segment.isCopying = patience > 0 && !segment.isReleased && segment.mayLackPayloads
                 return segment.isCopying
             }
-            guard isBehind else { return }
+            guard isBehind, !isStopping.load(ordering: .acquiring) else { return }
             var draft: LayerDraft?
             if try !cutLayer(id, segment, &draft) {
                 patience -= 1
@@ -131,8 +133,8 @@ extension StorageHost {
     /// Runs `endCopy` for segments whose parts were dropped from memory during replay. The caller has set `isCopying`.
     func endCopies(of segments: [HostedSegment]) {
         guard !segments.isEmpty else { return }
-        startThread("copy") { [self] in
-            for segment in segments {
+        startWork("copy") { [self] in
+            for segment in segments where !isStopping.load(ordering: .acquiring) {
                 do { try endCopy(of: segment.id, segment) } catch {
                     logger.error(
                         "segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
