@@ -2,8 +2,10 @@
 """Clones: a new cluster starts with a busy cluster's data and shares its layers, but the two are independent. A
 backtrack turns a cluster into a clone of its earlier state."""
 
+import concurrent.futures
 import contextlib
 import json
+import signal
 import sqlite3
 import time
 
@@ -11,7 +13,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, Bank, create, invariants
-from harness.region import Failed, amcheck, timestamp, until
+from harness.region import Failed, amcheck, kill, timestamp, until
 
 
 @pytest.fixture(scope="module", params=["compact", pytest.param("zones", marks=pytest.mark.long)])
@@ -203,3 +205,30 @@ def test_a_supervisor_crash_during_a_backtrack(region, step, count):
     region.up(environment=region.environment)
     with region.connect() as connection:
         assert connection.execute("SELECT count(*) FROM crossing").fetchone() == (count,)
+
+
+def is_paused(region):
+    with contextlib.closing(sqlite3.connect(f"file:{region.directory}/metadata.sqlite?mode=ro", uri=True)) as database:
+        return database.execute("SELECT isPaused FROM cluster WHERE id = 'demo'").fetchone() == (1,)
+
+
+@pytest.mark.long
+def test_an_order_does_not_wait_for_a_backtrack(region):
+    """An instance that is added while the engines stop starts with the others."""
+    region.wait_available()
+    with contextlib.closing(region.connect()) as connection, concurrent.futures.ThreadPoolExecutor() as pool:
+        connection.execute("CREATE TABLE meanwhile (n int)")
+        then, backend = moment(), connection.info.backend_pid
+        # The engine's shutdown waits for this process.
+        kill(backend, signal.SIGSTOP)
+        try:
+            backtrack = pool.submit(go_back, region, "--to", then)
+            until("the backtrack stops the engines", lambda: is_paused(region))
+            assert region.order("ensureInstance", cluster="demo", instance="meanwhile")
+            assert is_paused(region)
+        finally:
+            kill(backend, signal.SIGCONT)
+        backtrack.result()
+    region.wait("the new reader serves", lambda status: any(
+        (reader["id"], reader["state"]) == ("meanwhile", "available") for reader in region.cluster(status)["readers"]))
+    region.command("instance", "remove", "meanwhile")

@@ -206,6 +206,12 @@ extension Supervisor {
         try startInstances(of: id)
     }
 
+    /// Whether a backtrack has paused the cluster. It unpauses the cluster whether it succeeds or fails.
+    func isStoppedForBacktrack(_ id: String) throws -> Bool {
+        guard memory.withLock({ $0.goingBack[id] != nil && $0.pausing.contains(id) }) else { return false }
+        return try cluster(id).isPaused
+    }
+
     private static func changed(_ id: String) -> RegionError {
         RegionError("\(id) or its storage nodes have just changed", remedy: "try again when it is available")
     }

@@ -64,8 +64,8 @@ extension Supervisor {
 
     func durableEnd(of cluster: ClusterRecord) -> LSN { (try? durableEnds())?[cluster.volume] ?? .zero }
 
-    /// Runs the part of an order that needs the object store or all storage nodes. That can be slow, so it runs before
-    /// `perform`, without blocking other orders.
+    /// Runs the part of an order that needs the object store, all storage nodes or running engines. That can be slow,
+    /// so it runs before `perform`, without blocking other orders.
     ///
     /// - Parameter emit: receives progress messages
     /// - Returns: the initial content of a new cluster; nil for a new database
@@ -91,6 +91,8 @@ extension Supervisor {
         case .removeSnapshot:
             try waitingForObjectStore { try backups.removeSnapshot(try named(order.snapshot)) }
             backups.leftovers.signal()
+        case .removeInstance:
+            if let id = try clusterToFailOver(from: named(order.instance)) { try awaken(id) }
         default: break
         }
         return nil

@@ -47,7 +47,7 @@ extension Supervisor {
             let cluster = try clusterWithoutInstances(try named(order.cluster))
             if let cluster { try backups.checkLastBackup(of: cluster) }
         case .removeBackups: try removeBackups(of: try named(order.volume))
-        case .ensureSnapshot, .copySnapshot, .removeSnapshot, .backtrack, .describeSource: break
+        case .ensureSnapshot, .copySnapshot, .removeSnapshot, .failover, .backtrack, .describeSource: break
         case .setGlobalPart: try setGlobalPart(order)
         case .setPassword: try setPassword(order)
         case .ensureInstance: try ensureInstance(order)
@@ -56,7 +56,6 @@ extension Supervisor {
             let id = try named(order.instance)
             retired.withLock { _ = $0.insert(id) }
         case .configureInstance: try configure(order)
-        case .failover: _ = try failOver(order)
         case .ensureEndpoint:
             guard let endpoint = order.endpoint else { return try named(nil) }
             return try ensureEndpoint(endpoint)
@@ -198,7 +197,8 @@ extension Supervisor {
             CrashPoint.pass("instance-prepared")
         }
         // A request to run an instance resumes a paused cluster, which starts all its instances from their records.
-        if record.isRunning, try resume(cluster) { return }
+        // A backtrack does the same when it ends, and waiting for that here would block all other orders.
+        if record.isRunning, try isStoppedForBacktrack(cluster) || resume(cluster) { return }
         if !isKnown { try settleWriter(for: record) }
         if isKnown, record.settings != before.settings { try tellReaders(of: record) }
         if record.isRunning { try adopt(record) } else { try release(id) }
@@ -228,13 +228,17 @@ extension Supervisor {
         if isWriter { try tellOthers(of: record) }
     }
 
+    /// The cluster that must fail over before an instance is removed: the one it writes, if that has a running reader.
+    func clusterToFailOver(from id: String) throws -> String? {
+        guard let cluster = try setup.metadata.clusters().first(where: { $0.writer == id }) else { return nil }
+        let running = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }.map(\.id)
+        return running.contains(id) && running.count > 1 ? cluster.id : nil
+    }
+
     private func removeInstance(_ id: String) throws {
         guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
-        // Fail over before removing the writer.
-        if let cluster = try setup.metadata.clusters().first(where: { $0.writer == id }), record.isRunning,
-            try setup.metadata.instances().contains(where: { $0.cluster == cluster.id && $0.id != id && $0.isRunning })
-        {
-            var order = ClusterOrder(.failover, cluster: cluster.id)
+        if let cluster = try clusterToFailOver(from: id) {
+            var order = ClusterOrder(.failover, cluster: cluster)
             order.reason = "\(id) is being removed"
             _ = try failOver(order)
         }

@@ -20,11 +20,12 @@ extension Supervisor {
     private static let orderSeconds = 2
 
     /// Promotes a reader. Returns its name once the decision is made; the status shows when the failover completes.
+    /// The caller has awakened the cluster.
     func failOver(_ order: ClusterOrder) throws -> String {
         let id = try clusterID(order.cluster)
-        try awaken(id)
         guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }), let writer = cluster.writer
         else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance first") }
+        guard !cluster.isPaused else { throw RegionError("\(id) has just been paused", remedy: "try again") }
         let records = try setup.metadata.instances().filter { $0.cluster == id }
         if let target = order.instance {
             guard target != writer else { return writer }

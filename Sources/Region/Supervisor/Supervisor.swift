@@ -348,6 +348,7 @@ package final class Supervisor: Sendable {
         case .cluster:
             guard let order = request.cluster else { throw Self.unclear }
             if order.action == .failover {
+                try awaken(clusterID(order.cluster))
                 reply.instance = try failOver(order)
             } else if order.action == .backtrack {
                 reply.backtrack = try goBack(order, emit: emit)
