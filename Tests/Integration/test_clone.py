@@ -232,3 +232,15 @@ def test_an_order_does_not_wait_for_a_backtrack(region):
     region.wait("the new reader serves", lambda status: any(
         (reader["id"], reader["state"]) == ("meanwhile", "available") for reader in region.cluster(status)["readers"]))
     region.command("instance", "remove", "meanwhile")
+
+
+@pytest.mark.long
+def test_the_writer_of_a_paused_cluster_can_be_removed(make_region):
+    """The removal needs a reader to fail over to, so it must not keep the instances from resuming."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("instance", "add")
+    assert region.order("setPause", cluster="demo", pauseSeconds=5)
+    until("the cluster is paused", lambda: is_paused(region) and region.writer_pid() is None)
+    region.command("instance", "remove", "demo-1")
+    assert region.cluster()["instances"] == ["demo-2"]

@@ -337,15 +337,19 @@ extension Supervisor {
     }
 
     private func tellAgain(_ adoption: Adoption, to keeper: any RoleKeeper) {
+        guard let id = adoption.instance?.id else { return ordering.withLock { _ in tell(adoption, to: keeper) } }
+        adoptCurrent(id)
+    }
+
+    /// Like `adopt`, after a wait in which the instance may have been changed, stopped or removed. Takes `ordering`.
+    func adoptCurrent(_ id: String, keyKnown: Bool = false) {
         do {
             try ordering.withLock { _ in
-                guard let id = adoption.instance?.id else { return tell(adoption, to: keeper) }
-                // The instance's settings may have changed meanwhile.
                 let record = try setup.metadata.instances().first { $0.id == id && $0.isRunning }
-                if let record { try adopt(record) }
+                if let record { try adopt(record, keyKnown: keyKnown) }
             }
         } catch {
-            logger.error("cannot send settings to an instance", metadata: ["error": "\(error)"])
+            logger.error("cannot start or update an instance", metadata: ["instance": "\(id)", "error": "\(error)"])
         }
     }
 

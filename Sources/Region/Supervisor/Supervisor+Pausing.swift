@@ -164,6 +164,7 @@ extension Supervisor {
     }
 
     /// Resumes a cluster for a caller that needs its engines. Waits until they serve, with the same timeout as clients.
+    /// The caller must not hold `ordering`, under which the instances start.
     func awaken(_ id: String) throws {
         guard try resume(id) else { return }
         let end = ContinuousClock.now + .seconds(EndpointService.holdSeconds)
@@ -191,12 +192,6 @@ extension Supervisor {
             usleep(10_000)
         }
         memory.withLock { _ = $0.resuming.remove(record.id) }
-        do {
-            // The instance may have been changed, stopped or removed during the wait.
-            let current = try setup.metadata.instances().first { $0.id == record.id && $0.isRunning }
-            if let current { try adopt(current, keyKnown: true) }
-        } catch {
-            logger.error("cannot resume an instance", metadata: ["instance": "\(record.id)", "error": "\(error)"])
-        }
+        adoptCurrent(record.id, keyKnown: true)
     }
 }
