@@ -30,10 +30,7 @@ extension Backups {
             // For a live cluster, the stored note would be as stale as the newest backup.
             let note = try live.map(note(of:)) ?? catalog.note(of: volume)
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
-        let time = wish.time.map { UInt64(exactly: (max(0, $0) * 1_000_000).rounded()) ?? .max }
-        guard time ?? 0 <= Self.now else {
-            throw RegionError("that time is in the future", remedy: "choose a time in the past")
-        }
+        let time = try wish.time.map(Self.pastMoment)
         // A cluster that has since been backtracked had a different volume at that time.
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),
             then.volume != volume
@@ -57,6 +54,15 @@ extension Backups {
             throw RegionError("that time cannot be restored", remedy: "restorable times: \(spans)")
         }
         return origin(volume, found.lsn, time, note)
+    }
+
+    /// Converts a requested time from seconds to microseconds since 1970.
+    /// - Throws: if it is in the future
+    static func pastMoment(_ seconds: Double) throws -> UInt64 {
+        guard let moment = UInt64(exactly: (max(0, seconds) * 1_000_000).rounded()), moment <= now else {
+            throw RegionError("that time is in the future", remedy: "choose a time in the past")
+        }
+        return moment
     }
 
     private func origin(_ volume: VolumeID, _ point: UInt64, _ time: UInt64?, _ note: ClusterNote) -> Origin {

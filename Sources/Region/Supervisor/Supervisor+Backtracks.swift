@@ -97,10 +97,7 @@ extension Supervisor {
             }
             return (end, last)
         }
-        let moment = UInt64(exactly: (max(0, time) * 1_000_000).rounded()) ?? .max
-        guard moment <= Date().microseconds else {
-            throw RegionError("that time is in the future", remedy: "choose a time in the past")
-        }
+        let moment = try Backups.pastMoment(time)
         guard let span = history.last(where: { $0.contains(moment) }) else {
             let since = history.first.map { Date(microseconds: $0.since).formatted(.iso8601) } ?? "now"
             throw RegionError(
