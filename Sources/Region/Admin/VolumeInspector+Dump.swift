@@ -30,7 +30,9 @@ extension VolumeInspector {
         for group in view.groups {
             guard let teller = view.teller(of: group) else { continue }
             var after = from
-            while after < to {
+            let start = records.count
+            // A group's log is in LSN order, so only its first `limit` records can be among the first of the volume.
+            while after < to, records.count - start < limit {
                 let (found, end) = try view.reader.log(group: group, node: teller, after: after)
                 guard end > after else { break }
                 records += found.filter { $0.header.lsn > from && $0.header.lsn <= to }.map { (group, $0) }
