@@ -43,6 +43,12 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         self == .mariadb ? text.lowercased().replacing("-", with: "_") : text.lowercased()
     }
 
+    /// Whether the value of a Boolean setting turns it on. MariaDB does not understand `yes`.
+    package func isOn(_ value: String?) -> Bool {
+        guard let word = value?.lowercased() else { return false }
+        return ["1", "on", "true"].contains(word) || (self == .postgres && word == "yes")
+    }
+
     /// Reads `name=value`. Throws, with the reason, for a name that durability rests on.
     package func parseSetting(_ text: String) throws -> (name: String, value: String) {
         switch self {

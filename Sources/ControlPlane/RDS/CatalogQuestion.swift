@@ -86,7 +86,7 @@ struct CatalogQuestion {
         _ name: String, value: String, type: String, allowed: String?, isDynamic: Bool
     ) -> ParameterCatalogRecord.Parameter {
         var value: String? = value.isEmpty ? nil : value
-        if type == "boolean", let word = value?.lowercased() { value = ["on", "1", "true"].contains(word) ? "1" : "0" }
+        if type == "boolean", value != nil { value = kind.isOn(value) ? "1" : "0" }
         // The engine adapter rejects settings that durability depends on, whatever their value.
         let isModifiable = (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil
         return ParameterCatalogRecord.Parameter(

@@ -129,7 +129,7 @@ extension Reconciler {
         switch family {
         case .mysql: "verify-full"
         case .postgres:
-            members.compactMap(\.applied).allSatisfy { ["1", "on", "true"].contains($0.settings["ssl"]?.lowercased()) }
+            members.compactMap(\.applied).allSatisfy { EngineKind.postgres.isOn($0.settings["ssl"]) }
                 ? "verify-full" : "prefer"
         }
     }

@@ -58,9 +58,7 @@ package struct MariaEngine: EngineAdapter {
     private var isReader: Bool { settings.replication?.isReader == true }
     private var isSecondary: Bool { settings.replication?.isSecondary == true }
 
-    package var demandsTLS: Bool {
-        ["1", "on", "true"].contains(settings.overrides["require_secure_transport"]?.lowercased())
-    }
+    package var demandsTLS: Bool { EngineKind.mariadb.isOn(settings.overrides["require_secure_transport"]) }
 
     package var url: String {
         "mysql://\(settings.credentials)@\(settings.host):\(settings.port)"

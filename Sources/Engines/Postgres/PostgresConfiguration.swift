@@ -145,14 +145,12 @@ package struct PostgresConfiguration: Sendable {
     /// Any value but an explicit "off" counts as on, so that a typo cannot allow unencrypted connections.
     var forcesTLS: Bool { !["0", "off", "false", "no", nil].contains(overrides[Self.forceTLS]?.lowercased()) }
     /// Any value but an explicit "on" counts as off: readers cannot stream if they require TLS and the writer lacks it.
-    var hasTLS: Bool { forcesTLS || Self.isYes(overrides["ssl"] ?? (isPublic ? "on" : "off")) }
+    var hasTLS: Bool { forcesTLS || EngineKind.postgres.isOn(overrides["ssl"] ?? (isPublic ? "on" : "off")) }
 
     /// Our own parameter: discards ALTER SYSTEM settings at each start. They are in the volume, so one that keeps the
     /// server from starting could not otherwise be undone.
     package static let resetAlterSystem = "borealis.reset_alter_system"
-    var resetsAlterSystem: Bool { Self.isYes(overrides[Self.resetAlterSystem]) }
-
-    private static func isYes(_ value: String?) -> Bool { ["1", "on", "true", "yes"].contains(value?.lowercased()) }
+    var resetsAlterSystem: Bool { EngineKind.postgres.isOn(overrides[Self.resetAlterSystem]) }
 
     /// Settings given on the command line.
     static var pinned: [String: String] {
