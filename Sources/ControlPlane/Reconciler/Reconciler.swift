@@ -615,13 +615,10 @@ package actor Reconciler {
         return true
     }
 
-    /// The data plane's reasons for an engine that exited, and for one that failed while filling the volume.
-    private static let endings = ["engine ended", "filling the volume ended"]
-
     /// Marks an instance `incompatibleParameters` if its engine has kept exiting since it got new settings.
     private func judgeFailure(of instance: InstanceRecord, _ found: ObservedCluster.Instance?) async throws {
         guard let found, found.generation == instance.generation, let reason = found.reason,
-            Self.endings.contains(where: reason.contains)
+            ExitReason.isReported(in: reason)
         else {
             failingSince[instance.id] = nil
             return

@@ -412,8 +412,8 @@ package final class InstanceRunner: Sendable {
         // A killed restore leaves up to a whole backup in staging, and may have been killed for lack of space.
         try? FileManager.default.removeItem(atPath: restoreStaging)
         guard exit == .code(0) else {
-            let what = isSecondary ? "copying the primary cluster" : "filling the volume"
-            throw RegionError("\(what) ended with \(exit): \(lastLine(of: log))", remedy: "read \(log)")
+            let what = isSecondary ? "copying the primary cluster ended" : ExitReason.filling
+            throw RegionError("\(what) with \(exit): \(lastLine(of: log))", remedy: "read \(log)")
         }
         if role.origin != nil {
             // The previous ring belonged to our account, not the engine's.
@@ -500,7 +500,7 @@ package final class InstanceRunner: Sendable {
         guard case .loss = end else { return end }
         let last = tellingLine(of: engine.logFile, from: state.withLock { $0.tending.logBytes }) ?? "no log"
         logger.warning("the engine ended", metadata: ["instance": "\(role.id)", "exit": "\(exit)", "log": "\(last)"])
-        let reason = "the engine ended with \(exit): \(last)"
+        let reason = "\(ExitReason.engine) with \(exit): \(last)"
         state.withLock { $0.reason = reason }
         lose(reason)
         return end

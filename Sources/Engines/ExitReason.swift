@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The words with which an instance reports an exit that its settings may have caused. The control plane looks for them
+/// in the instance's reason to detect incompatible parameters.
+package enum ExitReason {
+    package static let engine = "the engine ended"
+    package static let filling = "filling the volume ended"
+
+    package static func isReported(in reason: String) -> Bool { reason.contains(engine) || reason.contains(filling) }
+}
