@@ -104,6 +104,8 @@ package actor LoadRecorder {
         do { try await body() } catch { logger.warning("cannot store DB load", metadata: ["error": "\(error)"]) }
     }
 
+    /// Drops the samples on failure. A key may stay disabled indefinitely, and a retry would count them twice in the
+    /// series that already have them.
     private func storeNew(of instance: InstanceRecord) async throws {
         guard let new = unstored.removeValue(forKey: instance.resourceID) else { return }
         let key = instance.monitoring?.insights?.masterKey
