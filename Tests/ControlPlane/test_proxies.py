@@ -245,6 +245,21 @@ def secret(api, user, password):
     return made["ARN"]
 
 
+def test_a_proxy_accepts_a_secret_that_has_no_value_yet(api):
+    secrets = api.client("secretsmanager")
+    arn = secrets.create_secret(Name=api.name("db/user"))["ARN"]
+    auth = [{"AuthScheme": "SECRETS", "SecretArn": arn}]
+    name = create(api, Auth=auth)["DBProxyName"]
+    try:
+        assert available(api, name)["Auth"][0]["SecretArn"] == arn
+        secrets.put_secret_value(SecretId=arn, SecretString="not credentials")
+        refused("InvalidParameterValue", api.rds.modify_db_proxy, DBProxyName=name, Auth=auth)
+    finally:
+        api.rds.delete_db_proxy(DBProxyName=name)
+        secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
+    until("the proxy is gone", lambda: gone(api, name), 30)
+
+
 def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
     """Each user has a secret; one logs in with its password, one with tokens; a new password needs no restart."""
     rds, secrets = api.rds, api.client("secretsmanager")

@@ -166,7 +166,8 @@ extension RDSService {
             guard name.hasPrefix("arn:"), let secret = state.secret(name, account), secret.deletion == nil else {
                 throw .invalidValue("There is no secret \(name.prefix(200)) in this region.")
             }
-            guard SecretLogin(secret, secrets, account) != nil else {
+            // Terraform creates a proxy and its secret's first value concurrently.
+            guard secret.current == nil || SecretLogin(secret, secrets, account) != nil else {
                 throw .invalidValue(
                     "The secret \(secret.id) has no database credentials: it must be a JSON object "
                         + "with username and password.")
