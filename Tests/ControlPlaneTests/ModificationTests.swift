@@ -174,6 +174,16 @@ import Testing
             ServiceFixture.subscription(name).with(["SourceType": .string(type), "SourceIds": [.string(source)]]))
     }
 
+    @Test func `an empty source type subscribes to all types`() async throws {
+        _ = try await fixture.perform(
+            "CreateEventSubscription", ServiceFixture.subscription("s").with(["SourceType": "db-cluster"]))
+        let changed = try await fixture.perform(
+            "ModifyEventSubscription", ["SubscriptionName": "s", "SourceType": "", "EventCategories": ["failover"]])
+        let found = try #require(changed["EventSubscription"])
+        #expect(found["SourceType"] == nil)
+        #expect(found["EventCategoriesList"]?.list?.count == 1)
+    }
+
     @Test func `subscriptions follow renamed sources`() async throws {
         _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
         try await fixture.keeper.update { $0.proxies["p"]?.status = .available }

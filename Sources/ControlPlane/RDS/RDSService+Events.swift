@@ -78,7 +78,8 @@ extension RDSService {
             }
             record.topicARN = topic
         }
-        if let type = input.string("SourceType") { record.sourceType = type }
+        // Terraform sends an empty string for an unset type.
+        if let type = input.string("SourceType") { record.sourceType = type.isEmpty ? nil : type }
         if let categories = input.strings("EventCategories") { record.categories = categories }
         if let flag = input.boolean("Enabled") {
             // Skip the events that occurred while the subscription was disabled.
