@@ -42,6 +42,7 @@ def test_secret_lifecycle(api):
     secrets.delete_secret(SecretId=name, RecoveryWindowInDays=7)
     refused("InvalidRequestException", secrets.get_secret_value, SecretId=name)
     assert name not in [s["Name"] for s in secrets.list_secrets()["SecretList"]]
+    refused("InvalidRequestException", secrets.create_secret, Name=name, SecretString="x")
     secrets.restore_secret(SecretId=name)
     assert secrets.get_secret_value(SecretId=name)["SecretString"] == "a value nobody else has"
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)

@@ -62,6 +62,12 @@ struct SecretsService: HandlerService {
         return try await keeper.update { state in
             state.forgetSecrets(now: now)
             if let known = state.secrets[name] {
+                guard known.deletion == nil else {
+                    throw fault(
+                        "InvalidRequestException",
+                        "You can't create this secret because a secret with this name is already scheduled for "
+                            + "deletion.")
+                }
                 guard try isRepeated(made, known) else {
                     throw fault(
                         "ResourceExistsException", "The operation failed because the secret \(name) already exists.")
@@ -78,9 +84,7 @@ struct SecretsService: HandlerService {
 
     /// Whether the request is a retry of the one that created `known`.
     private func isRepeated(_ made: SecretRecord, _ known: SecretRecord) throws -> Bool {
-        guard known.deletion == nil, let new = made.current, let old = known.current, new.id == old.id else {
-            return false
-        }
+        guard let new = made.current, let old = known.current, new.id == old.id else { return false }
         return try value(new, of: made) == value(old, of: known)
     }
 
