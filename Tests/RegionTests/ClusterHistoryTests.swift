@@ -7,7 +7,7 @@ import Region
 import Testing
 import VolumeModel
 
-/// The metadata of backtracked clusters.
+/// The metadata of clusters that backtrack or fail over.
 @Suite struct ClusterHistoryTests {
     private static let key = WrappedKey(masterKey: "mk-1", version: 1, sealed: Data())
 
@@ -85,6 +85,21 @@ import VolumeModel
             #expect(try metadata.backtracks(of: "c").isEmpty)
             let now = UInt64(Date().timeIntervalSince1970 * 1_000_000) + 1
             #expect(try metadata.formerVolumes().allSatisfy { $0.keptUntil <= now })
+        }
+    }
+
+    @Test func `a failover ends when its target is removed`() throws {
+        let text = #"{"number": 1, "from": "i", "to": "j", "reason": "", "isPlanned": true, "isComplete": false}"#
+        let failover = try JSONDecoder().decode(FailoverRecord.self, from: Data(text.utf8))
+        try withCluster { metadata, cluster in
+            for id in ["i", "j"] { try metadata.save(InstanceRecord(id: id, cluster: "c")) }
+            #expect(try metadata.decide(failover, cluster: "c"))
+            try metadata.removeInstance("i")
+            let during = try cluster()
+            #expect(during.failover?.isComplete == false)
+            try metadata.removeInstance("j")
+            let after = try cluster()
+            #expect(after.failover?.isComplete == true)
         }
     }
 }

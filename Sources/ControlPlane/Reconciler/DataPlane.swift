@@ -214,7 +214,7 @@ package struct ObservedCluster: Sendable {
         package var reason: String
         /// Whether the failover was requested.
         package var isPlanned: Bool
-        /// Whether the new writer has accepted connections since.
+        /// Whether the new writer has since accepted connections or been removed.
         package var isComplete: Bool
 
         package init(number: Int, from: String, to: String, reason: String, isPlanned: Bool, isComplete: Bool) {

@@ -121,6 +121,13 @@ package struct InstanceRecord: Sendable, Equatable {
     package static func isName(_ text: String) -> Bool { text.wholeMatch(of: /[a-z][a-z0-9-]{0,62}/) != nil }
 }
 
+extension InstanceRecord {
+    package init(id: String, cluster: String) {
+        self.id = id
+        self.cluster = cluster
+    }
+}
+
 /// A storage node, and where the process that hosts it listens.
 package struct NodeRecord: Sendable {
     package var id: NodeID

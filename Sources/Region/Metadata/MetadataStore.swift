@@ -554,6 +554,13 @@ package final class MetadataStore: Sendable {
         try database.write {
             try $0.execute(sql: "DELETE FROM instance WHERE id = ?", arguments: [id])
             try $0.execute(sql: "UPDATE cluster SET writer = NULL WHERE writer = ?", arguments: [id])
+            // A failover to this instance could never complete, and would block all requested ones.
+            try $0.execute(
+                sql: """
+                    UPDATE cluster SET failover = json_set(failover, '$.isComplete', json('true'))
+                    WHERE json_extract(failover, '$.to') = ?
+                    """,
+                arguments: [id])
         }
     }
 
