@@ -97,14 +97,14 @@ class API:
 
     def wait_crashed(self, step):
         """Waits until the control plane has crashed at the step and responds again."""
-        until(f"the control plane has ended at {step}", lambda: not self.crash_file.exists(), 60)
+        until(f"the control plane has exited at {step}", lambda: not self.crash_file.exists(), 60)
         self.wait_answers()
 
     def kill_control_plane(self):
         """Kills the control plane and waits until its replacement responds."""
         old = self.region.process("control")
         kill(old)
-        until("there is another one", lambda: self.region.process("control") not in (None, old), 60)
+        until("the control plane has restarted", lambda: self.region.process("control") not in (None, old), 60)
         self.wait_answers()
 
     def wait_answers(self):

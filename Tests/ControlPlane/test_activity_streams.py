@@ -65,7 +65,7 @@ class Reader:
             for event in self.events:
                 if all(v in (event.get(k) or "") if isinstance(v, str) else event.get(k) == v for k, v in wanted.items()):
                     return event
-        return until(f"there is {wanted}", found, 60, context=lambda: self.events[-5:])
+        return until(f"the stream has {wanted}", found, 60, context=lambda: self.events[-5:])
 
 
 @pytest.fixture(scope="module")
@@ -96,7 +96,7 @@ def streaming(api, name, key):
         yield reader
     finally:
         api.rds.stop_activity_stream(ResourceArn=arn, ApplyImmediately=True)
-        until("the stream has ended", has("stopped"), 60)
+        until("the stream has stopped", has("stopped"), 60)
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
     assert reader.stream not in reader.kinesis.list_streams()["StreamNames"]
     messages = api.messages(name, "db-cluster")
@@ -127,7 +127,9 @@ def test_postgresql(api, postgres, key):
         kms = api.client("kms")
         kms.disable_key(KeyId=key)
         ask(api, postgres, "SELECT 'without a key'")
-        until("it is said why nothing comes", lambda: "until its key" in " ".join(api.messages(postgres, "db-cluster")), 30)
+        until(
+            "an event reports the disabled key",
+            lambda: "until its key" in " ".join(api.messages(postgres, "db-cluster")), 30)
         kms.enable_key(KeyId=key)
         reader.find(commandText="without a key")
 
@@ -137,7 +139,7 @@ def test_postgresql(api, postgres, key):
             DBInstanceClass="db.r6g.large")
         api.wait("db_instance_available", DBInstanceIdentifier=other)
         api.rds.failover_db_cluster(DBClusterIdentifier=postgres, TargetDBInstanceIdentifier=other)
-        until("it is the writer", lambda: [m["DBInstanceIdentifier"] for m in api.cluster(postgres)[
+        until("the reader is promoted", lambda: [m["DBInstanceIdentifier"] for m in api.cluster(postgres)[
             "DBClusterMembers"] if m["IsClusterWriter"]] == [other], 60)
         ask(api, postgres, "DROP TABLE watched")
         assert reader.find(commandText="DROP TABLE watched")["instance"] == api.instance(other)["DbiResourceId"]

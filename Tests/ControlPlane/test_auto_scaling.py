@@ -73,7 +73,7 @@ def test_connection_load_adds_readers(api, scaling):
     def is_reader():
         with connect() as connection:
             return connection.execute("SELECT pg_is_in_recovery()").fetchone()[0]
-    until("the endpoint has heard of it", is_reader)
+    until("the endpoint routes to a reader", is_reader)
     with contextlib.ExitStack() as clients:
         for _ in range(10):
             clients.enter_context(connect())

@@ -93,7 +93,7 @@ def test_snapshots_created_on_the_command_line(api, shop):
     for delete in [lambda: api.region.command("backup", "delete", name),
                    lambda: api.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)]:
         api.region.command("backup", "create", name, "--cluster", shop)
-        until("it is seen", lambda: name in names(), 30)
+        until("the snapshot is listed", lambda: name in names(), 30)
         delete()
         api.wait("db_cluster_snapshot_deleted", DBClusterSnapshotIdentifier=name)
     assert name not in api.region.command("backup", "list").stdout and names() == {f"{shop}-first"}
@@ -152,7 +152,7 @@ def test_an_automated_snapshot(api, shop):
     # This is also the newest backup, so it must not be taken before that minute.
     rds.create_db_cluster_snapshot(DBClusterIdentifier=shop, DBClusterSnapshotIdentifier=f"{name}-now")
     api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=f"{name}-now")
-    until("it is known", lambda: api.cluster(shop)["LatestRestorableTime"] >= begin, 30)
+    until("the restorable time advances", lambda: api.cluster(shop)["LatestRestorableTime"] >= begin, 30)
     far = begin + 720 * minute
     rds.modify_db_cluster(
         DBClusterIdentifier=shop, PreferredBackupWindow=f"{begin:%H:%M}-{begin + 30 * minute:%H:%M}",

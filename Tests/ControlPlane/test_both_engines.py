@@ -74,7 +74,7 @@ def trio(api, request):
 def test_the_restart_for_the_first_reader_is_reported(api, trio):
     """MariaDB's writer restarts once when the first reader comes, as its binlog is off until then."""
     expected = 1 if trio.engine == "aurora-mysql" else 0
-    until("the restart is among the events", lambda: trio.restarts(f"{trio.name}-1") == expected, 30)
+    until("the restart event is recorded", lambda: trio.restarts(f"{trio.name}-1") == expected, 30)
     assert [trio.restarts(f"{trio.name}-{n}") for n in (2, 3)] == [0, 0]
 
 
@@ -104,15 +104,17 @@ def test_parameters_reach_every_instance(api, trio):
             {"ParameterName": name, "ParameterValue": value, "ApplyMethod": method}])
     text = trio.facts["dynamic_text"]
     modify(dynamic, value, "immediate")
-    until("all have it", lambda: set(trio.shown(dynamic).values()) == {text}, 60, context=lambda: str(trio.shown(dynamic)))
-    until("and are said to", lambda: states() == {"in-sync"}, 30)
+    until(
+        "every instance has the value",
+        lambda: set(trio.shown(dynamic).values()) == {text}, 60, context=lambda: str(trio.shown(dynamic)))
+    until("the status is in-sync", lambda: states() == {"in-sync"}, 30)
     modify(static, later, "pending-reboot")
     assert states() == {"pending-reboot"} and later not in trio.shown(static).values()
 
     # A failover restarts engines with their old settings: a static parameter needs an explicit reboot.
     old = writer(api, trio.name)
     rds.failover_db_cluster(DBClusterIdentifier=trio.name)
-    until("there is another writer", lambda: writer(api, trio.name) != old, 60)
+    until("there is a new writer", lambda: writer(api, trio.name) != old, 60)
     wait_settled(api, trio.name)
     assert states() == {"pending-reboot"} and later not in trio.shown(static).values()
     reboot()
@@ -129,7 +131,7 @@ def test_the_larger_class_is_promoted(api, trio):
     classes = {m: api.instance(m)["DBInstanceClass"] for m in trio.members}
     candidates = sorted((m for m in trio.members if m != old), key=lambda m: ("xlarge" not in classes[m], m))
     trio.rds.failover_db_cluster(DBClusterIdentifier=trio.name)
-    until("it is the writer", lambda: writer(api, trio.name) == candidates[0], 60, context=api.region.describe)
+    until("the reader is promoted", lambda: writer(api, trio.name) == candidates[0], 60, context=api.region.describe)
     wait_settled(api, trio.name)
     endpoint = api.cluster(trio.name)["Endpoint"]
     assert trio.ask(endpoint, trio.facts["writes"]) in (True, 1)
@@ -162,7 +164,7 @@ def test_an_unplanned_restart(api, trio):
     before = trio.restarts(reader)
     status = next(c for c in api.region.status()["clusters"] if c["id"] == trio.name)
     kill(next(r["pid"] for r in status["readers"] if r["id"] == reader))
-    until("it is among the events", lambda: trio.restarts(reader) == before + 1, 60)
+    until("the restart event is recorded", lambda: trio.restarts(reader) == before + 1, 60)
     wait_settled(api, trio.name)
 
 
@@ -185,7 +187,7 @@ def test_the_maintenance_window_applies_a_class_change(api, trio):
     now = datetime.datetime.now(datetime.timezone.utc)
     ends = [(now + datetime.timedelta(minutes=m)).strftime("%a:%H:%M").lower() for m in (-5, 30)]
     trio.rds.modify_db_instance(DBInstanceIdentifier=reader, PreferredMaintenanceWindow="-".join(ends))
-    until("it has the class", lambda: api.instance(reader)["DBInstanceClass"] == "db.t4g.large", 60)
+    until("the class has changed", lambda: api.instance(reader)["DBInstanceClass"] == "db.t4g.large", 60)
     api.wait("db_instance_available", DBInstanceIdentifier=reader)
     assert not api.instance(reader)["PendingModifiedValues"]
     messages = api.messages(reader, "db-instance")
@@ -197,7 +199,7 @@ def test_instances_created_on_the_command_line(api, trio):
     name, command = f"{trio.name}-cli", api.region.command
     assert "there is no class" in command("instance", "add", name, "--class", "db.huge", check=False).stderr
     command("instance", "add", name, "--cluster", trio.name, "--class", "db.t4g.medium", "--tier", "9", "--az", "b")
-    until("the API knows it", lambda: name in trio.members, 30)
+    until("the API lists the instance", lambda: name in trio.members, 30)
     api.wait("db_instance_available", DBInstanceIdentifier=name)
     instance = api.instance(name)
     assert (instance["DBInstanceClass"], instance["PromotionTier"], instance["AvailabilityZone"]) == (
@@ -216,7 +218,7 @@ def test_instances_created_on_the_command_line(api, trio):
     api.wait("db_instance_available", DBInstanceIdentifier=name)
     assert trio.shown(parameter)[name] == expected
     command("instance", "remove", name, timeout=180)
-    until("the API knows that it is gone", lambda: name not in trio.members, 30)
+    until("the API no longer lists the instance", lambda: name not in trio.members, 30)
     assert "DB instance deleted." in api.messages(name, "db-instance")
 
 
@@ -227,7 +229,7 @@ def test_backtracking(api, trio):
             trio.rds.modify_db_cluster, "InvalidParameterCombination", DBClusterIdentifier=trio.name, BacktrackWindow=3600)
         return
     trio.rds.modify_db_cluster(DBClusterIdentifier=trio.name, BacktrackWindow=3600)
-    until("it is said how far it can go back", lambda: api.cluster(trio.name).get("EarliestBacktrackTime"), 60)
+    until("the backtrack window is reported", lambda: api.cluster(trio.name).get("EarliestBacktrackTime"), 60)
     host = address(api, writer(api, trio.name))
     trio.ask(host, "CREATE TABLE kept AS SELECT 1 AS n")
     time.sleep(1.1)  # The log gets a timestamp about once a second.
@@ -243,4 +245,4 @@ def test_backtracking(api, trio):
         with contextlib.suppress(pymysql.Error):
             return trio.ask(address(api, member), "SELECT n FROM kept") == 1
     for member in trio.members:
-        until(f"{member} has it", lambda m=member: has_it(m), 60)
+        until(f"{member} has caught up", lambda m=member: has_it(m), 60)

@@ -79,7 +79,7 @@ def test_metrics_of_an_engine(api, watch, postgres):
     with contextlib.ExitStack() as clients:
         for _ in range(4):
             clients.enter_context(contextlib.closing(connect(api, postgres)))
-        until("its clients are counted", lambda: any(
+        until("the clients are counted", lambda: any(
             point["Maximum"] >= 4 for point in datapoints(watch, "DatabaseConnections", of(writer), "Maximum")), SAMPLED)
     sampled(watch, writer, "CPUUtilization")
     metrics = [m for page in watch.get_paginator("list_metrics").paginate(Dimensions=of(writer)) for m in page["Metrics"]]
@@ -108,7 +108,7 @@ def test_metrics_of_an_engine(api, watch, postgres):
 def test_an_alarm_notifies_its_topic(api, watch, receiver, name):
     sampled(watch, "demo-1")
     put(watch, name, 0, "demo-1", AlarmActions=[receiver.topic], OKActions=[receiver.topic], AlarmDescription="it runs")
-    until("the topic is told", lambda: receiver.received, SAMPLED)
+    until("the topic is notified", lambda: receiver.received, SAMPLED)
     _, _, headers, message = receiver.received[0]
     assert headers["x-amz-sns-topic-arn"] == message["TopicArn"] == receiver.topic
     assert message["Subject"] == f'ALARM: "{name}" in US East (N. Virginia)'
@@ -119,7 +119,7 @@ def test_an_alarm_notifies_its_topic(api, watch, receiver, name):
     assert told["Trigger"]["Threshold"] == 0 and told["Trigger"]["Statistic"] == "MAXIMUM"
     assert found["StateValue"] == "ALARM" and "1 out of the last 1 datapoints" in found["StateReason"]
     put(watch, name, 1e12, "demo-1", OKActions=[receiver.topic])
-    until("it is told that all is well", lambda: len(receiver.taken()) == 2, SAMPLED)
+    until("the OK notification arrives", lambda: len(receiver.taken()) == 2, SAMPLED)
     assert receiver.taken()[1]["NewStateValue"] == "OK"
     history = watch.describe_alarm_history(AlarmName=name)["AlarmHistoryItems"]
     assert [item["HistorySummary"] for item in history] == [
@@ -133,7 +133,7 @@ def test_actions_can_be_turned_off(api, watch, receiver, name):
     assert alarm(watch, name)["StateReason"] == "a test" and not alarm(watch, name)["ActionsEnabled"]
     watch.enable_alarm_actions(AlarmNames=[name])
     watch.set_alarm_state(AlarmName=name, StateValue="OK", StateReason="another")
-    until("the topic is told", lambda: receiver.received, 30)
+    until("the topic is notified", lambda: receiver.received, 30)
     assert [message["NewStateReason"] for message in receiver.taken()] == ["another"]
 
 
@@ -228,7 +228,7 @@ def test_usage(api):
         return {line["item"]: line for line in report["usage"] if line["cluster"] == "demo"}
 
     own = api.instance("demo-1")["DBInstanceClass"]
-    hours = until("a minute is booked", lambda: used("--from", "2020-01-01").get(own), SAMPLED, 1)
+    hours = until("a minute of usage is recorded", lambda: used("--from", "2020-01-01").get(own), SAMPLED, 1)
     # Each started minute counts exactly once.
     assert hours["unit"] == "hours" and 1 <= round(hours["amount"] * 60) <= len(datapoints(
         api.client("cloudwatch"), "VolumeBytesUsed", [{"Name": "DBClusterIdentifier", "Value": "demo"}])) + 1

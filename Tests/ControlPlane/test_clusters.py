@@ -121,8 +121,8 @@ def test_parameters(api, postgres):
 
     # A dynamic parameter applies immediately, a static one at the next reboot.
     modify("work_mem", "16384", "immediate")
-    until("the change is there", lambda: ask(api, postgres, "SHOW work_mem") == "16MB", 30)
-    until("it is said to be there", lambda: state() == "in-sync", 30)
+    until("the change is applied", lambda: ask(api, postgres, "SHOW work_mem") == "16MB", 30)
+    until("the status is in-sync", lambda: state() == "in-sync", 30)
     modify("rds.force_ssl", "1", "immediate")
 
     def refuses_clear_text():
@@ -130,12 +130,12 @@ def test_parameters(api, postgres):
             ask(api, postgres, "SELECT 1", sslmode="disable")
         except psycopg.OperationalError as error:
             return "no encryption" in str(error)
-    until("clients need TLS", refuses_clear_text, 30)
+    until("TLS is required", refuses_clear_text, 30)
     assert ask(api, postgres, "SHOW rds.force_ssl") == "1"
-    until("it is said to be there", lambda: state() == "in-sync", 30)
+    until("the status is in-sync", lambda: state() == "in-sync", 30)
     rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=group, Parameters=[
         {"ParameterName": "rds.force_ssl", "ApplyMethod": "immediate"}])
-    until("they need it no more", lambda: not refuses_clear_text(), 30)
+    until("TLS is no longer required", lambda: not refuses_clear_text(), 30)
     modify("max_connections", "LEAST({DBInstanceClassMemory/9531392},77)", "pending-reboot")
     assert state() == "pending-reboot" and ask(api, postgres, "SHOW max_connections") != "77"
     with pytest.raises(ClientError) as error:
@@ -173,7 +173,9 @@ def test_maria_parameters(api, maria):
     before = values()
     rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
         {"ParameterName": name, "ParameterValue": value, "ApplyMethod": "immediate"} for name, value in changes.items()])
-    until("the changes are there", lambda: values() == ["1" if value == "true" else value for value in changes.values()], 30, context=lambda: str(values()))
+    until(
+        "the changes are applied",
+        lambda: values() == ["1" if value == "true" else value for value in changes.values()], 30, context=lambda: str(values()))
     rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
     until("the defaults are back", lambda: values() == before, 30, context=lambda: str(values()))
     log = rds.download_db_log_file_portion(DBInstanceIdentifier=f"{maria}-1", LogFileName="general/mysql-general.log")["LogFileData"]
@@ -269,7 +271,7 @@ def test_parameters_that_the_engine_rejects(api):
         {"ParameterName": "shared_preload_libraries", "ParameterValue": "nowhere", "ApplyMethod": "pending-reboot"}])
     rds.modify_db_instance(DBInstanceIdentifier=instance, DBParameterGroupName=group)
     rds.reboot_db_instance(DBInstanceIdentifier=instance)
-    until("it is given up", lambda: api.instance(instance)["DBInstanceStatus"] == "incompatible-parameters", 90)
+    until("the instance fails", lambda: api.instance(instance)["DBInstanceStatus"] == "incompatible-parameters", 90)
     events = rds.describe_events(SourceIdentifier=instance, SourceType="db-instance", EventCategories=["failure"])["Events"]
     assert len(events) == 1 and "failed to start with the instance's parameters" in events[0]["Message"]
     # The instance recovers once its parameters are valid.
@@ -294,17 +296,19 @@ def test_a_bad_parameter_exposed_by_a_failover_can_be_reverted(api):
     api.wait("db_instance_available", DBInstanceIdentifier=members[1])
     rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName=group, Parameters=[
         {"ParameterName": "timezone", "ParameterValue": "Europe/Berln", "ApplyMethod": "immediate"}])
-    until("both have it", lambda: all(m["DBClusterParameterGroupStatus"] == "in-sync" for m in api.cluster(name)["DBClusterMembers"])
+    until("both are in sync", lambda: all(m["DBClusterParameterGroupStatus"] == "in-sync" for m in api.cluster(name)["DBClusterMembers"])
           and all(api.instance(member)["DBParameterGroups"][0]["ParameterApplyStatus"] == "in-sync" for member in members))
     rds.failover_db_cluster(DBClusterIdentifier=name)
 
     def statuses():
         return [api.cluster(name)["Status"]] + [api.instance(member)["DBInstanceStatus"] for member in members]
-    until("they are given up", lambda: statuses() == ["available"] + 2 * ["incompatible-parameters"], 120, context=lambda: str(statuses()))
+    until(
+        "both instances fail",
+        lambda: statuses() == ["available"] + 2 * ["incompatible-parameters"], 120, context=lambda: str(statuses()))
     rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=group, ResetAllParameters=True)
     for member in members:
         rds.reboot_db_instance(DBInstanceIdentifier=member)
-    until("they are back", lambda: statuses() == 3 * ["available"], 120, context=lambda: str(statuses()))
+    until("the instances are available", lambda: statuses() == 3 * ["available"], 120, context=lambda: str(statuses()))
     assert ask(api, name, "SELECT pg_is_in_recovery()", dbname="postgres") is False
     api.delete(name)
 
@@ -326,7 +330,7 @@ def test_logs(api, postgres):
 def test_stop_and_start(api, postgres):
     ask(api, postgres, "CREATE TABLE kept AS SELECT 7 n")
     api.rds.stop_db_cluster(DBClusterIdentifier=postgres)
-    until("it has stopped", lambda: api.cluster(postgres)["Status"] == "stopped", 60)
+    until("the cluster has stopped", lambda: api.cluster(postgres)["Status"] == "stopped", 60)
     assert api.instance(f"{postgres}-1")["DBInstanceStatus"] == "stopped"
     assert api.cluster(postgres)["AutomaticRestartTime"] > api.cluster(postgres)["ClusterCreateTime"]
     with pytest.raises(psycopg.OperationalError):
@@ -380,7 +384,7 @@ def test_the_data_plane_needs_no_control_plane(api, postgres):
     with connect(api, postgres) as connection:
         kill(api.region.process("control"))
         assert connection.execute("SELECT 1").fetchone() == (1,)
-    until("it is back", lambda: "available" == api.cluster(postgres)["Status"], 60)
+    until("the cluster is available", lambda: "available" == api.cluster(postgres)["Status"], 60)
 
 
 def test_everything_survives_a_restart(api, postgres, maria):
@@ -388,6 +392,6 @@ def test_everything_survives_a_restart(api, postgres, maria):
     api.region.down()
     api.region.up(environment={"BOREALIS_CONTROL_CRASH": str(api.crash_file)})
     for name in (postgres, maria):
-        until("it is available", lambda: api.cluster(name)["Status"] == "available", 60)
+        until("the cluster is available", lambda: api.cluster(name)["Status"] == "available", 60)
         assert lasting(api.cluster(name)) == before[name]
         assert ask(api, name, "SELECT COUNT(*) FROM t") > 0

@@ -69,7 +69,9 @@ def test_a_hardened_cluster_passes(api):
         rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier=name, DBClusterIdentifier=name)
         api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=name)
         rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
-        until("it complies", lambda: not failures(api, CLUSTER, name), context=lambda: failures(api, CLUSTER, name))
+        until(
+            "the cluster is compliant",
+            lambda: not failures(api, CLUSTER, name), context=lambda: failures(api, CLUSTER, name))
         assert verdicts(api, CLUSTER, name).keys() == verdicts(api, CLUSTER, "demo").keys()
 
         def password():
@@ -78,7 +80,7 @@ def test_a_hardened_cluster_passes(api):
 
         old = password()
         rds.modify_db_cluster(DBClusterIdentifier=name, RotateMasterUserPassword=True, ApplyImmediately=True)
-        until("it has another password", lambda: password() != old)
+        until("the password has changed", lambda: password() != old)
         assert verdicts(api, INSTANCE, f"{name}-1")["rds-instance-encrypted-in-transit"]
         assert ask(api, name, "SELECT 1", password=password(), ssl_ca=authority(api)) == 1
         with pytest.raises(pymysql.err.OperationalError, match="insecure transport|Access denied"):

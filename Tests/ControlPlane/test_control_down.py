@@ -30,7 +30,7 @@ def down(api):
     thread = threading.Thread(target=run)
     thread.start()
     try:
-        until("it has ended", lambda: killed, 30)
+        until("the control plane is killed", lambda: killed, 30)
         yield killed
     finally:
         stop.set()
@@ -59,7 +59,7 @@ class Load:
     def more(self, what):
         """Waits for new commits."""
         before = len(self.acknowledged)
-        until(f"a commit {what}", lambda: len(self.acknowledged) > before + 5, 60)
+        until(f"commits succeed {what}", lambda: len(self.acknowledged) > before + 5, 60)
 
     def end(self):
         self.stop.set()
@@ -103,15 +103,15 @@ def test_the_data_plane_serves_and_fails_over(api, pair):
                     return True
             until("the API does not answer", silent, 30)
             load.more("without one")
-            until("the reader has it", lambda: ask(hosts[1], "SELECT count(*) FROM load") > 0, 30)
+            until("the reader has caught up", lambda: ask(hosts[1], "SELECT count(*) FROM load") > 0, 30)
             status = next(c for c in api.region.status()["clusters"] if c["id"] == pair)
             kill(status["writer"]["pid"])
-            until("there is another writer", lambda: next(
+            until("there is a new writer", lambda: next(
                 c for c in api.region.status()["clusters"] if c["id"] == pair)["writer"]["id"] != status["writer"]["id"], 60)
             load.more("after the failover")
             assert len(killed) >= 1
         api.wait_answers()
-        until("the API knows", lambda: writer(api, pair) != old, 60)
+        until("the API reports the new writer", lambda: writer(api, pair) != old, 60)
         wait_settled(api, pair)
         load.more("afterwards")
     finally:
@@ -130,7 +130,7 @@ def test_an_earlier_request_still_completes(api, pair):
         DBInstanceIdentifier=f"{pair}-3", DBClusterIdentifier=pair, Engine="aurora-postgresql",
         DBInstanceClass="db.r6g.large")
     with down(api) as killed:
-        until("it was ended twice", lambda: len(killed) > 1, 60)
+        until("the control plane is killed twice", lambda: len(killed) > 1, 60)
     api.wait_answers()
     api.wait("db_instance_available", DBInstanceIdentifier=f"{pair}-3")
     assert ask(api.instance(f"{pair}-3")["Endpoint"]["Address"], "SELECT count(*) > 0 FROM load") is True

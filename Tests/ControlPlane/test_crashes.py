@@ -64,7 +64,7 @@ def test_a_crash_while_creating(kept, step):
         kept.crash_at("backups-removed")
         kept.rds.delete_db_cluster_automated_backup(DbClusterResourceId=found[0]["DbClusterResourceId"])
         kept.wait_crashed("backups-removed")
-        until("their objects are gone", lambda: not backups.exists())
+        until("the backup objects are gone", lambda: not backups.exists())
     else:
         kept.delete(name)
     assert name not in [cluster["id"] for cluster in kept.region.status()["clusters"]]
@@ -163,7 +163,7 @@ def test_a_crash_while_stopping(kept, shop):
     kept.crash_at("instance-stopped")
     kept.rds.stop_db_cluster(DBClusterIdentifier=shop)
     kept.wait_crashed("instance-stopped")
-    until("it has stopped", lambda: kept.cluster(shop)["Status"] == "stopped", 90)
+    until("the cluster has stopped", lambda: kept.cluster(shop)["Status"] == "stopped", 90)
     kept.crash_at("instance-wanted")
     kept.rds.start_db_cluster(DBClusterIdentifier=shop)
     kept.wait_crashed("instance-wanted")
@@ -189,8 +189,8 @@ def test_a_crash_while_a_parameter_changes(kept, shop):
 
     def states():
         return {m["DBClusterParameterGroupStatus"] for m in kept.cluster(shop)["DBClusterMembers"]}
-    until("the change is there", lambda: ask(kept, shop, "SHOW work_mem") == "16MB", 30)
-    until("it is said to be there", lambda: states() == {"in-sync"}, 30)
+    until("the change is applied", lambda: ask(kept, shop, "SHOW work_mem") == "16MB", 30)
+    until("the status is in-sync", lambda: states() == {"in-sync"}, 30)
 
 
 def test_a_crash_while_a_proxy_changes(kept, shop):
@@ -201,7 +201,9 @@ def test_a_crash_while_a_proxy_changes(kept, shop):
         VpcSubnetIds=["subnet-1", "subnet-2"])
     rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[shop])
     kept.wait_crashed("proxy-known")
-    until("it is available", lambda: rds.describe_db_proxies(DBProxyName=name)["DBProxies"][0]["Status"] == "available", 60)
+    until(
+        "the proxy is available",
+        lambda: rds.describe_db_proxies(DBProxyName=name)["DBProxies"][0]["Status"] == "available", 60)
     kept.crash_at("proxy-removed")
     rds.delete_db_proxy(DBProxyName=name)
     kept.wait_crashed("proxy-removed")
@@ -211,13 +213,13 @@ def test_a_crash_while_a_proxy_changes(kept, shop):
             return not rds.describe_db_proxies(DBProxyName=name)["DBProxies"]
         except rds.exceptions.DBProxyNotFoundFault:
             return True
-    until("it is gone", gone, 60)
+    until("the proxy is gone", gone, 60)
 
 
 def test_killed_while_idle(kept, shop):
     before = lasting(kept.cluster(shop))
     old = kept.region.process("control")
     kill(old)
-    until("another one answers", lambda: kept.region.process("control") not in (None, old), 60)
+    until("the control plane has restarted", lambda: kept.region.process("control") not in (None, old), 60)
     kept.wait_answers()
     assert lasting(kept.cluster(shop)) == before

@@ -302,7 +302,7 @@ def test_a_call_times_out_after_45_seconds(postgres_data, maria_data):
     until("PostgreSQL has stopped", lambda: postgres_data.rows(activity) == [[0]], 30)
     threads = "SELECT count(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
     until("MariaDB has stopped", lambda: maria_data.rows(threads) == [[0]], 30)
-    until("the other one is through", lambda: postgres_data.rows("SELECT count(*) FROM late") == [[1]], 60)
+    until("the other statement finishes", lambda: postgres_data.rows("SELECT count(*) FROM late") == [[1]], 60)
     postgres_data.run("DROP TABLE late")
 
 

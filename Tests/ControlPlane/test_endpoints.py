@@ -87,17 +87,17 @@ def test_custom_endpoint_lifecycle(api, postgres):
                 return False
         except psycopg.OperationalError:
             return True
-    until("it leads nowhere", nobody, 30)
+    until("the endpoint has no target", nobody, 30)
     rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier=name, EndpointType="ANY", StaticMembers=[], ExcludedMembers=[])
     wait_endpoint(api, name)
-    until("it serves again", lambda: ask(found["Endpoint"], "SELECT 1") == 1, 30)
+    until("the endpoint serves again", lambda: ask(found["Endpoint"], "SELECT 1") == 1, 30)
     assert rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)["Status"] == "deleting"
-    until("it is gone", lambda: not listed(api, DBClusterEndpointIdentifier=name), 30)
+    until("the endpoint is gone", lambda: not listed(api, DBClusterEndpointIdentifier=name), 30)
 
     def refuses():
         with contextlib.closing(socket.socket()) as client:
             return client.connect_ex((found["Endpoint"], 5432)) != 0
-    until("nobody listens there", refuses, 30)
+    until("the port is closed", refuses, 30)
 
 
 def test_endpoints_without_instances_exist_but_do_not_listen(api):
@@ -113,7 +113,7 @@ def test_endpoints_without_instances_exist_but_do_not_listen(api):
     with contextlib.closing(socket.socket()) as client:
         assert client.connect_ex((hosts[0], 5432)) != 0
     rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=names[0])
-    until("it is gone", lambda: len(listed(api, DBClusterIdentifier=cluster)) == 3, 30)
+    until("the endpoint is gone", lambda: len(listed(api, DBClusterIdentifier=cluster)) == 3, 30)
     rds.delete_db_cluster(DBClusterIdentifier=cluster, SkipFinalSnapshot=True)
     api.wait("db_cluster_deleted", DBClusterIdentifier=cluster)
     assert listed(api, DBClusterEndpointIdentifier=names[1]) == []
@@ -145,7 +145,7 @@ def test_filters_and_pages(api, postgres):
     assert len(every) == len(listed(api)) >= 9
     for name in names:
         rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
-    until("they are gone", lambda: len(listed(api, DBClusterIdentifier=postgres)) == 2, 30)
+    until("the endpoints are gone", lambda: len(listed(api, DBClusterIdentifier=postgres)) == 2, 30)
 
 
 @pytest.mark.parametrize(
@@ -194,7 +194,7 @@ def test_clients_wait_for_a_writer_that_restarts(api, postgres):
         thread.join(60)
     assert answers == [1] * 8
     told = ["Recovery of the DB instance has started.", "Recovery of the DB instance is complete.", "DB instance restarted."]
-    until("what became of it is told", lambda: api.messages(f"{postgres}-1", "db-instance")[-3:] == told, 30)
+    until("the recovery events are recorded", lambda: api.messages(f"{postgres}-1", "db-instance")[-3:] == told, 30)
 
 
 def test_the_endpoints_process_is_replaceable(api, postgres):
@@ -203,12 +203,12 @@ def test_the_endpoints_process_is_replaceable(api, postgres):
     before = api.region.process("endpoint")
     old = connect(host)
     kill(before)
-    until("it has ended", lambda: not is_alive(before), 30)
+    until("the old process has exited", lambda: not is_alive(before), 30)
 
     def serves():
         with contextlib.suppress(psycopg.OperationalError):
             return ask(host, "SELECT 1") == 1
-    until("another one serves", serves, 30)
+    until("a new process serves clients", serves, 30)
     assert api.region.process("endpoint") != before
     with contextlib.closing(old):
         assert old.execute("SELECT 2").fetchone() == (2,)

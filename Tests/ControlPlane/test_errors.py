@@ -428,7 +428,7 @@ def names(api):
     def status(name):
         return rds.describe_db_cluster_endpoints(
             DBClusterEndpointIdentifier=names[name])["DBClusterEndpoints"][0]["Status"]
-    until("the endpoints are there", lambda: [status("ASLEEP"), status("AWAKE")] == ["available"] * 2, 60)
+    until("the endpoints are available", lambda: [status("ASLEEP"), status("AWAKE")] == ["available"] * 2, 60)
     reader = names["STOPPED"] + "-2"
     rds.create_db_instance(**{**INSTANCE, "DBClusterIdentifier": names["STOPPED"], "DBInstanceIdentifier": reader})
     for name in ("PROXY", "IDLE"):
@@ -437,15 +437,15 @@ def names(api):
 
     def proxy(name):
         return rds.describe_db_proxies(DBProxyName=names[name])["DBProxies"][0]["Status"]
-    until("the proxies are there", lambda: [proxy("PROXY"), proxy("IDLE")] == ["available"] * 2, 60)
+    until("the proxies are available", lambda: [proxy("PROXY"), proxy("IDLE")] == ["available"] * 2, 60)
     for name in ("DOOR", "GATE"):
         rds.create_db_proxy_endpoint(
             **{**PROXY_ENDPOINT, "DBProxyName": names["PROXY"], "DBProxyEndpointName": names[name]})
-    until("their endpoints are there", lambda: {e["Status"] for e in rds.describe_db_proxy_endpoints(
+    until("the proxy endpoints are available", lambda: {e["Status"] for e in rds.describe_db_proxy_endpoints(
         DBProxyName=names["PROXY"])["DBProxyEndpoints"]} == {"available"}, 60)
     api.wait("db_instance_available", DBInstanceIdentifier=reader)
     rds.stop_db_cluster(DBClusterIdentifier=names["STOPPED"])
-    until("it has stopped", lambda: api.cluster(names["STOPPED"])["Status"] == "stopped", 60)
+    until("the cluster has stopped", lambda: api.cluster(names["STOPPED"])["Status"] == "stopped", 60)
     api.wait("db_cluster_snapshot_available", DBClusterSnapshotIdentifier=names["SNAPSHOT"])
     yield names
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=names["SNAPSHOT"])

@@ -60,7 +60,7 @@ def test_an_unresponsive_member_blocks_nothing(etcd):
             api.wait_answers()
             first = api.region.process("control")
             with pytest.raises(AssertionError):
-                until("its lease runs out", lambda: api.region.process("control") != first, 15)
+                until("the lease expires", lambda: api.region.process("control") != first, 15)
             assert [alarm["AlarmName"] for alarm in api.client("cloudwatch").describe_alarms()["MetricAlarms"]] == [name]
 
 
@@ -90,7 +90,8 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
     with tempfile.TemporaryDirectory(prefix="bt-") as directory:
         process, port, log = second(etcd_api, directory)
         try:
-            until("the second one waits", lambda: "another control plane is the leader" in log.read_text(), 60)
+            until(
+                "the second control plane waits", lambda: "another control plane is the leader" in log.read_text(), 60)
             name = etcd_api.name("sg")
             etcd_api.rds.create_db_subnet_group(
                 DBSubnetGroupName=name, DBSubnetGroupDescription="d", SubnetIds=["subnet-1", "subnet-2"])
@@ -110,7 +111,7 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
                     return other.describe_db_subnet_groups(DBSubnetGroupName=name)["DBSubnetGroups"]
                 except Exception:
                     return None
-            until("the second one leads, with all that the first one knew", leads, 60)
+            until("the second control plane leads with the same state", leads, 60)
             temporary = {
                 "aws_access_key_id": session["AccessKeyId"], "aws_secret_access_key": session["SecretAccessKey"],
                 "aws_session_token": session["SessionToken"]}
@@ -121,7 +122,7 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
                 etcd_api.once.delete_db_subnet_group(DBSubnetGroupName=name)
             except Exception:
                 pass
-            until("the first one has ended", lambda: etcd_api.region.process("control") != first, 60)
+            until("the first control plane has exited", lambda: etcd_api.region.process("control") != first, 60)
             assert other.describe_db_subnet_groups(DBSubnetGroupName=name)["DBSubnetGroups"]
             other.delete_db_subnet_group(DBSubnetGroupName=name)
         finally:
@@ -179,7 +180,7 @@ def test_a_change_whose_answer_is_lost(cut):
         with pytest.raises((ClientError, BotoCoreError)):
             api.client("rds", ONCE).create_db_subnet_group(**wish)
         assert cut.lost.is_set()
-        until("another one answers", lambda: api.region.process("control") not in (None, old), 60)
+        until("the control plane has restarted", lambda: api.region.process("control") not in (None, old), 60)
         api.wait_answers()
         assert api.rds.describe_db_subnet_groups(DBSubnetGroupName=name)["DBSubnetGroups"]
         refused(api.rds.create_db_subnet_group, "DBSubnetGroupAlreadyExists", **wish)
@@ -197,9 +198,9 @@ def test_a_large_change_whose_answer_is_lost(cut, etcd):
         # The events have expired, so loading them deletes them all at once, which exceeds one etcd transaction.
         cut.armed = b64(f"/borealis/three/doc/event/{events[77]}").encode()
         kill(api.region.process("control"))
-        until("the answer is lost", cut.lost.is_set, 60)
+        until("the response is lost", cut.lost.is_set, 60)
         log = api.region.directory / "logs/control.log"
-        until("who was not answered has ended", lambda: "is no longer the leader" in log.read_text(), 60)
+        until("the control plane steps down", lambda: "is no longer the leader" in log.read_text(), 60)
         api.wait_answers()
         until("the events are gone", lambda: not keys(etcd, "/borealis/three/doc/event/"), 60)
         assert keys(etcd, "/borealis/three/batch/") == []
@@ -215,7 +216,7 @@ def test_a_large_change_is_all_or_nothing(etcd, etcd_api):
         changes.append({"put": {"_0": {"kind": "subnetGroup", "id": f"batch-{number}"}, "_1": value}})
     call(etcd, "kv/put", key=b64("/borealis/one/batch/000"), value=b64(json.dumps(changes)))
     kill(first)
-    until("another one answers", lambda: etcd_api.region.process("control") not in (None, first), 60)
+    until("the control plane has restarted", lambda: etcd_api.region.process("control") not in (None, first), 60)
     etcd_api.wait_answers()
     pages = etcd_api.rds.get_paginator("describe_db_subnet_groups").paginate()
     found = [g["DBSubnetGroupName"] for page in pages for g in page["DBSubnetGroups"]]

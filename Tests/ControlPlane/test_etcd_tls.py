@@ -74,7 +74,7 @@ def test_untrusted_peers_are_refused(secure, address, wrong):
         def reason():
             found = next(p for p in api.region.status()["processes"] if p["role"] == "control")
             return found.get("reason")
-        assert "etcd at" in until("the control plane says why", reason, 60)
+        assert "etcd at" in until("the control plane reports the reason", reason, 60)
         with pytest.raises(EndpointConnectionError):
             api.client("rds", ONCE).describe_db_clusters()
 

@@ -114,7 +114,7 @@ def test_messages_have_the_sns_format(api, receiver, topic, subscription, group)
     listed = json.loads(api.region.command("topic", "--json").stdout)
     assert topic in [t["arn"] for t in listed] and "secret" not in json.dumps(listed)
     change(api, group, 5000)
-    until("the message is there", lambda: receiver.received, 30)
+    until("the message arrives", lambda: receiver.received, 30)
     _, path, headers, message = receiver.received[0]
     assert path == "/events"
     assert headers["authorization"] == "Basic " + base64.b64encode(b"user:secret").decode()
@@ -136,7 +136,7 @@ def test_delivery_is_retried_until_accepted(api, receiver, topic, subscription, 
     api.region.command("topic", "set", topic, receiver.address)
     for value in (5001, 5002, 5003):
         change(api, group, value)
-    until("all are there", lambda: len(receiver.taken()) == 3, 60)
+    until("all messages arrive", lambda: len(receiver.taken()) == 3, 60)
     assert values(receiver) == ["5001", "5002", "5003"]
     # A retried message keeps its identifier.
     assert len({message["MessageId"] for _, _, _, message in receiver.received[:4]}) == 1
@@ -145,20 +145,20 @@ def test_delivery_is_retried_until_accepted(api, receiver, topic, subscription, 
     receiver.answers = [410]
     change(api, group, 5004)
     change(api, group, 5005)
-    until("the next one is there", lambda: values(receiver)[3:] == ["5005"], 30)
+    until("the next message arrives", lambda: values(receiver)[3:] == ["5005"], 30)
 
 
 def test_nothing_is_lost_when_the_control_plane_dies(api, receiver, topic, subscription, group):
     receiver.answers = [500] * 2
     api.region.command("topic", "set", topic, receiver.address)
     change(api, group, 5006)
-    until("it was refused", lambda: receiver.received, 30)
+    until("a delivery is rejected", lambda: receiver.received, 30)
     old = api.region.process("control")
     kill(old)
-    until("another one answers", lambda: api.region.process("control") not in (None, old), 60)
+    until("the control plane has restarted", lambda: api.region.process("control") not in (None, old), 60)
     api.wait_answers()
     change(api, group, 5007)
-    until("both are there", lambda: len(receiver.taken()) >= 2, 60)
+    until("both messages arrive", lambda: len(receiver.taken()) >= 2, 60)
     assert list(dict.fromkeys(values(receiver))) == ["5006", "5007"]
 
 
@@ -173,7 +173,7 @@ def test_unwanted_events_are_not_delivered(api, receiver, topic, subscription, g
     change(api, group, 5101)
     rds.modify_event_subscription(SubscriptionName=subscription, Enabled=True)
     change(api, group, 5102)
-    until("the one is there", lambda: values(receiver) == ["5102"], 30)
+    until("the message arrives", lambda: values(receiver) == ["5102"], 30)
     rds.delete_db_parameter_group(DBParameterGroupName=other)
 
 
@@ -186,10 +186,10 @@ def test_https(api, topic, subscription, group, tmp_path):
         # Nothing is delivered without the certificate authority.
         api.region.command("topic", "set", topic, receiver.address)
         change(api, group, 5200)
-        until("it was tried", lambda: "CERTIFICATE_VERIFY_FAILED" in log(api), 30)
+        until("certificate verification fails", lambda: "CERTIFICATE_VERIFY_FAILED" in log(api), 30)
         assert receiver.received == []
         api.region.command("topic", "set", topic, receiver.address, "--ca", authority.file)
-        until("it is there", lambda: values(receiver) == ["5200"], 60)
+        until("the message arrives", lambda: values(receiver) == ["5200"], 60)
 
 
 def log(api):

@@ -63,7 +63,8 @@ def test_a_session_that_waits_for_a_row(api, request, engine):
         def seconds():
             query = {"Metric": "db.load.avg", "GroupBy": {"Group": "db.user", "Dimensions": ["db.user.name"]}, "Filter": row}
             return pi.get_resource_metrics(**source, MetricQueries=[query], PeriodInSeconds=1)["MetricList"]
-        until("it was seen three times", lambda: sum(point.get("Value", 0) for point in seconds()[0]["DataPoints"]) >= 3)
+        until(
+            "there are three samples", lambda: sum(point.get("Value", 0) for point in seconds()[0]["DataPoints"]) >= 3)
         whole, own = seconds()
         assert own["Key"] == {"Metric": "db.load.avg", "Dimensions": {"db.user.name": "app"}}
         assert own["DataPoints"] == whole["DataPoints"] and max(point.get("Value", 0) for point in own["DataPoints"]) == 1
@@ -96,7 +97,7 @@ def test_load_history_is_sealed_and_outlives_the_control_plane(api, postgres):
         def statements():
             return [one["Dimensions"]["db.sql.statement"] for one in keys(pi, source, "db.sql")["Keys"]]
         with waiting(api, postgres):
-            until("it was seen", lambda: UPDATE in statements())
+            until("the statement is sampled", lambda: UPDATE in statements())
         api.kill_control_plane()
         assert UPDATE in statements()
         kms.disable_key(KeyId=key)
@@ -130,4 +131,4 @@ def test_load_is_a_metric_and_sampling_is_not_counted_as_a_client(api, postgres)
         until("DBLoadNonCPU is 1", lambda: any(p["Average"] == 1 for p in datapoints(watch, "DBLoadNonCPU", instance)), SAMPLED)
         assert datapoints(watch, "DatabaseConnections", instance)[-1]["Average"] == 2
     links = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'borealis'"
-    until("the link for the looks is closed", lambda: ask(api, postgres, links) == 1)
+    until("the sampling connection is closed", lambda: ask(api, postgres, links) == 1)

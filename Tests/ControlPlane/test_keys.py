@@ -151,19 +151,21 @@ def test_a_cluster_under_a_key(own):
     assert ask(own, name, "SELECT count(*) FROM t") == 1000
     restart(own)
     assert state(region, name)["status"] == "locked" and "is disabled" in state(region, name)["reason"]
-    until("it is told", lambda: own.cluster(name)["Status"] == own.instance(f"{name}-1")["DBInstanceStatus"] == LOCKED, 30)
+    until(
+        "the status changes",
+        lambda: own.cluster(name)["Status"] == own.instance(f"{name}-1")["DBInstanceStatus"] == LOCKED, 30)
     refused(rds.start_db_cluster, "KMSKeyNotAccessibleFault", DBClusterIdentifier=name)
     with pytest.raises(Failed, match="is disabled"):
         region.command("volume", "open", "--cluster", name)
     # Storage is repaired all the same.
     region.command("volume", "replace", "c2")
     kms.enable_key(KeyId=key["KeyId"])
-    until("it is back", lambda: state(region, name)["status"] == "available")
+    until("the cluster is available", lambda: state(region, name)["status"] == "available")
     assert ask(own, name, "SELECT count(*) FROM t") == 1000
 
-    until("it is available", lambda: own.cluster(name)["Status"] == "available", 30)
+    until("the cluster is available", lambda: own.cluster(name)["Status"] == "available", 30)
     rds.stop_db_cluster(DBClusterIdentifier=name)
-    until("it has stopped", lambda: own.cluster(name)["Status"] == "stopped", 60)
+    until("the cluster has stopped", lambda: own.cluster(name)["Status"] == "stopped", 60)
     kms.disable_key(KeyId=key["KeyId"])
     refused(rds.start_db_cluster, "KMSKeyNotAccessibleFault", DBClusterIdentifier=name)
     kms.enable_key(KeyId=key["KeyId"])
@@ -200,9 +202,9 @@ def test_a_key_is_deleted_only_when_no_data_needs_it(own):
 
     def keys():
         return {key["KeyId"] for key in kms.list_keys()["Keys"]}
-    until("the key that nobody needs is gone", lambda: unused not in keys(), 60)
+    until("the unused key is gone", lambda: unused not in keys(), 60)
     assert first in keys()
-    until("a year is over", lambda: kms.list_key_rotations(KeyId=yearly)["Rotations"], 60)
+    until("the key is rotated", lambda: kms.list_key_rotations(KeyId=yearly)["Rotations"], 60)
     assert [r["RotationType"] for r in kms.list_key_rotations(KeyId=yearly)["Rotations"]] == ["AUTOMATIC"]
     # Deleting the snapshot removes the last use of the key.
     rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)

@@ -52,14 +52,14 @@ def test_each_message_is_exported_once_across_restarts(api, logs, postgres):
         return [text.split("LOG:  ")[1] for text in messages(logs, group, filterPattern="medlar", **more)]
     with exported(api, postgres, "postgresql"):
         say(0)
-        until("it is there", said)
+        until("the message is exported", said)
         say(1)
         api.kill_control_plane()
         kms.disable_key(KeyId=key)
         say(2)
         refused(said, "AccessDeniedException")
         kms.enable_key(KeyId=key)
-        until("all are there", lambda: len(said()) >= 3)
+        until("all messages are exported", lambda: len(said()) >= 3)
     assert said() == said(limit=1) == [f"medlar {number}\n\tand more" for number in range(3)]
 
     [stream] = logs.describe_log_streams(logGroupName=group)["logStreams"]
@@ -96,11 +96,11 @@ def test_slow_statements_of_mariadb(api, logs):
         connection.cursor().execute("SET long_query_time = 0")
         connection.cursor().execute("SELECT 'medlar'")
     group = f"/aws/rds/cluster/{cluster}"
-    [event] = until("it is there", lambda: messages(logs, f"{group}/slowquery", filterPattern="medlar"))
+    [event] = until("the slow query is exported", lambda: messages(logs, f"{group}/slowquery", filterPattern="medlar"))
     assert "# Query_time" in event and event.endswith("SELECT 'medlar';")
     assert "SELECT 'medlar'" in api.rds.download_db_log_file_portion(
         DBInstanceIdentifier=f"{cluster}-1", LogFileName="slowquery/mysql-slowquery.log")["LogFileData"]
-    until("its start is there", lambda: messages(logs, f"{group}/error", filterPattern='"ready for connections"'))
+    until("the startup is logged", lambda: messages(logs, f"{group}/error", filterPattern='"ready for connections"'))
     api.rds.modify_db_cluster(DBClusterIdentifier=cluster, EnablePerformanceInsights=False)
     assert not api.instance(f"{cluster}-1")["PerformanceInsightsEnabled"]
     api.wait("db_cluster_available", DBClusterIdentifier=cluster)

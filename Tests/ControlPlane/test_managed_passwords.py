@@ -113,11 +113,11 @@ def test_a_proxy_admits_the_user_in_the_secret(api, managed):
             except psycopg.OperationalError:
                 return False
         first = told(api, managed)
-        until("the proxy lets its user in", lambda: gets_in(first), 30)
+        until("the proxy accepts the user", lambda: gets_in(first), 30)
         api.rds.modify_db_cluster(DBClusterIdentifier=managed, RotateMasterUserPassword=True, ApplyImmediately=True)
         api.wait("db_cluster_available", DBClusterIdentifier=managed)
         second = told(api, managed)
-        until("the new password holds", lambda: gets_in(second), 30)
+        until("the new password works", lambda: gets_in(second), 30)
         assert not gets_in(first)
     finally:
         api.rds.delete_db_proxy(DBProxyName=proxy)

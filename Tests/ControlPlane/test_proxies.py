@@ -89,7 +89,7 @@ def test_proxy_lifecycle(api):
         def initialised():
             with connect(host) as c:
                 return c.execute("SHOW work_mem").fetchone()[0] == "7MB"
-        until("the initial query holds", lambda: answers(host) and initialised(), 30)
+        until("the initialization query takes effect", lambda: answers(host) and initialised(), 30)
         # Clients stay connected through every change to the proxy's settings.
         assert stays.execute("SHOW lock_timeout").fetchone()[0] == "9s"
 
@@ -98,17 +98,19 @@ def test_proxy_lifecycle(api):
             DBProxyName=name, DBProxyEndpointName=endpoint, VpcSubnetIds=SUBNETS, TargetRole="READ_ONLY")
         until("the endpoint is available", lambda: endpoint_of(api, endpoint)["Status"] == "available", 30)
         with pytest.raises(psycopg.OperationalError, match="no reader among its targets"):
-            until("it listens", lambda: connect(endpoint_of(api, endpoint)["Endpoint"]).execute("SELECT 1"), 20)
+            until(
+                "the endpoint is listening",
+                lambda: connect(endpoint_of(api, endpoint)["Endpoint"]).execute("SELECT 1"), 20)
         listed = rds.describe_db_proxy_endpoints(DBProxyName=name)["DBProxyEndpoints"]
         assert [e["IsDefault"] for e in listed] == [True, False]
 
         rds.modify_db_proxy(DBProxyName=name, RequireTLS=True)
         available(api, name)
-        until("clear text is refused", lambda: not answers(host, sslmode="disable"), 30)
+        until("plaintext is refused", lambda: not answers(host, sslmode="disable"), 30)
         assert answers(host, sslmode="require")
         assert stays.execute("SHOW lock_timeout").fetchone()[0] == "9s"
         rds.deregister_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[cluster])
-        until("it leads nowhere", lambda: not answers(host, sslmode="require"), 30)
+        until("the proxy has no target", lambda: not answers(host, sslmode="require"), 30)
     finally:
         rds.delete_db_proxy(DBProxyName=name)
     until("the proxy is gone", lambda: gone(api, name), 30)
@@ -217,7 +219,7 @@ def test_a_failover_keeps_idle_clients_and_runs_queued_requests(api):
             except psycopg.errors.AdminShutdown:
                 return False
         for number, c in enumerate(idle):
-            until("the session goes on at the new writer", lambda c=c: moved(c), 60)
+            until("the session moves to the new writer", lambda c=c: moved(c), 60)
             c.execute("INSERT INTO passed VALUES (%s)", (number,))
             assert c.execute("SHOW work_mem").fetchone()[0] == f"{number + 5}MB"
         assert idle[0].execute("SELECT inet_server_addr()").fetchone()[0] != before
@@ -288,7 +290,7 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
     try:
         rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[postgres])
         host = available(api, name)["Endpoint"]
-        until("the proxy lets its user in", lambda: gets_in(host, "web", "web-1"), 30)
+        until("the proxy accepts the user", lambda: gets_in(host, "web", "web-1"), 30)
         stays = enter(host, "web", "web-1")
         assert stays.execute("SELECT current_user").fetchone()[0] == "web"
         # The master user has no secret here.
@@ -313,18 +315,18 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
         signer = api.client(
             "rds", aws_access_key_id=key["accessKeyId"], aws_secret_access_key=key["secretAccessKey"])
         token = signer.generate_db_auth_token(DBHostname=host, Port=5432, DBUsername="batch")
-        until("the token logs in", lambda: gets_in(host, "batch", token, sslmode="require"), 30)
+        until("the token is accepted", lambda: gets_in(host, "batch", token, sslmode="require"), 30)
         api.region.command("access-key", "policy", "signer", "--set", allow("web"))
-        until("the token is no good any more", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
+        until("the token is rejected", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
         api.region.command("access-key", "delete", "signer")
         with role(api, may_connect("batch")) as assume:
             token = assume().generate_db_auth_token(DBHostname=host, Port=5432, DBUsername="batch")
-            until("a role's token logs in", lambda: gets_in(host, "batch", token, sslmode="require"), 30)
-        until("its role is gone", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
+            until("a role's token works", lambda: gets_in(host, "batch", token, sslmode="require"), 30)
+        until("the deleted role's token is rejected", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
 
         alter("ALTER ROLE web PASSWORD 'web-2'")
         secrets.put_secret_value(SecretId=web, SecretString=json.dumps({"username": "web", "password": "web-2"}))
-        until("the new password holds", lambda: gets_in(host, "web", "web-2"), 30)
+        until("the new password works", lambda: gets_in(host, "web", "web-2"), 30)
         assert not gets_in(host, "web", "web-1")
         assert stays.execute("SELECT current_user").fetchone()[0] == "web"
 
@@ -332,8 +334,8 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
         assert [(a["SecretArn"], a["IAMAuth"]) for a in auth] == [(web, "DISABLED"), (batch, "REQUIRED")]
         rds.modify_db_proxy(DBProxyName=name, Auth=[{"AuthScheme": "SECRETS", "SecretArn": batch}])
         available(api, name)
-        until("the user is taken out", lambda: not gets_in(host, "web", "web-2"), 30)
-        until("the other needs no token any more", lambda: gets_in(host, "batch", "batch-1"), 30)
+        until("the removed user is rejected", lambda: not gets_in(host, "web", "web-2"), 30)
+        until("the other user no longer needs a token", lambda: gets_in(host, "batch", "batch-1"), 30)
 
         def health():
             targets = rds.describe_db_proxy_targets(DBProxyName=name)["Targets"]
@@ -342,7 +344,7 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
         for arn in (web, batch):
             secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
         assert (health()["State"], health()["Reason"]) == ("UNAVAILABLE", "AUTH_FAILURE")
-        until("nobody has credentials", lambda: not gets_in(host, "batch", "batch-1"), 30)
+        until("the last user is rejected", lambda: not gets_in(host, "batch", "batch-1"), 30)
     finally:
         rds.delete_db_proxy(DBProxyName=name)
     until("the proxy is gone", lambda: gone(api, name), 30)
@@ -374,7 +376,7 @@ def test_users_of_mariadb_come_from_secrets_and_tokens(api, maria):
     try:
         rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[maria])
         host = available(api, name)["Endpoint"]
-        until("the proxy lets its user in", lambda: refused_or(host, user="web", password="web-1") == "web@%", 30)
+        until("the proxy accepts the user", lambda: refused_or(host, user="web", password="web-1") == "web@%", 30)
         assert refused_or(host, user="web", password="wrong") == 1045
         secure = {"ssl": {"check_hostname": False, "verify_mode": None}}
         token = rds.generate_db_auth_token(DBHostname=host, Port=3306, DBUsername="batch")

@@ -123,7 +123,7 @@ class Beat(threading.Thread):
 
     def has_gone_on(self, count=50):
         goal = len(self.answered) + count
-        until(f"{count} more writes", lambda: len(self.answered) >= goal, 90)
+        until(f"{count} more writes succeed", lambda: len(self.answered) >= goal, 90)
 
 
 @pytest.mark.parametrize("engine", [Postgres, Maria], ids=["postgres", "mariadb"])

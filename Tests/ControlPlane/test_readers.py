@@ -51,7 +51,7 @@ def settled(api, cluster):
 
 
 def wait_settled(api, cluster):
-    until(f"{cluster} is available as a whole", lambda: settled(api, cluster), 120, context=api.region.describe)
+    until(f"{cluster} and its instances are available", lambda: settled(api, cluster), 120, context=api.region.describe)
 
 
 def test_the_lag_of_readers_is_a_metric(api, trio):
@@ -61,7 +61,7 @@ def test_the_lag_of_readers_is_a_metric(api, trio):
             text = answer.read().decode()
         return {name: int(value) for name, value in re.findall(
             rf'^AuroraReplicaLag{{DBClusterIdentifier="{trio}",DBInstanceIdentifier="([^"]+)"}} ([0-9]+)$', text, re.MULTILINE)}
-    until("each reader has a sample, and is close", lambda: sorted(samples()) == [f"{trio}-2", f"{trio}-3"]
+    until("each reader reports a low lag", lambda: sorted(samples()) == [f"{trio}-2", f"{trio}-3"]
           and max(samples().values()) < 3000, 60)
 
 
@@ -78,7 +78,7 @@ def test_readers_have_the_data(api, trio):
     assert len({*hosts, cluster["Endpoint"], cluster["ReaderEndpoint"]}) == 5
     ask(cluster["Endpoint"], "INSERT INTO t VALUES (4711) RETURNING n")
     for host in hosts[1:]:
-        until("the row is there", lambda: ask(host, "SELECT count(*) FROM t WHERE n = 4711") == 1, 30)
+        until("the row is visible", lambda: ask(host, "SELECT count(*) FROM t WHERE n = 4711") == 1, 30)
         assert ask(host, "SELECT pg_is_in_recovery()") is True
     with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
         ask(cluster["ReaderEndpoint"], "INSERT INTO t VALUES (1) RETURNING n")
@@ -89,7 +89,7 @@ def test_readers_verify_the_writers_certificate(api, trio):
     for number in (2, 3):
         def told(host=address(api, f"{trio}-{number}")):
             return ask(host, "SELECT string_agg(conninfo, '') FROM pg_stat_wal_receiver WHERE status = 'streaming'")
-        assert "sslmode=verify-full" in until("it has a stream", told, 30)
+        assert "sslmode=verify-full" in until("the reader is streaming", told, 30)
 
 
 def test_the_reader_endpoint_balances(api, trio):
@@ -108,7 +108,7 @@ def test_a_custom_endpoint_has_its_members(api, trio):
     host = wait_endpoint(api, name)["Endpoint"]
     wanted = address(api, f"{trio}-3")
     for _ in range(3):
-        assert until("it serves", lambda: ask(host, "SELECT host(inet_server_addr())"), 30) == wanted
+        assert until("the endpoint answers", lambda: ask(host, "SELECT host(inet_server_addr())"), 30) == wanted
     api.rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
 
 
@@ -151,8 +151,8 @@ def test_automatic_failover(api, trio):
     def count():
         with contextlib.suppress(psycopg.Error):
             return ask(endpoint, "SELECT count(*) FROM t WHERE n = 4713")
-    assert until("somebody answers", count, 60) == 1
-    until("there is another writer", lambda: writer(api, trio) != old, 60)
+    assert until("an instance answers", count, 60) == 1
+    until("there is a new writer", lambda: writer(api, trio) != old, 60)
     wait_settled(api, trio)
     assert ask(endpoint, "SELECT host(inet_server_addr())") == address(api, writer(api, trio))
     new = [m for m in api.messages(trio, "db-cluster") if m not in before]
@@ -191,7 +191,7 @@ def test_readers_reboot_and_change(api, trio):
 
 def test_stop_and_start_as_a_whole(api, trio):
     api.rds.stop_db_cluster(DBClusterIdentifier=trio)
-    until("it has stopped", lambda: api.cluster(trio)["Status"] == "stopped", 90)
+    until("the cluster has stopped", lambda: api.cluster(trio)["Status"] == "stopped", 90)
     api.rds.start_db_cluster(DBClusterIdentifier=trio)
     api.wait("db_cluster_available", DBClusterIdentifier=trio)
     wait_settled(api, trio)
@@ -243,10 +243,10 @@ def test_a_reader_finishes_its_statements_before_deletion(api, trio):
     host, reader = address(api, f"{trio}-4"), api.cluster(trio)["ReaderEndpoint"]
     with contextlib.closing(connect(host)) as connection, ThreadPoolExecutor() as pool:
         slow = pool.submit(lambda: connection.execute("SELECT 7 FROM pg_sleep(6)").fetchone()[0])
-        until("it runs", lambda: ask(
+        until("the query is running", lambda: ask(
             host, "SELECT count(*) > 0 FROM pg_stat_activity WHERE query LIKE '%pg_sleep(6)' AND state = 'active'"), 10)
         api.rds.delete_db_instance(DBInstanceIdentifier=f"{trio}-4")
-        until("nobody new is led there", lambda: host not in {
+        until("new connections go elsewhere", lambda: host not in {
             ask(reader, "SELECT host(inet_server_addr())") for _ in range(6)}, 5)
         assert api.instance(f"{trio}-4")["DBInstanceStatus"] == "deleting"
         assert slow.result(30) == 7
@@ -261,7 +261,7 @@ def test_failover_prefers_another_zone(api):
     for number in (2, 3):
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-{number}")
     api.rds.failover_db_cluster(DBClusterIdentifier=name)
-    until("the other zone has the writer", lambda: writer(api, name) == f"{name}-3", 60, context=api.region.describe)
+    until("the writer is in the other zone", lambda: writer(api, name) == f"{name}-3", 60, context=api.region.describe)
     wait_settled(api, name)
     assert f"Started cross AZ failover to DB instance: {name}-3" in api.messages(name, "db-cluster")
     # A failover within a zone emits a different event.
@@ -271,7 +271,7 @@ def test_failover_prefers_another_zone(api):
     old = writer(api, name)
     new = next(f"{name}-{n}" for n in (1, 2) if f"{name}-{n}" != old)
     api.rds.failover_db_cluster(DBClusterIdentifier=name)
-    until("the other one is the writer", lambda: writer(api, name) == new, 60, context=api.region.describe)
+    until("the reader is promoted", lambda: writer(api, name) == new, 60, context=api.region.describe)
     wait_settled(api, name)
     assert f"Started same AZ failover to DB instance: {new}" in api.messages(name, "db-cluster")
     api.delete(name)

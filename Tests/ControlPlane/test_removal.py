@@ -33,13 +33,13 @@ def test_space_is_reclaimed_in_a_zone_that_was_down(zones):
     assert nodes_with(region, volume) == nodes_with(region, kept) == {"a1", "a2", "b1", "b2", "c1", "c2"}
     region.fault("kill-az", "c")
     zones.delete(name)
-    until("zones a and b are free of it", lambda: nodes_with(region, volume) == {"c1", "c2"})
+    until("the volume is gone from zones a and b", lambda: nodes_with(region, volume) == {"c1", "c2"})
     # Some nodes still have the volume, so it stays on record, even across a supervisor restart.
     assert volume in volumes(region)[1]
     region.crash()
     region.up()
-    until("zone c is free of it", lambda: nodes_with(region, volume) == set())
-    until("it is forgotten", lambda: volumes(region)[1] == [kept])
+    until("the volume is gone from zone c", lambda: nodes_with(region, volume) == set())
+    until("the volume's record is gone", lambda: volumes(region)[1] == [kept])
     # The nodes' journals still have entries for the volume.
     region.down()
     region.up()

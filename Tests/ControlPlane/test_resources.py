@@ -104,7 +104,7 @@ def test_tags_of_a_proxys_endpoints_and_target_group(api):
         DBProxyName=name, EngineFamily="MYSQL", RoleArn="arn:aws:iam::123456789012:role/any",
         VpcSubnetIds=["subnet-1", "subnet-2"])
     proxy = lambda: rds.describe_db_proxies(DBProxyName=name)["DBProxies"][0]["Status"]
-    until("it is there", lambda: proxy() == "available", 60)
+    until("the proxy is available", lambda: proxy() == "available", 60)
     made = rds.create_db_proxy_endpoint(
         DBProxyName=name, DBProxyEndpointName=f"{name}-2", VpcSubnetIds=["subnet-1", "subnet-2"], Tags=tags)
     arn = made["DBProxyEndpoint"]["DBProxyEndpointArn"]

@@ -65,12 +65,12 @@ def guarded(api, group):
     """A cluster in that group. No other client was admitted during its creation."""
     name = api.create(
         VpcSecurityGroupIds=[group], ManageMasterUserPassword=True, EnableHttpEndpoint=True, wait=False)
-    host = until("it has an address", lambda: api.cluster(name).get("Endpoint"), 30)
+    host = until("the cluster has an endpoint", lambda: api.cluster(name).get("Endpoint"), 30)
 
     def lets_in():
         assert not admits(host, STRANGER)
         return admits(host, FRIEND)
-    until("the cluster lets its client in", lets_in, 90)
+    until("the cluster admits the client", lets_in, 90)
     api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
     yield name
     api.delete(name)
@@ -84,7 +84,7 @@ def test_rules_apply_to_new_connections(api, ec2, group, guarded):
     stays = connection(host, FRIEND)
     ec2.revoke_security_group_ingress(GroupId=group, IpPermissions=rule(FRIEND))
     ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=rule(STRANGER))
-    until("they have changed places", lambda: admits(host, STRANGER) and not admits(host, FRIEND), 30)
+    until("only the other client is admitted", lambda: admits(host, STRANGER) and not admits(host, FRIEND), 30)
     # An existing connection survives and can complete its TLS handshake.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -92,7 +92,7 @@ def test_rules_apply_to_new_connections(api, ec2, group, guarded):
         assert encrypted.version()
     ec2.revoke_security_group_ingress(GroupId=group, IpPermissions=rule(STRANGER))
     ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=rule(FRIEND))
-    until("they have changed back", lambda: admits(host, FRIEND) and not admits(host, STRANGER), 30)
+    until("only the first client is admitted", lambda: admits(host, FRIEND) and not admits(host, STRANGER), 30)
     refused(ec2.delete_security_group, "DependencyViolation", GroupId=group)
 
 
@@ -100,8 +100,8 @@ def test_rules_hold_without_a_control_plane(api, guarded):
     host, old = api.cluster(guarded)["Endpoint"], api.region.process("endpoint")
     with down(api):
         kill(old)
-        until("the endpoints have another process", lambda: api.region.process("endpoint") not in (None, old), 30)
-        until("its client is let in", lambda: admits(host, FRIEND), 30)
+        until("the endpoint process has restarted", lambda: api.region.process("endpoint") not in (None, old), 30)
+        until("the client is admitted", lambda: admits(host, FRIEND), 30)
         assert admits(host, STRANGER) is False
     api.wait_answers()
 
@@ -120,11 +120,11 @@ def test_groups_do_not_apply_to_the_region_itself(api, group, guarded):
     try:
         api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[guarded])
         host = available(api, name)["Endpoint"]
-        until("the proxy lets its client in", lambda: admits(host, FRIEND), 60)
+        until("the proxy admits the client", lambda: admits(host, FRIEND), 60)
         assert admits(host, STRANGER) is False
         # The default group admits everyone.
         api.rds.modify_db_proxy(DBProxyName=name, SecurityGroups=[])
-        until("the proxy lets everybody in", lambda: admits(host, STRANGER), 30)
+        until("the proxy admits all clients", lambda: admits(host, STRANGER), 30)
         with psycopg.connect(
                 host=host, port=5432, user="app", password=told(api, guarded), dbname="postgres", connect_timeout=10) as c:
             assert c.execute("SELECT 7").fetchone()[0] == 7
@@ -140,10 +140,10 @@ def test_the_default_group_can_be_changed(api, ec2, postgres):
     assert admits(host, STRANGER)
     ec2.revoke_security_group_ingress(GroupId=group["GroupId"], IpPermissions=ALL)
     try:
-        until("nobody is let in", lambda: not admits(host, STRANGER), 30)
+        until("the client is refused", lambda: not admits(host, STRANGER), 30)
     finally:
         ec2.authorize_security_group_ingress(GroupId=group["GroupId"], IpPermissions=ALL)
-    until("everybody is let in", lambda: admits(host, STRANGER), 30)
+    until("all clients are admitted", lambda: admits(host, STRANGER), 30)
 
 
 def test_the_network_is_discoverable(api, ec2):

@@ -31,7 +31,7 @@ def ask(sns, topic, receiver, address=None, **attributes):
     arn = sns.subscribe(
         TopicArn=topic, Protocol="http", Endpoint=address or receiver.address, Attributes=attributes,
         ReturnSubscriptionArn=True)["SubscriptionArn"]
-    until("it is asked", lambda: receiver.received, 30)
+    until("the confirmation request arrives", lambda: receiver.received, 30)
     return arn, receiver.received.pop()[3]
 
 
@@ -78,7 +78,7 @@ def test_nothing_is_delivered_before_confirmation(sns, topic, receiver):
     assert sns.get_subscription_attributes(SubscriptionArn=arn)["Attributes"]["PendingConfirmation"] == "false"
     sent = sns.publish(
         TopicArn=topic, Subject="Hello", Message="late", MessageAttributes={"n": {"DataType": "Number", "StringValue": "7"}})
-    until("it is there", lambda: receiver.received, 30)
+    until("the message arrives", lambda: receiver.received, 30)
     [(_, _, headers, message)] = receiver.received
     assert (message["MessageId"], message["Subject"], message["Message"]) == (sent["MessageId"], "Hello", "late")
     assert message["MessageAttributes"] == {"n": {"Type": "Number", "Value": "7"}}
@@ -92,12 +92,12 @@ def test_an_unreachable_receiver_blocks_no_other_and_misses_nothing(api, sns, to
         away.answers = [503] * 1000
         for text in "abc":
             sns.publish(TopicArn=topic, Message=text)
-        until("one has all", lambda: texts(receiver) == list("abc"), 30)
+        until("the first subscriber has every message", lambda: texts(receiver) == list("abc"), 30)
         old = api.region.process("control")
         kill(old)
         away.answers = []
-        until("another one answers", lambda: api.region.process("control") not in (None, old), 60)
-        until("the other has all", lambda: texts(away) == list("abc"), 60)
+        until("the control plane has restarted", lambda: api.region.process("control") not in (None, old), 60)
+        until("the second subscriber has every message", lambda: texts(away) == list("abc"), 60)
         api.wait_answers()
 
 
@@ -106,10 +106,10 @@ def test_raw_messages_and_the_end_of_a_subscription(sns, topic, receiver):
         arn = subscribe(sns, topic, receiver, RawMessageDelivery="true")
         subscribe(sns, topic, staying)
         sns.publish(TopicArn=topic, Message="as it is")
-        until("it is there", lambda: receiver.received, 30)
+        until("the message arrives", lambda: receiver.received, 30)
         sns.unsubscribe(SubscriptionArn=arn)
         sns.publish(TopicArn=topic, Message="later")
-        until("the other has both", lambda: len(texts(staying)) == 2, 30)
+        until("the remaining subscriber has both messages", lambda: len(texts(staying)) == 2, 30)
     assert [message for _, _, _, message in receiver.received] == ["as it is"]
 
 
@@ -119,12 +119,12 @@ def test_events_and_alarms_reach_subscribers(api, sns, topic, receiver, group):
     made = api.rds.create_event_subscription(SubscriptionName=name, SnsTopicArn=topic, SourceType="db-parameter-group")
     assert made["EventSubscription"]["Status"] == "active"
     change(api, group, 6000)
-    until("the event is there", lambda: receiver.received, 30)
+    until("the event arrives", lambda: receiver.received, 30)
     watch.put_metric_alarm(
         AlarmName=name, Namespace="AWS/RDS", MetricName="CPUUtilization", Statistic="Average", Period=60, Threshold=1000,
         EvaluationPeriods=1, ComparisonOperator="GreaterThanThreshold", TreatMissingData="ignore", AlarmActions=[topic])
     watch.set_alarm_state(AlarmName=name, StateValue="ALARM", StateReason="a test")
-    until("the alarm is there", lambda: len(receiver.received) == 2, 30)
+    until("the alarm arrives", lambda: len(receiver.received) == 2, 30)
     event, alarm = receiver.taken()
     assert (event["Source ID"], alarm["NewStateReason"]) == (group, "a test")
     watch.delete_alarms(AlarmNames=[name])
@@ -137,7 +137,7 @@ def test_a_password_in_a_url_is_revealed_only_to_its_receiver(api, sns, topic, r
     shown = sns.get_subscription_attributes(SubscriptionArn=arn)["Attributes"]["Endpoint"]
     assert shown == receiver.address.replace("//", "//user:****@")
     sns.publish(TopicArn=topic, Message="x")
-    until("it is there", lambda: receiver.received, 30)
+    until("the message arrives", lambda: receiver.received, 30)
     assert receiver.received[0][2]["authorization"].startswith("Basic ")
 
     def trail():

@@ -79,7 +79,7 @@ def test_the_example_is_applied_changed_and_destroyed(tmp_path):
 
         api.rds.failover_db_cluster(DBClusterIdentifier="shop")
         api.wait("db_cluster_available", DBClusterIdentifier="shop")
-        until("the pager has heard of it", lambda: any("failover" in e["Event Message"] for e in pager.taken()), 30)
+        until("the pager is notified", lambda: any("failover" in e["Event Message"] for e in pager.taken()), 30)
         example.run("plan", "-detailed-exitcode")
         assert example.ask("proxy", "SELECT id FROM item") == 7
 

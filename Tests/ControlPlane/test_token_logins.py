@@ -104,12 +104,12 @@ def test_users_of_postgresql(api, postgres, tmp_path):
     run("CREATE ROLE jane LOGIN PASSWORD 'jane-1'", "CREATE ROLE carl LOGIN PASSWORD 'carl-1'", "GRANT rds_iam TO jane")
     endpoint = api.name("ep")
     with enabled(api, postgres):
-        until("a token logs in", lambda: not postgres_refusal(writer, "jane", token(rds, writer)), 30)
+        until("a token is accepted", lambda: not postgres_refusal(writer, "jane", token(rds, writer)), 30)
         rds.create_db_cluster_endpoint(
             DBClusterIdentifier=postgres, DBClusterEndpointIdentifier=endpoint, EndpointType="ANY")
         custom = wait_endpoint(api, endpoint)["Endpoint"]
         for host in (cluster["ReaderEndpoint"], instance, custom):
-            until(f"a token logs in at {host}", lambda h=host: not postgres_refusal(h, "jane", token(rds, h)), 30)
+            until(f"a token works at {host}", lambda h=host: not postgres_refusal(h, "jane", token(rds, h)), 30)
 
         good = token(rds, writer)
         assert "no encryption" in postgres_refusal(writer, "jane", good, sslmode="disable")
@@ -129,26 +129,26 @@ def test_users_of_postgresql(api, postgres, tmp_path):
             other = token(client, writer)
             assert postgres_refusal(writer, "jane", other)
             allow("j*")
-            until("the policy lets it in", lambda: not postgres_refusal(writer, "jane", other), 30)
-        until("its key is gone", lambda: postgres_refusal(writer, "jane", other), 30)
+            until("the policy allows the login", lambda: not postgres_refusal(writer, "jane", other), 30)
+        until("the removed key's token is rejected", lambda: postgres_refusal(writer, "jane", other), 30)
 
         assert not postgres_refusal(writer, "jane", token(session(api, api.client("sts").get_session_token()), writer))
         with role(api, may_connect("jane")) as assume:
             other = token(assume(), writer)
-            until("a role's token logs in", lambda: not postgres_refusal(writer, "jane", other), 30)
+            until("a role's token works", lambda: not postgres_refusal(writer, "jane", other), 30)
             assert postgres_refusal(writer, "app", token(assume(), writer, "app"))
             limited = assume(Policy=json.dumps({"Statement": statement("Allow", "rds:Describe*")}))
             assert postgres_refusal(writer, "jane", token(limited, writer))
-        until("its role is gone", lambda: postgres_refusal(writer, "jane", other), 30)
+        until("the deleted role's token is rejected", lambda: postgres_refusal(writer, "jane", other), 30)
 
         with down(api):
             assert not postgres_refusal(writer, "jane", good)
             status = next(c for c in api.region.status()["clusters"] if c["id"] == postgres)
             kill(status["writer"]["pid"])
-            until("another engine lets it in", lambda: not postgres_refusal(writer, "jane", good), 60)
+            until("the new engine accepts the token", lambda: not postgres_refusal(writer, "jane", good), 60)
         api.wait_answers()
         rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=endpoint)
-    until("the password is good again", lambda: not postgres_refusal(writer, "jane", "jane-1"), 30)
+    until("the password works again", lambda: not postgres_refusal(writer, "jane", "jane-1"), 30)
     run("DROP ROLE jane", "DROP ROLE carl", "REVOKE rds_iam FROM app")
 
 
@@ -173,15 +173,15 @@ def test_users_of_mariadb(api, maria):
     good = token(api.rds, host, port=3306)
     assert user(good, **secure) == 1045
     with enabled(api, maria):
-        until("the token logs in", lambda: user(good, **secure) == "jane@%", 30)
+        until("the token is accepted", lambda: user(good, **secure) == "jane@%", 30)
         assert user(good, ssl_disabled=True) == 1045
         with role(api, may_connect("jane")) as assume:
-            until("a role's token logs in", lambda: user(token(assume(), host, port=3306), **secure) == "jane@%", 30)
+            until("a role's token works", lambda: user(token(assume(), host, port=3306), **secure) == "jane@%", 30)
         for password in ("", "RDS", good + "0", token(api.rds, "db.example.com", port=3306)):
             assert user(password, **secure) == 1045, password
         said = subprocess.run(
             ["mariadb", "--no-defaults", "-h", host, "-u", "jane", f"-p{good}", "--ssl", "-N", "-e", "SELECT USER()"],
             capture_output=True, text=True)
         assert said.stdout.startswith("jane@"), said
-    until("nobody logs in with tokens any more", lambda: user(good, **secure) == 1045, 30)
+    until("tokens are rejected", lambda: user(good, **secure) == 1045, 30)
     run("DROP USER jane")

@@ -48,7 +48,7 @@ class Endpoint:
         return self.ec2.describe_vpc_endpoints(VpcEndpointIds=[self.id])["VpcEndpoints"][0]
 
     def wait_available(self):
-        until("it listens", lambda: self.described()["State"] == "available", 30)
+        until("the endpoint is listening", lambda: self.described()["State"] == "available", 30)
 
     def client(self, service="rds", user=None):
         key = {"aws_access_key_id": user.key["accessKeyId"], "aws_secret_access_key": user.key["secretAccessKey"]} if user else {}
@@ -156,7 +156,7 @@ def test_an_endpoint_keeps_its_port_and_reports_a_conflict(api, endpoint):
         squatter = until("the port is free", take, 30)
     with squatter:
         api.wait_answers()
-        told = until("it has been tried", lambda: endpoint.described().get("LastError"), 30)
+        told = until("the endpoint reports an error", lambda: endpoint.described().get("LastError"), 30)
         assert endpoint.address in told["Message"] and endpoint.described()["State"] == "pending"
     endpoint.wait_available()
     assert "LastError" not in endpoint.described() and endpoint.client().describe_db_clusters()["DBClusters"]
@@ -169,5 +169,5 @@ def test_deleting_an_endpoint_closes_its_connections(endpoint):
         assert endpoint.delete() == []
         with contextlib.suppress(ConnectionResetError):
             assert connection.sock.recv(1) == b""
-    until("nobody listens", lambda: not endpoint.status(), 30)
+    until("the port is closed", lambda: not endpoint.status(), 30)
     assert [item["ResourceId"] for item in endpoint.delete()] == [endpoint.id]

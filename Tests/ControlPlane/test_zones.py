@@ -24,7 +24,7 @@ def test_cluster_lifecycle_in_zones(zones):
     zones.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
     zones.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
     zones.rds.stop_db_cluster(DBClusterIdentifier=name)
-    until("it has stopped", lambda: zones.cluster(name)["Status"] == "stopped", 60)
+    until("the cluster has stopped", lambda: zones.cluster(name)["Status"] == "stopped", 60)
     zones.region.down()
     zones.region.up()
     assert zones.cluster(name)["Status"] == "stopped"

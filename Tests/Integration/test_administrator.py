@@ -34,7 +34,8 @@ def is_replicated(region, n):
     with region.connect() as connection:
         connection.execute(f"UPDATE kept SET n = {n}")
     with reader(region) as connection:
-        return until("the reader has it", lambda: connection.execute("SELECT n FROM kept").fetchone() == (n,), 30)
+        return until(
+            "the reader has caught up", lambda: connection.execute("SELECT n FROM kept").fetchone() == (n,), 30)
 
 
 def test_a_reader_starts_and_follows(region):
@@ -54,7 +55,7 @@ def test_a_reader_that_is_promoted_by_hand_is_a_reader_again(region):
     [before] = region.cluster()["readers"]
     with reader(region) as connection:
         connection.execute("SELECT pg_promote(false)")
-    region.wait("it is mounted anew", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
+    region.wait("the reader remounts", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
     assert is_replicated(region, 4)
 
 

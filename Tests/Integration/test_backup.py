@@ -40,7 +40,7 @@ def stop_in_io(pid):
     """
     process = pathlib.Path(f"/proc/{pid}")
     kill(pid, signal.SIGSTOP)
-    until("it is stopped", lambda: "(stopped)" in (process / "status").read_text(), 30, pause=0.001)
+    until("the process is stopped", lambda: "(stopped)" in (process / "status").read_text(), 30, pause=0.001)
     first = int((process / "syscall").read_text().split()[1], 16)
     if first > 2 and (process / f"fd/{first}").exists():
         return True
@@ -133,11 +133,11 @@ class TestPostgres:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             restored = pool.submit(restore, region, "resumed", "--snapshot", "kept")
             filling = until("files are written", writing, pause=0.005)
-            until("it is stopped outside a change of ids", lambda: stop_in_io(filling), 30, pause=0.001)
+            until("the process is stopped outside an ID switch", lambda: stop_in_io(filling), 30, pause=0.001)
             rings = set(re.findall(r"/dev/shm/borealis-\S+", pathlib.Path(f"/proc/{filling}/maps").read_text()))
             assert [os.stat(ring).st_uid for ring in rings] == [os.getuid()]
             kill(storage)
-            until("it has ended", lambda: not is_alive(filling), 30)
+            until("the process has exited", lambda: not is_alive(filling), 30)
             amcheck(restored.result())
 
     def test_refusals(self, region):
@@ -250,7 +250,7 @@ def test_without_a_retention_period(make_region):
         region.command("backup", "create", "first")
         assert list(backups.glob("vol-*/points/*"))
         region.command("backup", "delete", "first")
-        until("its data are gone", lambda: not list(backups.glob("vol-*")))
+        until("the backup data is gone", lambda: not list(backups.glob("vol-*")))
 
 
 def test_a_clock_that_was_set_back(make_region):

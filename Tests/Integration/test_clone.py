@@ -47,7 +47,7 @@ def verify(region, name):
     def is_sound():
         result = region.command("volume", "verify", "--cluster", name, "--json", check=False)
         return result.returncode == 0 and json.loads(result.stdout.splitlines()[-1])["isSound"]
-    until(f"all copies of {name} are sound", is_sound, 120, 1)
+    until(f"all copies of {name} are intact", is_sound, 120, 1)
 
 
 def strays(region):
@@ -90,7 +90,7 @@ def test_a_clone_outlives_its_source_and_a_node(region):
     with psycopg.connect(source, autocommit=True) as connection:
         connection.execute("UPDATE big SET body = ''")
     remove(region, "second")
-    until("its volume is gone", lambda: not strays(region))
+    until("the volume is gone", lambda: not strays(region))
     verify(region, "third")
     region.command("volume", "replace", "b2")
     verify(region, "third")
@@ -118,7 +118,7 @@ def test_a_clone_waits_for_every_node(region):
 def test_a_supervisor_crash_during_a_clone_leaves_nothing_behind(region, step):
     region.crash_file.write_text(step)
     assert region.command("clone", "late", check=False).returncode != 0
-    until(f"the supervisor has ended at {step}", lambda: region.supervisor() is None)
+    until(f"the supervisor has exited at {step}", lambda: region.supervisor() is None)
     region.up(environment=region.environment)
     until("nothing is left", lambda: not strays(region))
     clone(region, "late")
@@ -178,7 +178,7 @@ def test_a_busy_cluster_backtracks_in_place(region, seed):
             return connection.execute("SELECT n FROM later").fetchall() == [(1,), (2,)]
     with region.connect() as connection:
         connection.execute("INSERT INTO later VALUES (2)")
-    region.wait("the reader has it", followed)
+    region.wait("the reader has caught up", followed)
 
 
 def test_invalid_backtrack_times_are_refused(region):
@@ -201,7 +201,7 @@ def test_a_supervisor_crash_during_a_backtrack(region, step, count):
         connection.execute("INSERT INTO crossing VALUES (2)")
     region.crash_file.write_text(step)
     assert region.command("backtrack", "--to", then, check=False).returncode != 0
-    until(f"the supervisor has ended at {step}", lambda: region.supervisor() is None)
+    until(f"the supervisor has exited at {step}", lambda: region.supervisor() is None)
     region.up(environment=region.environment)
     with region.connect() as connection:
         assert connection.execute("SELECT count(*) FROM crossing").fetchone() == (count,)

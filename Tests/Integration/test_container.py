@@ -66,6 +66,8 @@ def test_an_account_without_a_name(make_region):
     with region.connect() as connection:
         connection.execute("CREATE TABLE streamed AS SELECT 1")
     with psycopg.connect(wait_all(region, 2)["readers"][0]["url"], autocommit=True) as reader:
-        until("the reader has it", lambda: reader.execute("SELECT to_regclass('streamed')").fetchone()[0], context=region.describe)
+        until(
+            "the reader has caught up",
+            lambda: reader.execute("SELECT to_regclass('streamed')").fetchone()[0], context=region.describe)
     defaults = region.aws().describe_engine_default_cluster_parameters(DBParameterGroupFamily="aurora-postgresql15")
     assert defaults["EngineDefaults"]["Parameters"]

@@ -88,7 +88,7 @@ def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
     """The volume stays up and clients keep committing. The node recovers automatically when its disk does."""
     kind, layout, path, megabytes, nodes = CASES[case]
     if kind is FullDisk and os.geteuid() != 0:
-        pytest.skip("needs root to mount a small file system; failing-compact covers the same")
+        pytest.skip("needs root to mount a small file system; failing-compact covers this case")
     region = make_region(layout=layout)
     region.up("--no-demo")
     region.down()

@@ -40,7 +40,7 @@ def wait_equal(region):
             with contextlib.suppress(psycopg.Error), psycopg.connect(url, autocommit=True, connect_timeout=5) as connection:
                 return connection.execute(
                     "SELECT count(*), sum(n), md5(string_agg(n::text, ',' ORDER BY n)) FROM heard").fetchone() == wanted
-        until(f"{reader['id']} has what the writer has", read, context=region.describe)
+        until(f"{reader['id']} matches the writer", read, context=region.describe)
 
 
 @contextlib.contextmanager
@@ -166,7 +166,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
 
     before = fail_over(region, capsys, "SIGSTOP", act)
     region.heal()
-    until("the old writer's client has an answer", lambda: outcome, context=region.describe)
+    until("the old writer's client gets a response", lambda: outcome, context=region.describe)
     assert outcome[0].startswith("refused"), outcome
     assert [i["id"] for i in wait_all(region, 2)["readers"]] == [before["writer"]["id"]]
     with region.connect() as connection:
@@ -177,7 +177,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
 def test_a_machine_that_has_slept_keeps_its_writer(region):
     """All processes freeze for longer than the timeout for an unresponsive writer, and the writer resumes last."""
     if region.layout == "compact":
-        pytest.skip("one process speaks for all instances")
+        pytest.skip("all instances share one process")
     before = wait_all(region, 2)
     writer, reader = (region.process(f"instance-{i['id']}") for i in instances(before))
     sleepers = [region.process("supervisor"), reader, writer]
@@ -262,7 +262,7 @@ def test_the_supervisor_dies_at_every_step_of_a_failover(make_region, tmp_path):
         before = wait_all(region, 2)
         crash.write_text(step)
         region.command("failover", check=False)
-        until(f"the supervisor has ended at {step}", lambda: region.supervisor() is None)
+        until(f"the supervisor has exited at {step}", lambda: region.supervisor() is None)
         region.up(environment=environment)
         after = wait_all(region, 2)
         if step == "before-decision":

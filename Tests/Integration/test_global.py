@@ -118,7 +118,7 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
             connection.execute("SELECT pg_switch_wal()")
             connection.execute("CHECKPOINT")
     regions.by_name[AWAY].up()
-    until("it is filled anew", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
+    until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_same()
     with regions.connect(HOME) as connection:
         connection.execute("ALTER SYSTEM RESET wal_keep_size")
@@ -130,7 +130,7 @@ def test_a_manually_promoted_secondary_is_reseeded(regions):
     volume = regions.status(AWAY)["volume"]
     with regions.connect(AWAY) as connection, contextlib.suppress(psycopg.OperationalError):
         connection.execute("SELECT pg_promote()")
-    until("it is filled anew", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
+    until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_same()
 
 
@@ -144,7 +144,7 @@ def test_a_reader_of_a_secondary_cluster_moves_its_read_point(regions):
         return next(one["driver"]["vdl"] for one in found if one["id"] == "far-2")
     first = read_point()
     committer = regions.commit()
-    until("it has moved", lambda: read_point() > first, 60, context=regions.context)
+    until("the read point advances", lambda: read_point() > first, 60, context=regions.context)
     committer.stop()
     regions.wait_same()
 
@@ -155,10 +155,10 @@ def test_a_removed_cluster_continues_standalone(regions):
     def writes():
         with regions.connect(AWAY) as connection:
             return connection.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
-    until("it takes writes", writes, 60, context=regions.context)
+    until("the cluster accepts writes", writes, 60, context=regions.context)
     with regions.connect(AWAY) as connection:
         connection.execute("INSERT INTO heard (n) VALUES (-1)")
     assert -1 not in regions.numbers(HOME)
     regions.rds[HOME].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier="demo")
     regions.rds[AWAY].delete_global_cluster(GlobalClusterIdentifier="world")
-    until("it is gone everywhere", lambda: not regions.rds[HOME].describe_global_clusters()["GlobalClusters"], 30)
+    until("the global cluster is gone", lambda: not regions.rds[HOME].describe_global_clusters()["GlobalClusters"], 30)

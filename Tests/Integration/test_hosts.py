@@ -87,16 +87,16 @@ def test_security_groups_cannot_be_bypassed_to_reach_an_engine(machines):
         return heard
     assert answers() == {b"S"}
     ec2.revoke_security_group_ingress(**everybody)
-    until("he is hung up on", lambda: answers() == {b""}, 20)
+    until("the client is refused", lambda: answers() == {b""}, 20)
     ec2.authorize_security_group_ingress(**everybody)
-    until("he is heard again", lambda: answers() == {b"S"}, 20)
+    until("the client is admitted again", lambda: answers() == {b"S"}, 20)
 
 
 def test_an_engine_on_another_machine_is_monitored(machines):
     region = machines.region
     far = next(i for i in instances(region.cluster()) if i["az"] == "b")
     rds, logs, name = region.aws(), region.aws("logs"), {"DBInstanceIdentifier": far["id"]}
-    until("the API has it", lambda: any(
+    until("the API lists the instance", lambda: any(
         (i["DBInstanceIdentifier"], i["DBInstanceStatus"]) == (far["id"], "available") for i in rds.describe_db_instances()["DBInstances"]))
     text = rds.download_db_log_file_portion(**name, LogFileName="error/postgresql.log")["LogFileData"]
     assert f'listening on IPv4 address "{ADDRESSES["b"]}"' in text
@@ -153,7 +153,7 @@ def test_faults_and_replacements_reach_a_host(machines, committer):
 
     region.command("volume", "replace", "c2")
     committer.wait(20)
-    region.wait("c3 has its place", lambda s: [n["id"] for n in s["nodes"] if n["az"] == "c"] == ["c1", "c3"])
+    region.wait("c3 has replaced c2", lambda s: [n["id"] for n in s["nodes"] if n["az"] == "c"] == ["c1", "c3"])
     assert not list(machines.by_zone["c"].directory.glob("storage/*/c2"))
 
 
@@ -184,7 +184,7 @@ def test_the_region_outlives_its_supervisor(machines):
     control = old.aws()
     control.create_db_cluster_parameter_group(
         DBClusterParameterGroupName="kept", DBParameterGroupFamily="aurora-postgresql15", Description="through the loss")
-    until("the hosts have a copy of what the API knows", lambda: all(
+    until("the hosts have a copy of the API's state", lambda: all(
         b"through the loss" in path.read_bytes() if path.exists() else False
         for path in [machines.by_zone[zone].directory / f"storage/storage-{zone}/control.sqlite" for zone in "bc"]))
     with old.connect() as connection:
@@ -200,7 +200,9 @@ def test_the_region_outlives_its_supervisor(machines):
     successor = next(zone for zone, region in machines.by_zone.items() if region is new)
     (host,) = zones - {"a", successor}
     wait_writer_other_than(new, lost)
-    until("the other host has heard it", lambda: machines.by_zone[host].status()["supervisor"] == machines.address(successor))
+    until(
+        "the other host follows the new supervisor",
+        lambda: machines.by_zone[host].status()["supervisor"] == machines.address(successor))
     until("the API answers", lambda: "kept" in parameter_groups(new))
 
     # The old machine is restarted with its original command and discovers its new role.
@@ -232,7 +234,8 @@ def test_a_machine_takes_the_region_over_on_request(machines):
     # This machine has missed updates, and one that is behind the others cannot take over the region.
     machines.start(zone)
     wait_all(old, 3)
-    until("all have the newest copy", lambda: len({revision(region) for region in machines.by_zone.values()}) == 1)
+    until(
+        "all hosts have the newest copy", lambda: len({revision(region) for region in machines.by_zone.values()}) == 1)
     old.down()
     new.down()
     new.command("up", "--detach", "--take-over")

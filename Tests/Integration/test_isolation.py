@@ -70,7 +70,9 @@ def test_root_does_not_follow_an_administrators_links(region):
         bait.listen()
         bait.setblocking(False)
         assert run(region, f"mv {own} {own}.away && ln -s {other}/bait {own}") == ("", 0)
-        until("the instance has knocked in vain", lambda: "does not answer" in (writer(region, "demo").get("reason") or ""), 30)
+        until(
+            "the instance fails to connect",
+            lambda: "does not answer" in (writer(region, "demo").get("reason") or ""), 30)
         with pytest.raises(BlockingIOError):
             bait.accept()
     own.with_name(own.name + ".away").rename(own)

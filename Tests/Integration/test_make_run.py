@@ -55,7 +55,7 @@ def test_make_run(make_region, who):
         if os.geteuid() != 0:
             pytest.skip("the caller is an ordinary user")
         if subprocess.run(["test", "-x", BOREALIS], user="nobody", cwd="/").returncode:
-            pytest.skip("this checkout lies where only root may look")
+            pytest.skip("only root can read this checkout")
     account = Account("nobody" if who == "ordinary" else None, make_region().directory)
     try:
         said = account.make_run()

@@ -96,11 +96,11 @@ class Machine:
 @pytest.fixture(scope="module")
 def machine():
     if os.geteuid() != 0:
-        pytest.skip("needs root to make a network namespace")
+        pytest.skip("needs root to create a network namespace")
     machine = Machine()
     made = subprocess.run(["ip", "netns", "add", machine.name], capture_output=True, text=True)
     if made.returncode:
-        pytest.skip(f"there are no network namespaces here: {made.stderr.strip()}")
+        pytest.skip(f"network namespaces are unavailable: {made.stderr.strip()}")
     try:
         machine.connect()
         yield machine
@@ -124,7 +124,7 @@ def region(machine, make_region):
 
 def test_other_machines_learn_who_owns_the_addresses(region, machine):
     address = endpoint(region, "demo-pg")["networkHost"]
-    until("it is this machine's", lambda: FORMER not in machine.do("ip", "neigh", "show", address), 30)
+    until("the neighbor entry is updated", lambda: FORMER not in machine.do("ip", "neigh", "show", address), 30)
 
 
 def endpoint(region, cluster, kind="writer"):
@@ -215,7 +215,7 @@ def running(*line, log):
 
 def check_who_may_connect(machine, port, log):
     """Checks that only the address ending in .3 may connect."""
-    until("it listens", lambda: machine.ask_for_tls(port, 3), 60, context=log.read_text)
+    until("the endpoint is listening", lambda: machine.ask_for_tls(port, 3), 60, context=log.read_text)
     assert machine.ask_for_tls(port, 2) == ""
     assert machine.ask_for_tls(port, 3) != ""
 
@@ -244,7 +244,7 @@ def test_an_endpoint_rejects_disallowed_clients(region, machine, tmp_path):
         try:
             with running("endpoint", "--config", configuration, log=log):
                 check_who_may_connect(machine, port, log)
-                until("it is counted", lambda: [e["refused"] for e in reports[-1]["endpoints"]] == [1], 60)
+                until("the refusal is counted", lambda: [e["refused"] for e in reports[-1]["endpoints"]] == [1], 60)
         finally:
             server.shutdown()
 

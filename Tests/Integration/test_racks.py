@@ -22,7 +22,7 @@ def ip(*line):
 @pytest.fixture(scope="module")
 def lan():
     if subprocess.run(["ip", "link", "add", NAME, "type", "bridge"], capture_output=True).returncode:
-        pytest.skip("needs root to make a network")
+        pytest.skip("needs root to create a network")
     try:
         ip("addr", "add", f"{LAN}.1/24", "dev", NAME)
         ip("link", "set", NAME, "up")
@@ -63,12 +63,14 @@ def test_a_machine_that_falls_silent(machines):
         near.execute("CREATE TABLE counter AS SELECT 0 AS n")
         far.execute("BEGIN; UPDATE counter SET n = n + 100")
         # A response still in flight would be retransmitted for 15 minutes.
-        until("nothing is on its way", lambda: all(line.split()[1] == "0" for line in connections("a", "c").splitlines()))
+        until(
+            "no data is in flight", lambda: all(line.split()[1] == "0" for line in connections("a", "c").splitlines()))
         ip("link", "set", NAME + "c", "down")
         far.close()
         # The lock is released, and two zones form a quorum.
         near.execute("SET statement_timeout = '120s'; UPDATE counter SET n = n + 1")
-        until("no connection waits for it", lambda: not connections("a", "c"), context=lambda: connections("a", "c"))
+        until(
+            "the dead connections are closed", lambda: not connections("a", "c"), context=lambda: connections("a", "c"))
         ip("link", "set", NAME + "c", "up")
         region.wait_caught_up()
         ip("link", "set", NAME + "b", "down")

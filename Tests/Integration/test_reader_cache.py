@@ -45,7 +45,9 @@ class Pair:
 
     def agree(self):
         [end] = self.writer.execute("SELECT pg_current_wal_insert_lsn()").fetchone()
-        until("the reader has replayed it", lambda: self.reader.execute("SELECT pg_last_wal_replay_lsn() >= %s", [end]).fetchone()[0])
+        until(
+            "the reader has caught up",
+            lambda: self.reader.execute("SELECT pg_last_wal_replay_lsn() >= %s", [end]).fetchone()[0])
         for table in self.tables:
             query = f"SELECT count(*), sum(hashtextextended(t::text, 0)) FROM {table} t"
             assert self.reader.execute(query).fetchone() == self.writer.execute(query).fetchone(), table
@@ -84,7 +86,7 @@ def test_eviction_goes_on_after_a_failover(pair):
     pair.writer = pair.region.connect()
     pair.write("UPDATE replayed SET n = 3; VACUUM FREEZE replayed")
     pair.agree()
-    until("what the new writer wrote is evicted", lambda: pair.is_evicted("replayed"), pause=1)
+    until("the new writer's changes are evicted", lambda: pair.is_evicted("replayed"), pause=1)
     pair.agree()
 
 

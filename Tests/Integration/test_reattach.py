@@ -143,7 +143,7 @@ def test_a_cache_marker_from_another_boot_is_not_trusted(region):
 def test_a_copied_cache_is_not_trusted(region):
     """A hole is a block to fetch, and many ways to copy a data directory write zeros instead."""
     if region.cluster()["writer"]["isCacheEncrypted"]:
-        pytest.skip("nobody can copy an encrypted cache while its instance is stopped")
+        pytest.skip("an encrypted cache cannot be copied while its instance is stopped")
     before = checksums(region)
     detach_cache(region)
     region.down()
@@ -290,7 +290,7 @@ def test_files_in_use_are_prefetched(region):
             connection.execute("SELECT * FROM wide WHERE id = 15000")
             # Written while it is being filled.
             connection.execute("UPDATE wide SET body = body WHERE id % 500 = 0")
-        until("the table that was touched is all there", lambda: present("wide") > 0.99, 60,
+        until("the accessed table is fully cached", lambda: present("wide") > 0.99, 60,
               context=lambda: f"{present('wide')} {region.cluster()['driver']}")
         assert present("words") < 0.5, "nobody has touched it"
         assert region.cluster()["driver"]["prefetchedBytes"] > 4 << 20
@@ -327,7 +327,7 @@ def test_blocks_hinted_by_the_engine_are_prefetched(region):
         plan = str(connection.execute("EXPLAIN " + query, [ids]).fetchall())
         assert "Bitmap Heap Scan" in plan, plan
         assert connection.execute(query, [ids]).fetchone() == (len(ids), len(ids))
-        until("what it named is fetched", hinted, 10)
+        until("the hinted blocks are fetched", hinted, 10)
         connection.execute("CHECKPOINT")
         connection.execute("UPDATE wide SET body = body WHERE id % 50 = 0")
     before, epoch = checksums(region), region.cluster()["epoch"]
@@ -354,7 +354,7 @@ def test_the_cap_holds_under_load(make_region, layout):
         """Without the WAL, which is not evicted."""
         return region.cached_bytes() - region.cached_bytes("*/pg_wal/*")
 
-    until("what the load left over is evicted", lambda: used() < 1.5 * cap, 60, context=used)
+    until("the excess from the load is evicted", lambda: used() < 1.5 * cap, 60, context=used)
     load = subprocess.Popen([f"{PG_BIN}/pgbench", "-n", "-M", "prepared", "-c", "8", "-j", "2", "-T", "12", url], **quiet)
     sizes = []
     try:

@@ -94,7 +94,7 @@ def test_replace_a_lost_node(region, bank):
     for group in figures["groups"]:
         assert group["sets"] == [["a1", "a2", "b1", "b3", "c1", "c2"]], group
         assert {c["node"] for c in group["copies"]} == {"a1", "a2", "b1", "b3", "c1", "c2"}, group
-    until("the metadata follows", lambda: all(
+    until("the metadata is updated", lambda: all(
         sets == [["a1", "a2", "b1", "b3", "c1", "c2"]] for sets in recorded_groups(region).values()), 30)
     verified = json.loads(region.command("volume", "verify", "--json").stdout.splitlines()[-1])
     assert verified["isSound"] and verified["copies"]["b3"] == verified["copies"]["a1"] > 0
@@ -104,7 +104,7 @@ def test_replace_a_lost_node(region, bank):
     region.fault("kill-az", "a")
     bank.wait_for_commits(30)
     region.fault("kill-node", "b3")
-    region.wait("commits wait without it", lambda s: s["clusters"][0]["status"] == "waiting", 60)
+    region.wait("commits wait without b3", lambda s: s["clusters"][0]["status"] == "waiting", 60)
     region.heal()
     bank.wait_for_commits(20)
     bank.pause()
@@ -141,7 +141,7 @@ def replacing(region, old, new):
 def test_cancel_a_replacement(region, bank):
     """While the new node cannot be filled, the old one can be reinstated."""
     if region.layout == "compact":
-        pytest.skip("a zone that cannot be reached is a process of its own; the machine's reversal has unit tests")
+        pytest.skip("needs a process per zone; unit tests cover cancellation in the state machine")
     region.fault("kill-az", "c")
     with replacing(region, "c1", "c3") as command:
         bank.wait_for_commits(20)
@@ -234,7 +234,7 @@ def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
     lose(region, "b2")
     region.command("volume", "replace", "b2")
     assert log.read_text().count("starting PostgreSQL") == starts > 0
-    until("the metadata follows", lambda: all(
+    until("the metadata is updated", lambda: all(
         sets == [["a1", "a2", "b1", "b3", "c1", "c2"]] for sets in recorded_groups(region).values()), 30)
 
     # With two more nodes away, neither writer has a quorum without the new one.

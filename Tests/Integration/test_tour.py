@@ -78,7 +78,7 @@ def test_passwords_are_shown_and_not_logged(region):
 def test_the_region_is_for_its_owner_only(region, command):
     """A user without access gets a permission error, not a report that there is no region."""
     if os.geteuid() != 0:
-        pytest.skip("needs root to become somebody else")
+        pytest.skip("needs root to switch users")
     result = subprocess.run(
         [BOREALIS, command, "--data", str(region.directory)], capture_output=True, text=True, timeout=60,
         user="nobody", group="nogroup", extra_groups=[], env={"PATH": "/usr/bin:/bin", "HOME": "/"})
@@ -270,7 +270,7 @@ def test_removing_the_directory_stops_its_region(make_region):
     rings = region.shared_memory()
     # Simulates `rm -rf`, which would fail while files are being created.
     shutil.rmtree(region.directory.rename(region.directory.with_name("removed")), ignore_errors=True)
-    until("all has ended", lambda: not any(map(is_alive, pids)))
+    until("all processes have exited", lambda: not any(map(is_alive, pids)))
     for ring in rings:
         ring.unlink(missing_ok=True)
 
@@ -543,7 +543,7 @@ def test_a_snapshot_that_nobody_waits_for(region):
 
     def states():
         return [snapshot["state"] for snapshot in json.loads(region.command("backup", "list", "--json").stdout)["snapshots"]]
-    until("it is there", lambda: states() == ["available"])
+    until("the snapshot is available", lambda: states() == ["available"])
 
 
 @pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGHUP], ids=["interrupted", "hung-up"])

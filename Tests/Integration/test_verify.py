@@ -38,7 +38,7 @@ def verify(region):
 
 
 def becomes_sound(region):
-    until("all copies are sound", lambda: verify(region)[0] == 0, 120, 1, context=lambda: verify(region)[2])
+    until("all copies are intact", lambda: verify(region)[0] == 0, 120, 1, context=lambda: verify(region)[2])
 
 
 def damage_a_log_part(region, node):

@@ -187,7 +187,7 @@ def test_a_target_whose_name_has_two_addresses(cluster):
     """The server listens at the second one only."""
     name = name_of_both_families()
     if not name:
-        pytest.skip("no name here is both 127.0.0.1 and ::1")
+        pytest.skip("no host name resolves to both 127.0.0.1 and ::1")
     text = cluster.config.read_text()
     try:
         cluster.reload_proxy(text.replace("- {host: 127.0.0.1, port", f"- {{host: {name}, port"))

@@ -118,7 +118,7 @@ class Torture:
         pids = self.region.pids()
         kill(self.region.supervisor())
         for pid in pids:
-            until(f"process {pid} ended with its supervisor", lambda pid=pid: not is_alive(pid), 60, 0.05)
+            until(f"process {pid} has exited with its supervisor", lambda pid=pid: not is_alive(pid), 60, 0.05)
         self.region.up()
         return "SIGKILL to the supervisor"
 

@@ -56,7 +56,7 @@ class Machines:
         pids = [pid, *children(pid)]
         kill(pid)
         for pid in pids:
-            until(f"process {pid} has ended", lambda pid=pid: not is_alive(pid), 60, 0.02)
+            until(f"process {pid} has exited", lambda pid=pid: not is_alive(pid), 60, 0.02)
 
     def start(self, zone):
         """Restarts a host from its saved state."""
@@ -67,5 +67,5 @@ class Machines:
         def look():
             found = [region for region in self.by_zone.values() if (region.status() or {"host": True}).get("host") is None]
             return found[0] if found else None
-        self.region = until("a machine has the region", look)
+        self.region = until("a machine runs the supervisor", look)
         return self.region

@@ -35,7 +35,7 @@ def instances_on_image(region, megabytes=768):
     """Puts a new region's instances on their own ext4 image, with encryption not yet enabled. The region is torn down
     with the image."""
     if os.geteuid() != 0 or not os.path.exists("/sys/fs/ext4/features/encryption"):
-        pytest.skip("needs root to mount a file system, and a kernel whose ext4 encrypts")
+        pytest.skip("needs root to mount a file system, and a kernel with ext4 encryption")
     region.up("--no-demo")
     region.down()
     image = Image(region.directory.with_suffix(".ext4"), region.directory / "instances")

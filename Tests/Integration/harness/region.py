@@ -53,7 +53,7 @@ def until(what, predicate, deadline=DEADLINE, pause=0.1, context=None):
             return found
         if time.monotonic() > end:
             detail = f"\n{context()}" if context else ""
-            raise AssertionError(f"not within {deadline:.0f} s: {what}{detail}")
+            raise AssertionError(f"timed out after {deadline:.0f} s waiting until {what}{detail}")
         time.sleep(pause)
 
 
@@ -325,7 +325,7 @@ class Region:
         if supervisor:
             kill(supervisor)
         for pid in pids:
-            until(f"process {pid} has ended", lambda pid=pid: not is_alive(pid), 60, 0.02)
+            until(f"process {pid} has exited", lambda pid=pid: not is_alive(pid), 60, 0.02)
 
     def destroy(self, keep=False):
         """Stops the region, gracefully if it responds, and removes the directory."""
@@ -336,7 +336,7 @@ class Region:
         if pid:
             kill(pid)
             with contextlib.suppress(AssertionError):
-                until("the supervisor has ended", lambda: not is_alive(pid), 30)
+                until("the supervisor has exited", lambda: not is_alive(pid), 30)
         if not keep:
             shutil.rmtree(self.directory, ignore_errors=True)
 

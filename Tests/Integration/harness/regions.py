@@ -17,7 +17,7 @@ class Regions:
 
     def __init__(self, make_region, committer, names=(HOME, AWAY)):
         if os.geteuid() != 0:
-            pytest.skip("needs root to give this machine ranges of addresses")
+            pytest.skip("needs root to add address ranges to this machine")
         self.by_name, self.rds, self.committer = {}, {}, committer
         for number, name in enumerate(names):
             network = f"10.{214 + os.getpid() // 250 % 8}.{os.getpid() % 250}.{16 + 16 * number}/28"
@@ -57,7 +57,7 @@ class Regions:
         """Makes the home cluster the primary of a global cluster, with a secondary in every other region."""
         self.rds[HOME].create_global_cluster(GlobalClusterIdentifier="world", SourceDBClusterIdentifier=self.arn(HOME))
         for name, rds in list(self.rds.items())[1:]:
-            until(f"{name} has heard of it", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
+            until(f"{name} lists the global cluster", lambda: rds.describe_global_clusters()["GlobalClusters"], 30)
             rds.create_db_cluster(DBClusterIdentifier=CLUSTERS[name], Engine=engine, GlobalClusterIdentifier="world")
             self.add_instance(name, 1, engine)
         self.wait_primary(HOME)
@@ -102,7 +102,7 @@ class Regions:
                 return len({tuple(self.numbers(name)) for name in self.rds}) == 1
             except self.committer.FAILURES:
                 return False
-        until("all regions have the same", is_same, 60, context=self.context)
+        until("all regions have the same data", is_same, 60, context=self.context)
 
     def commit(self):
         """A client that follows the primary cluster and has already made commits."""

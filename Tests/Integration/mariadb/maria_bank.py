@@ -286,7 +286,7 @@ class Bank:
 
     def wait_for_commits(self, more):
         goal = self.commits + more
-        until(f"{more} more commits", lambda: self.commits >= goal, 200, context=self.region.describe)
+        until(f"{more} more commits succeed", lambda: self.commits >= goal, 200, context=self.region.describe)
 
     def settle(self, connection):
         """Commits what is prepared: its PREPARE was acknowledged, or is in doubt and becomes final now."""

@@ -29,7 +29,7 @@ def is_replicated(region, table):
         connection.execute(f"CREATE TABLE shop.{table} (n INT PRIMARY KEY)")
     tables = "SELECT table_name FROM information_schema.tables WHERE table_schema = 'shop'"
     with Connection(reader(region)["url"]) as connection:
-        return until("the reader has it", lambda: (table,) in connection.execute(tables), 30)
+        return until("the reader has caught up", lambda: (table,) in connection.execute(tables), 30)
 
 
 def test_a_reader_follows(region):
@@ -44,7 +44,7 @@ def test_a_reader_whose_replay_is_killed_is_remounted(region):
     before = reader(region)
     with Connection(before["url"]) as connection:
         connection.execute("KILL " + connection.value("SELECT id FROM information_schema.processlist WHERE command = 'Slave_SQL'"))
-    region.wait("it is mounted anew", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
+    region.wait("the reader remounts", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
     assert is_replicated(region, "second")
 
 

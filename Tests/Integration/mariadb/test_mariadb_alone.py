@@ -67,7 +67,7 @@ def test_an_acknowledged_statement_survives_the_driver(region, name):
     statements, query, answer = ACTS[name]
     is_weak = region.mode == "with binlog" and name.startswith("xa ")
     if is_weak and name == "xa prepare":
-        pytest.skip("InnoDB writes this prepare after the binlog's sync: docs/internals/mariadb.md says what to set")
+        pytest.skip("InnoDB writes this prepare after the binlog is synced (see docs/internals/mariadb.md)")
     driver = region.process(region.driver_role)
     with region.connect() as connection:
         for statement in statements:

@@ -73,7 +73,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
 
     with replaced(region, capsys, "SIGSTOP", act):
         region.heal()
-        until("the old writer's client has an answer", lambda: outcome, context=region.describe)
+        until("the old writer's client gets a response", lambda: outcome, context=region.describe)
         assert outcome[0].startswith("refused"), outcome
         with region.connect() as connection:
             assert -1 not in MariaCommitter.numbers(connection)

@@ -132,7 +132,7 @@ def test_replay_that_waits_for_a_prepared_transaction_does_not_wait_for_ever(reg
     with regions.connect(HOME) as connection:
         for statement in [committed, "UPDATE commits.keyless SET n = 20 WHERE n = 2", "XA COMMIT 'k'"]:
             connection.execute(statement)
-    until("it is filled anew", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
+    until("the volume is rebuilt", lambda: regions.status(AWAY)["volume"] != volume, 120, context=regions.context)
     regions.wait_primary(HOME)
     agree(regions, HOME, AWAY)
 
@@ -146,7 +146,7 @@ def test_a_lost_region_is_replaced_with_all_received_data_and_rejoins_as_a_secon
         committer.stop()
         with regions.connect(HOME) as connection:
             sent = connection.value("SELECT @@gtid_binlog_pos")
-        until("all has arrived", lambda: covers(holder.execute("SHOW SLAVE STATUS")[0][GTID_IO_POS], sent), 60)
+        until("the binlog has arrived", lambda: covers(holder.execute("SHOW SLAVE STATUS")[0][GTID_IO_POS], sent), 60)
         home.crash()
         regions.fail_over(AWAY)
         later = MariaCommitter([regions.url(AWAY)], first=committer.number + 1)
@@ -198,7 +198,7 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
         connection.execute("INSERT INTO commits.heard (n) SELECT MAX(n) + 1 FROM commits.heard")
         connection.execute("RESET MASTER")
     home.up()
-    until("it is filled anew", lambda: regions.status(HOME)["volume"] != volume, 120, context=regions.context)
+    until("the volume is rebuilt", lambda: regions.status(HOME)["volume"] != volume, 120, context=regions.context)
     regions.wait_primary(AWAY)
     agree(regions, AWAY, HOME)
 

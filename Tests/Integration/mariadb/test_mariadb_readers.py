@@ -114,7 +114,7 @@ def test_a_reader_that_exits_is_remounted_under_load(loaded, is_long):
         bank.wait_for_commits(60)
         reader = available(region, 1)["readers"][0]
         kill(reader["pid"])
-        region.wait("the reader is another", lambda s, old=reader["pid"]: [
+        region.wait("the reader has restarted", lambda s, old=reader["pid"]: [
             r for r in s["clusters"][0]["readers"] if r["pid"] not in (None, old)])
         bank.wait_for_commits(30)
         agree(region, bank)
@@ -136,7 +136,7 @@ def test_failover_of_a_killed_writer_loses_nothing(loaded, is_long):
         bank.wait_for_commits(60)
         old = available(region, 1)["writer"]
         kill(old["pid"])
-        region.wait("another writes", lambda s, old=old: (s["clusters"][0]["writer"] or old)["id"] != old["id"])
+        region.wait("there is a new writer", lambda s, old=old: (s["clusters"][0]["writer"] or old)["id"] != old["id"])
         bank.wait_for_commits(60)
         cluster = agree(region, bank)
         assert [reader["id"] for reader in cluster["readers"]] == [old["id"]]
@@ -168,7 +168,7 @@ def test_a_reader_with_a_prepared_transaction_is_remounted_for_a_new_writer(load
             writer.execute(statement)
         for reader in cluster["readers"]:
             with Connection(reader["url"]) as connection:
-                until("the reader has it", lambda c=connection: c.execute("XA RECOVER"), 30)
+                until("the reader has caught up", lambda c=connection: c.execute("XA RECOVER"), 30)
     pids = {reader["id"]: reader["pid"] for reader in cluster["readers"]}
     kill(cluster["writer"]["pid"])
 
@@ -176,7 +176,7 @@ def test_a_reader_with_a_prepared_transaction_is_remounted_for_a_new_writer(load
         cluster = status["clusters"][0]
         return cluster["writer"] and cluster["writer"]["id"] in pids and all(
             reader["pid"] not in (None, pids.get(reader["id"])) for reader in cluster["readers"])
-    region.wait("no reader is as it was", is_another)
+    region.wait("every reader has restarted", is_another)
     with region.connect() as writer:
         writer.execute("XA COMMIT 'held'")
         assert writer.value("SELECT COUNT(*) FROM bank.held") == "1"

@@ -53,7 +53,7 @@ def test_a_failed_cluster_creation_does_not_affect_others(make_region):
 
     region.wait_reason("no_such")
     engine, storage, first = region.writer_pid(), region.process("storage"), volume()
-    until("it is tried on another volume", lambda: volume() != first, 60, context=region.describe)
+    until("the instance retries on a new volume", lambda: volume() != first, 60, context=region.describe)
     region.wait_reason("no_such")
     assert (region.writer_pid(), region.process("storage")) == (engine, storage)
     region.down()
