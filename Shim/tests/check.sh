@@ -145,7 +145,7 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     on_holes --local-mode -- "$out/calls" --regrown || return 1
     on_holes --no-compare -- "$out/calls" --deserted || return 1
     on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero || return 1
-    # On a writer the truncation is still in the ring when the fetch comes.
+    # On a writer the truncation is still in the ring when the fetch arrives.
     on_holes -- "$out/calls" --regrown
 }
 on_holes() { # options ... -- command ...
@@ -230,12 +230,12 @@ if [ -z "$tests" ]; then
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else
-        echo "skip postgres"
+        echo "skip postgres (needs root and PostgreSQL)"
     fi
     if [ "$(id -u)" = 0 ] && command -v mariadbd >/dev/null; then
         tests="$tests mariadb mariadb_holes mariadb_killed"
     else
-        echo "skip mariadb"
+        echo "skip mariadb (needs root and MariaDB)"
     fi
 fi
 for name in $tests; do run "$name"; done
