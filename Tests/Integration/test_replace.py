@@ -179,7 +179,7 @@ def test_lost_metadata(region):
     # With no copy of the metadata, a new region is not created over the existing data.
     region.down()
     copies = [metadata, *region.directory.glob("storage/*/metadata.sqlite")]
-    assert len(copies) == 2 if region.layout == "compact" else 4
+    assert len(copies) == (2 if region.layout == "compact" else 4)
     for path in copies:
         path.unlink()
     result = region.up(check=False)
