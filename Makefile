@@ -5,6 +5,8 @@
 SHELL := /bin/bash
 # The toolchain's usual locations, for shells that do not have it on their PATH.
 export PATH := $(PATH):/opt/swift/usr/bin:/usr/local/swift/usr/bin:$(HOME)/.local/share/swiftly/bin
+# Setup and the tests need useradd, mkfs.ext4 and mariadbd. A plain `su` leaves their directories off the PATH.
+export PATH := $(PATH):/usr/sbin:/sbin
 SWIFT := swift
 # The compilers spend much of their time in malloc. Huge pages and larger malloc caches cut compile time by a tenth.
 BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864:glibc.malloc.tcache_count=4000 $(SWIFT) build -c release
