@@ -4,17 +4,19 @@
 # The shim's tests (`make -C Shim check`). Engines run as their own users, so their tests are skipped without root.
 #   check.sh OUT [test ...]
 set -u
-out=$1
-shift
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d /tmp/shim-check.XXXXXX)
-chmod 755 "$work"
+trap 'rm -rf "$work"' EXIT
+# Run copies of the programs, because other users cannot read a checkout in a private directory such as /root.
+out=$work/bin
+cp -R "$1/." "$out" && cp "$here"/{pg,maria}.sh "$out" && chmod -R a+rX "$work" || exit 1
+shift
 shim=$out/libborealis_shim.so
 pg_bin=${PG_BIN:-/usr/lib/postgresql/15/bin}
 pg_local='postmaster.pid:postmaster.opts:pgsql_tmp*:pg_internal.init*:.s.PGSQL*'
 maria_local='*.err:*.pid:ib_buffer_pool*:ibtmp1'
 failed=0
-trap 'rm -rf "$work"' EXIT
+cd "$work" || exit 1
 
 mirror() { # user name-of-directory arguments ...
     local user=$1 dir=$2
@@ -162,24 +164,24 @@ test_postgres() {
     fresh postgres pg pg.sock
     mirror postgres pg --mirror "$work/pg.mirror" --local "$pg_local" -- "$pg_bin/initdb" -D "$work/pg" -A trust -U postgres --locale=C &&
         mirror postgres pg --attach full --mirror "$work/pg.mirror" --local "$pg_local" -- \
-            "$here/pg.sh" "$work/pg" "$work/pg.sock" pgbench-init ddl pgbench sums
+            "$out/pg.sh" "$work/pg" "$work/pg.sock" pgbench-init ddl pgbench sums
 }
 
 # These start from the volume that test_postgres left.
 test_postgres_holes() {
     fresh postgres pg2 pg.sock
     mirror postgres pg2 --attach holes --mirror "$work/pg.mirror" --local "$pg_local" -- \
-        "$here/pg.sh" "$work/pg2" "$work/pg.sock" pgbench ddl2 sums amcheck
+        "$out/pg.sh" "$work/pg2" "$work/pg.sock" pgbench ddl2 sums amcheck
 }
 test_postgres_evict() {
     fresh postgres pg2 pg.sock
     PG_BUFFERS=4MB mirror postgres pg2 --attach holes --evict --mirror "$work/pg.mirror" --local "$pg_local" -- \
-        "$here/pg.sh" "$work/pg2" "$work/pg.sock" pgbench sums
+        "$out/pg.sh" "$work/pg2" "$work/pg.sock" pgbench sums
 }
 test_postgres_reader() { # copy-on-write: nothing is shipped
     fresh postgres pg2 pg.sock
     mirror postgres pg2 --attach holes --local-mode --mirror "$work/pg.mirror" --local "$pg_local" -- \
-        "$here/pg.sh" "$work/pg2" "$work/pg.sock" pgbench sums
+        "$out/pg.sh" "$work/pg2" "$work/pg.sock" pgbench sums
 }
 copy_mirror() {
     rm -rf "$work/copy.mirror"
@@ -189,39 +191,39 @@ copy_mirror() {
 prefix_is_sound() {
     chown -R postgres "$work/copy.mirror/tree" && chmod 700 "$work/copy.mirror/tree"
     fresh postgres pg.sock
-    timeout 60 su postgres -s /bin/sh -c "$here/pg.sh $work/copy.mirror/tree $work/pg.sock sums amcheck" &&
+    timeout 60 su postgres -s /bin/sh -c "$out/pg.sh $work/copy.mirror/tree $work/pg.sock sums amcheck" &&
         grep -q 'was interrupted' "$work/pg.sock/server.log"
 }
 test_postgres_killed() {
     fresh postgres pg2 pg.sock
     copy_mirror pg
     mirror postgres pg2 --attach holes --latency 200 --kill-after 4 --mirror "$work/copy.mirror" --local "$pg_local" -- \
-        "$here/pg.sh" "$work/pg2" "$work/pg.sock" forever && prefix_is_sound
+        "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever && prefix_is_sound
 }
 test_postgres_failed() { # the volume fails under a running server: it must stop by itself
     fresh postgres pg2 pg.sock
     copy_mirror pg
     mirror postgres pg2 --attach holes --fail-after 4 --mirror "$work/copy.mirror" --local "$pg_local" -- \
-        "$here/pg.sh" "$work/pg2" "$work/pg.sock" forever
+        "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever
     grep -q 'Input/output error' "$work/pg.sock/server.log" && prefix_is_sound
 }
 
 test_mariadb() {
     fresh mysql my my.sock
-    mirror mysql my --mirror "$work/my.mirror" --local "$maria_local" -- "$here/maria.sh" "$work/my" "$work/my.sock" install start-binlog sql check stop
+    mirror mysql my --mirror "$work/my.mirror" --local "$maria_local" -- "$out/maria.sh" "$work/my" "$work/my.sock" install start-binlog sql check stop
 }
 test_mariadb_holes() {
     fresh mysql my2 my.sock
     mirror mysql my2 --attach holes --evict --mirror "$work/my.mirror" --local "$maria_local" -- \
-        "$here/maria.sh" "$work/my2" "$work/my.sock" start check sql stop
+        "$out/maria.sh" "$work/my2" "$work/my.sock" start check sql stop
 }
 test_mariadb_killed() {
     fresh mysql my2 my.sock
     copy_mirror my
     mirror mysql my2 --attach holes --kill-after 3 --mirror "$work/copy.mirror" --local "$maria_local" -- \
-        "$here/maria.sh" "$work/my2" "$work/my.sock" start forever || return 1
+        "$out/maria.sh" "$work/my2" "$work/my.sock" start forever || return 1
     chown -R mysql "$work/copy.mirror"
-    timeout 60 su mysql -s /bin/sh -c "$here/maria.sh $work/copy.mirror/tree $work/my.sock start check money stop"
+    timeout 60 su mysql -s /bin/sh -c "$out/maria.sh $work/copy.mirror/tree $work/my.sock start check money stop"
 }
 
 tests="$*"
