@@ -57,7 +57,8 @@ struct AccessKey: ParsableCommand {
     }
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the access keys, without their secrets.")
+        static let configuration = CommandConfiguration(
+            commandName: "list", abstract: "List the access keys, without their secrets.")
 
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -76,7 +77,8 @@ struct AccessKey: ParsableCommand {
     }
 
     struct Create: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Create an access key for a user and print it.")
+        static let configuration = CommandConfiguration(
+            commandName: "create", abstract: "Create an access key for a user and print it.")
 
         @OptionGroup var region: RegionOptions
         @Argument(help: "The user name: letters, digits and +=,.@_-.") var user: String
@@ -108,6 +110,7 @@ struct AccessKey: ParsableCommand {
 
     struct Delete: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a key, or a user with all their keys and policies.")
 
         @OptionGroup var region: RegionOptions
@@ -120,6 +123,7 @@ struct AccessKey: ParsableCommand {
 
     struct Policy: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "policy",
             abstract: "Print, set or remove a user's policy.",
             discussion: """
                 The policy applies to all of the user's keys, including those created later. Policies added with `aws \

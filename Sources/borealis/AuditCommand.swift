@@ -22,7 +22,8 @@ struct AuditCommand: ParsableCommand {
     }
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the most recent calls, oldest first.")
+        static let configuration = CommandConfiguration(
+            commandName: "list", abstract: "List the most recent calls, oldest first.")
 
         @OptionGroup var region: RegionOptions
         @Option(
@@ -74,6 +75,7 @@ struct AuditCommand: ParsableCommand {
 
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Check that no record was modified or removed.",
             discussion: """
                 Each record contains the hash of the previous one. Anyone who can write to the files can rebuild the \

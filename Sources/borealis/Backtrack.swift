@@ -6,6 +6,7 @@ internal import Region
 
 struct Backtrack: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "backtrack",
         abstract: "Rewind a cluster to an earlier time, in place.",
         discussion: """
             borealis backtrack --cluster shop --to 10m

@@ -27,6 +27,7 @@ struct BackupCommand: ParsableCommand {
 
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the backups and snapshots in the object store, including those of deleted clusters."
         )
 
@@ -74,6 +75,7 @@ struct BackupCommand: ParsableCommand {
 
     struct Create: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create a snapshot of a cluster. It is kept until you delete it.")
 
         @Argument(help: "The snapshot's name.") var name: String
@@ -110,7 +112,7 @@ struct BackupCommand: ParsableCommand {
     }
 
     struct Delete: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Delete a snapshot.")
+        static let configuration = CommandConfiguration(commandName: "delete", abstract: "Delete a snapshot.")
 
         @Argument(help: "The snapshot's name.") var name: String
         @OptionGroup var region: RegionOptions
@@ -130,6 +132,7 @@ struct BackupCommand: ParsableCommand {
 
     struct Restore: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "restore",
             abstract: "Restore a snapshot or a point in time to a new cluster.",
             discussion: """
                 borealis backup restore yesterday --snapshot before-the-migration

@@ -8,6 +8,7 @@ internal import Glibc
 struct Borealis: ParsableCommand {
     static let version = "0.1.0"
 
+    // Every subcommand states its `commandName`. Deriving the names by reflection took a third of the start-up time.
     static let configuration = CommandConfiguration(
         commandName: "borealis",
         abstract:
@@ -79,7 +80,7 @@ enum Program {
 }
 
 struct Version: ParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "Print the version.")
+    static let configuration = CommandConfiguration(commandName: "version", abstract: "Print the version.")
 
     @Flag(help: "Print JSON.") var json = false
 

@@ -5,6 +5,7 @@ internal import Region
 
 struct Clone: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "clone",
         abstract: "Create a copy-on-write clone of a cluster.",
         discussion: """
             borealis clone trial --cluster demo

@@ -8,6 +8,7 @@ internal import Region
 /// Prints the region's AWS Config findings as one report.
 struct Compliance: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "compliance",
         abstract: "Check the region against security rules and print the evidence.",
         discussion: """
             borealis compliance --json > evidence.json

@@ -5,7 +5,8 @@ internal import Foundation
 internal import Region
 
 struct Down: ParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "Shut the region down cleanly. All data is kept.")
+    static let configuration = CommandConfiguration(
+        commandName: "down", abstract: "Shut the region down cleanly. All data is kept.")
 
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("How long to wait for the shutdown.", valueName: "seconds")) var timeout = 180

@@ -7,6 +7,7 @@ internal import Region
 
 struct Env: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "env",
         abstract: "Print the environment variables that AWS clients need to reach the region.",
         discussion: """
             eval "$(borealis env)" && aws --endpoint-url $AWS_ENDPOINT_URL rds describe-db-clusters

@@ -5,6 +5,7 @@ internal import Region
 
 struct Fault: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "fault",
         abstract: "Inject real faults into the region, or heal them.",
         subcommands: [
             KillZone.self, KillNode.self, StartNode.self, SlowDisk.self, Corrupt.self, Partition.self, CrashWriter.self,
@@ -48,6 +49,7 @@ extension Fault {
 
     struct KillNode: FaultCommand {
         static let configuration = CommandConfiguration(
+            commandName: "kill-node",
             abstract: "Take down a storage node until `fault heal` or `fault start-node`.")
         @Argument(help: "A node, such as b2.") var node: String
         @OptionGroup var target: FaultTarget
@@ -55,14 +57,16 @@ extension Fault {
     }
 
     struct StartNode: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Start a storage node that was killed.")
+        static let configuration = CommandConfiguration(
+            commandName: "start-node", abstract: "Start a storage node that was killed.")
         @Argument(help: "A node, such as b2.") var node: String
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.startNode, node: node) }
     }
 
     struct SlowDisk: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Delay every disk flush in a zone.")
+        static let configuration = CommandConfiguration(
+            commandName: "slow-disk", abstract: "Delay every disk flush in a zone.")
         @Argument(help: "The zone: a, b or c.") var zone: String
         @Option(name: .customLong("ms"), help: "The delay in milliseconds; 0 removes it.") var milliseconds: Int
         @OptionGroup var target: FaultTarget
@@ -70,7 +74,8 @@ extension Fault {
     }
 
     struct Corrupt: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Flip bits in a storage node's blocks.")
+        static let configuration = CommandConfiguration(
+            commandName: "corrupt", abstract: "Flip bits in a storage node's blocks.")
         @Argument(help: "A node, such as a1.") var node: String
         @Option(help: "The number of blocks to corrupt.") var blocks = 1
         @OptionGroup var target: FaultTarget
@@ -79,6 +84,7 @@ extension Fault {
 
     struct Partition: FaultCommand {
         static let configuration = CommandConfiguration(
+            commandName: "partition",
             abstract: "Disconnect a zone from the network until `fault heal`.")
         @Argument(help: "The zone: a, b or c.") var zone: String
         @OptionGroup var target: FaultTarget
@@ -86,7 +92,8 @@ extension Fault {
     }
 
     struct CrashWriter: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "SIGKILL all of the writer's engine processes.")
+        static let configuration = CommandConfiguration(
+            commandName: "crash-writer", abstract: "SIGKILL all of the writer's engine processes.")
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.crashWriter, cluster: writer.cluster) }
@@ -94,6 +101,7 @@ extension Fault {
 
     struct FreezeWriter: FaultCommand {
         static let configuration = CommandConfiguration(
+            commandName: "freeze-writer",
             abstract: "SIGSTOP the writer's engine (in the zones layout, also its instance process) until `fault heal`."
         )
         @OptionGroup var writer: FaultWriter
@@ -103,6 +111,7 @@ extension Fault {
 
     struct PartitionWriter: FaultCommand {
         static let configuration = CommandConfiguration(
+            commandName: "partition-writer",
             abstract: "Disconnect the writer from all storage nodes until `fault heal`. Clients can still reach it.")
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
@@ -110,7 +119,7 @@ extension Fault {
     }
 
     struct Heal: FaultCommand {
-        static let configuration = CommandConfiguration(abstract: "Undo every fault.")
+        static let configuration = CommandConfiguration(commandName: "heal", abstract: "Undo every fault.")
         @OptionGroup var target: FaultTarget
         var order: FaultOrder { FaultOrder(.heal) }
     }

@@ -9,6 +9,7 @@ internal import Region
 
 struct Instance: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "instance",
         abstract: "Add readers to a cluster, or remove instances.",
         subcommands: [Add.self, Remove.self, InstanceRole.self], defaultSubcommand: InstanceRole.self)
 }
@@ -16,6 +17,7 @@ struct Instance: ParsableCommand {
 extension Instance {
     struct Add: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Add a reader to a cluster, or a writer if it has none.",
             discussion:
                 "Readers share the cluster's volume, so the cost of adding one does not depend on the volume's size.")
@@ -102,6 +104,7 @@ extension Instance {
 
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove an instance. If it is the writer, the cluster first fails over to a reader.")
 
         @Argument(help: "The instance's name.") var id: String
@@ -136,6 +139,7 @@ extension Instance {
 
 struct Failover: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "failover",
         abstract: "Promote a reader to be its cluster's writer.",
         discussion: """
             The old writer flushes its data, shuts down and restarts as a reader. No acknowledged commit is lost. If a \

@@ -19,7 +19,7 @@ struct PeerCommand: ParsableCommand {
         subcommands: [List.self, Invite.self, Join.self, Remove.self], defaultSubcommand: List.self)
 
     struct List: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List this region's peers.")
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List this region's peers.")
 
         @OptionGroup var region: RegionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -43,6 +43,7 @@ struct PeerCommand: ParsableCommand {
 
     struct Invite: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "invite",
             abstract: "Write an invitation file that lets one other region peer with this one.",
             discussion: "Keep the file secret: anyone who has it can impersonate that region. It can be used once.")
 
@@ -65,7 +66,8 @@ struct PeerCommand: ParsableCommand {
     }
 
     struct Join: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Accept another region's invitation.")
+        static let configuration = CommandConfiguration(
+            commandName: "join", abstract: "Accept another region's invitation.")
         private static let patience: Duration = .seconds(15)
 
         @Argument(help: "The file that `peer invite` wrote in the other region.") var file: String
@@ -116,6 +118,7 @@ struct PeerCommand: ParsableCommand {
 
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove a peer region.",
             discussion: "Run this in both regions. Global clusters that they share stop replicating.")
 

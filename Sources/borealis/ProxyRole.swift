@@ -33,6 +33,7 @@ struct ProxyRole: ParsableCommand {
 
     struct Run: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "run",
             abstract: "Run a proxy in the foreground.",
             discussion: """
                 SIGHUP reloads the configuration without disconnecting clients. ^C stops the proxy. To inspect a \

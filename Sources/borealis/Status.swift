@@ -7,6 +7,7 @@ internal import VolumeModel
 
 struct Status: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "status",
         abstract: "Show clusters, storage nodes and processes.",
         discussion: "The --json format is stable for scripts: fields may be added, but existing ones never change.")
 

@@ -9,6 +9,7 @@ internal import Region
 /// Shows an instance's current load, without using the control plane.
 struct Top: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "top",
         abstract: "Sample an instance for a few seconds and show what its sessions are doing.",
         discussion: """
             Load is the average number of sessions running a statement. A load above the number of CPUs means that \

@@ -9,6 +9,7 @@ internal import Region
 /// Manages the SNS topic receivers that the region's operator configures.
 struct Topic: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "topic",
         abstract: "Route the SNS topics of event subscriptions and alarms to HTTP receivers.",
         discussion: """
             Unlike with `aws sns subscribe`, the receiver does not confirm a subscription, its certificate may come \
@@ -18,6 +19,7 @@ struct Topic: ParsableCommand {
 
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "list",
             abstract: "List the topics and their URLs, with passwords omitted.")
 
         @OptionGroup var region: RegionOptions
@@ -36,6 +38,7 @@ struct Topic: ParsableCommand {
 
     struct Set: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "set",
             abstract: "Route a topic to a receiver, which gets POST requests in the SNS format.")
 
         @Argument(help: "arn:aws:sns:REGION:ACCOUNT:NAME") var arn: String
@@ -72,6 +75,7 @@ struct Topic: ParsableCommand {
 
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove a topic's receiver. Its SNS subscriptions are unaffected.")
 
         @Argument(help: "The topic's ARN, as shown by `list`.") var arn: String

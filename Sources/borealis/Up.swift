@@ -10,6 +10,7 @@ internal import Region
 
 struct Up: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "up",
         abstract: "Start the region, with a PostgreSQL cluster, a MariaDB cluster, or both.",
         discussion:
             """

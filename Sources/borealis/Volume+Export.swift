@@ -8,6 +8,7 @@ internal import Region
 extension Volume {
     struct Export: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "export",
             abstract: "Export the engine's data directory as a tar archive that a stock server can start from.",
             discussion: """
                 The archive contains everything committed before the command started, and the server runs crash \

@@ -7,6 +7,7 @@ internal import Region
 
 struct Volume: ParsableCommand {
     static let configuration = CommandConfiguration(
+        commandName: "volume",
         abstract: "Inspect and maintain volumes.",
         subcommands: [
             Dump.self, Stat.self, Verify.self, DetachCache.self, Open.self, Export.self, Replace.self, RotateKey.self,
@@ -36,6 +37,7 @@ struct VolumeTarget: ParsableArguments {
 extension Volume {
     struct Dump: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "dump",
             abstract: "Print the volume's log records, one per line.",
             discussion: """
                 Only the most recent part of the log is available. Once merged into layers, data is stored by block \
@@ -57,6 +59,7 @@ extension Volume {
 
     struct Stat: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "stat",
             abstract: "Show a volume's size, protection groups, layers and copies.")
         @OptionGroup var target: VolumeTarget
         func run() throws { try target.perform(VolumeOrder(.stat, cluster: target.cluster)) }
@@ -64,6 +67,7 @@ extension Volume {
 
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "verify",
             abstract: "Read every block from every copy, check it, and check that the copies agree.",
             discussion: """
                 Reads the layers and journals from the nodes' disks, not from memory. Exits with an error if a copy is \
@@ -76,6 +80,7 @@ extension Volume {
 
     struct DetachCache: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "detach-cache",
             abstract: "Stop the engine, discard its local cache and reattach the volume.")
         @OptionGroup var target: ClusterTarget
 
@@ -94,6 +99,7 @@ extension Volume {
 
     struct Replace: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "replace",
             abstract: "Replace a storage node whose disk is lost with a new node, in every volume.",
             discussion: """
                 The new node is created in the same zone under a new name, and copies its data from its peers while \
@@ -134,6 +140,7 @@ extension Volume {
 
     struct RotateKey: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate-key",
             abstract: "Rotate the region's master key and re-encrypt the keys and secrets that it protects.",
             discussion: "No volume data is rewritten. To rotate customer managed keys, use the AWS API.")
         @OptionGroup var region: RegionOptions
@@ -147,6 +154,7 @@ extension Volume {
 
     struct Open: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "open",
             abstract: "Run the engine on a copy-on-write mount of the volume at an LSN, in the foreground.",
             discussion: "The engine's writes stay local and are discarded on exit. ^C stops it.")
         @OptionGroup var target: VolumeTarget
