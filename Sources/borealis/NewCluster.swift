@@ -33,8 +33,13 @@ struct NewCluster: ParsableArguments {
     }
 
     func checkIsNew(_ target: ClusterTarget) throws {
-        guard try !target.region.status().clusters.contains(where: { $0.id == name }) else {
+        let clusters = try target.region.status().clusters
+        guard !clusters.contains(where: { $0.id == name }) else {
             throw RegionError("cluster \(name) already exists", remedy: "choose another name")
+        }
+        for cluster in clusters where cluster.members.contains(where: { $0.id == firstInstance }) {
+            throw RegionError(
+                "cluster \(cluster.id) already has an instance \(firstInstance)", remedy: "choose another name")
         }
     }
 
