@@ -4,11 +4,12 @@
 import os
 import pathlib
 import random
+import shutil
 import tempfile
 
 import pytest
 
-from harness.region import BOREALIS, Region
+from harness.region import BOREALIS, ROOT, Region
 
 pytest_plugins = ["harness.short"]
 
@@ -60,6 +61,17 @@ def _base():
     return pathlib.Path(tempfile.mkdtemp(prefix="t-", dir=path))
 
 
+@pytest.fixture(scope="session")
+def public_program():
+    """A copy of the program and its shim that any account can run, even if the checkout is in a private directory."""
+    base = _base()
+    shims = pathlib.Path(os.environ.get("BOREALIS_SHIM", ROOT / "out/shim/libborealis_shim.so")).parent
+    for path in [base, *(shutil.copy(file, base) for file in [BOREALIS, *shims.glob("*.so")])]:
+        os.chmod(path, 0o755)
+    yield str(base / os.path.basename(BOREALIS))
+    shutil.rmtree(base)
+
+
 @pytest.fixture(scope="module")
 def make_region(request):
     """Creates regions that are destroyed after the module. A failed module's directories are kept."""
@@ -81,5 +93,4 @@ def make_region(request):
     if keep:
         print(f"\nkept: {base}")
     else:
-        import shutil
         shutil.rmtree(base, ignore_errors=True)

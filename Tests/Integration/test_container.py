@@ -19,7 +19,7 @@ CONTAINER = [
 NAMELESS = 54321
 
 pytestmark = pytest.mark.skipif(
-    subprocess.run([*CONTAINER, "true"], capture_output=True).returncode != 0, reason="it takes all of root's rights to give them up")
+    subprocess.run([*CONTAINER, "true"], capture_output=True).returncode != 0, reason="needs root with all capabilities")
 
 
 def segments(uid):
@@ -57,9 +57,10 @@ def test_root_with_few_capabilities(make_region):
     assert segments(account) == 0
 
 
-def test_an_account_without_a_name(make_region):
-    region = make_region(launcher=[
-        "setpriv", f"--reuid={NAMELESS}", f"--regid={NAMELESS}", "--clear-groups", "env", "-u", "USER", "-u", "LOGNAME", "HOME=/"])
+def test_an_account_without_a_name(make_region, public_program):
+    region = make_region(program=public_program, launcher=[
+        "setpriv", f"--reuid={NAMELESS}", f"--regid={NAMELESS}", "--clear-groups",
+        "env", "-u", "USER", "-u", "LOGNAME", "-u", "BOREALIS_SHIM", "HOME=/"])
     region.directory.mkdir()
     os.chown(region.directory, NAMELESS, NAMELESS)
     region.up("--readers", 1)

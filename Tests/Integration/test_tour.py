@@ -75,12 +75,12 @@ def test_passwords_are_shown_and_not_logged(region):
 
 
 @pytest.mark.parametrize("command", ["status", "down", "env", "access-key", "audit", "topic"])
-def test_the_region_is_for_its_owner_only(region, command):
+def test_the_region_is_for_its_owner_only(region, public_program, command):
     """A user without access gets a permission error, not a report that there is no region."""
     if os.geteuid() != 0:
         pytest.skip("needs root to switch users")
     result = subprocess.run(
-        [BOREALIS, command, "--data", str(region.directory)], capture_output=True, text=True, timeout=60,
+        [public_program, command, "--data", str(region.directory)], capture_output=True, text=True, timeout=60,
         user="nobody", group="nogroup", extra_groups=[], env={"PATH": "/usr/bin:/bin", "HOME": "/"})
     assert result.returncode != 0 and not result.stdout and "run as the owner" in result.stderr, result
 
@@ -320,7 +320,7 @@ def test_a_start_after_a_crash_during_a_write(make_region):
     region.command("up", "--detach", "--no-demo", "--no-api")
 
 
-def test_unreadable_data_directory(make_region):
+def test_unreadable_data_directory(make_region, public_program):
     """Root can read everything, so this runs as another user."""
     region = make_region()
     region.directory.mkdir(mode=0o700)
@@ -331,9 +331,8 @@ def test_unreadable_data_directory(make_region):
         region.directory.chmod(0)
     try:
         result = subprocess.run(
-            [BOREALIS, "up", "--detach", "--data", str(region.directory), "--port", str(region.port)], capture_output=True,
-            text=True, timeout=60, env={"PATH": "/usr/bin:/bin", "HOME": "/", **{
-                k: v for k, v in os.environ.items() if k == "BOREALIS_SHIM"}}, **options)
+            [public_program, "up", "--detach", "--data", str(region.directory), "--port", str(region.port)],
+            capture_output=True, text=True, timeout=60, env={"PATH": "/usr/bin:/bin", "HOME": "/"}, **options)
         assert result.returncode != 0
         [line] = result.stderr.strip().splitlines()
         assert line.startswith("borealis: error: ") and str(region.directory) in line, line
@@ -366,7 +365,7 @@ def test_newer_metadata(make_region):
     refuse(region, "--detach", says=["metadata.sqlite", "newer"])
 
 
-def test_ordinary_user(make_region):
+def test_ordinary_user(make_region, public_program):
     """Everything works without root: engines run under the caller's account."""
     region = make_region()
     region.directory.mkdir()
@@ -377,10 +376,8 @@ def test_ordinary_user(make_region):
 
     def command(*arguments):
         return subprocess.run(
-            [BOREALIS, *arguments, "--data", str(region.directory)], capture_output=True, text=True, timeout=300,
-            stdin=subprocess.DEVNULL, env={
-                "PATH": "/usr/bin:/bin", "HOME": "/", **{k: v for k, v in os.environ.items() if k == "BOREALIS_SHIM"}},
-            **options)
+            [public_program, *arguments, "--data", str(region.directory)], capture_output=True, text=True, timeout=300,
+            stdin=subprocess.DEVNULL, env={"PATH": "/usr/bin:/bin", "HOME": "/"}, **options)
 
     result = command("up", "--detach", "--port", str(region.port))
     try:

@@ -127,8 +127,9 @@ class Failed(Exception):
 class Region:
     """One data directory and whatever runs in it."""
 
-    def __init__(self, directory, layout="compact", port=None, arguments=(), launcher=()):
+    def __init__(self, directory, layout="compact", port=None, arguments=(), launcher=(), program=BOREALIS):
         """`launcher` is prepended to every command line."""
+        self.program = program
         self.launcher = list(launcher)
         self.directory = pathlib.Path(directory)
         self.layout = layout
@@ -137,7 +138,7 @@ class Region:
 
     def command(self, *arguments, check=True, timeout=DEADLINE + 60, environment=None):
         """Runs `borealis ARGUMENTS --data DIRECTORY`."""
-        line = [*self.launcher, BOREALIS, *map(str, arguments), "--data", str(self.directory)]
+        line = [*self.launcher, self.program, *map(str, arguments), "--data", str(self.directory)]
         result = subprocess.run(
             line, capture_output=True, text=True, timeout=timeout, env={**os.environ, **(environment or {})},
             stdin=subprocess.DEVNULL)
