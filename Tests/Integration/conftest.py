@@ -73,22 +73,35 @@ def public_program():
 
 
 @pytest.fixture(scope="module")
-def make_region(request):
+def made_regions():
+    return []
+
+
+@pytest.fixture(autouse=True)
+def _stop_own_regions(made_regions):
+    """Stops the regions that a test created, so that they do not slow down the rest of its module."""
+    shared = len(made_regions)
+    yield
+    for region in made_regions[shared:]:
+        region.destroy(keep=True)
+
+
+@pytest.fixture(scope="module")
+def make_region(request, made_regions):
     """Creates regions that are destroyed after the module. A failed module's directories are kept."""
-    made = []
     base = _base()
     base.chmod(0o711)
 
     def make(**options):
-        region = Region(base / f"r{len(made) + 1}", **options)
-        made.append(region)
+        region = Region(base / f"r{len(made_regions) + 1}", **options)
+        made_regions.append(region)
         return region
 
     yield make
     failed = any(
         n.startswith(request.node.nodeid) for n in getattr(request.config, "failed_nodes", ()))
     keep = failed or request.config.getoption("--keep")
-    for region in made:
+    for region in made_regions:
         region.destroy(keep=keep)
     if keep:
         print(f"\nkept: {base}")
