@@ -204,8 +204,8 @@ test_postgres_failed() { # the volume fails under a running server: it must stop
     fresh postgres pg2 pg.sock
     copy_mirror pg
     mirror postgres pg2 --attach holes --fail-after 4 --mirror "$work/copy.mirror" --local "$pg_local" -- \
-        "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever
-    grep -q 'Input/output error' "$work/pg.sock/server.log" && prefix_is_sound
+        "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever exits
+    [ -e "$work/pg.sock/exited" ] && grep -q 'Input/output error' "$work/pg.sock/server.log" && prefix_is_sound
 }
 
 test_mariadb() {

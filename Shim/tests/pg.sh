@@ -28,6 +28,10 @@ for work in "$@"; do
     pgbench-init) client "$bin/pgbench" -q -i -s 3 postgres >/dev/null 2>&1 ;;
     pgbench) client "$bin/pgbench" -n -c 4 -j 1 -T ${PG_SECONDS:-4} postgres >"$sock/pgbench.log" 2>&1 || { cat "$sock/pgbench.log" >&2; exit 1; } ;;
     forever) client "$bin/pgbench" -n -c 4 -j 1 -T ${PG_SECONDS:-4}0 postgres >/dev/null 2>&1 || true ;;
+    exits) # without being told to
+        if wait $server; then exit 1; fi
+        touch "$sock/exited"
+        exit 0 ;;
     sums)
         client psql -qAt postgres -c "select 'sums ' || case when a = t and t = b and b = h then 'equal' else 'DIFFER' end from
             (select sum(abalance) a from pgbench_accounts) a, (select sum(tbalance) t from pgbench_tellers) t,
