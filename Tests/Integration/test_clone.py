@@ -181,6 +181,16 @@ def test_a_busy_cluster_backtracks_in_place(region, seed):
     region.wait("the reader has caught up", followed)
 
 
+def test_a_clone_whose_instance_name_is_taken_is_not_created(region):
+    region.command("instance", "add", "taken-1", "--cluster", "demo")
+    try:
+        with pytest.raises(Failed, match="demo already has an instance taken-1"):
+            clone(region, "taken")
+        assert "taken" not in [cluster["id"] for cluster in region.status()["clusters"]]
+    finally:
+        region.command("instance", "remove", "taken-1")
+
+
 def test_invalid_backtrack_times_are_refused(region):
     for arguments, says in [
         (["--to", "2999-01-01T00:00:00Z"], "in the future"), (["--to", "2020-01-01T00:00:00Z"], "choose another time after"),
