@@ -79,6 +79,8 @@ def larger(systems, workload, options):
     def align(system):
         began = time.monotonic()
         workload.checkpoint(system.server)
+        # A virtual machine may reclaim this system's page cache while the other systems take their turns.
+        workload.prewarm(system.server)
         if is_whole:
             time.sleep(max(0, began + CHECKPOINT_SECONDS - DIRTYING_SECONDS - time.monotonic()))
         before[system.name] = workload.checkpointed_pages(system.server)

@@ -138,6 +138,13 @@ class Pgbench(Workload):
             connection.rows("VACUUM pgbench_branches")
             connection.rows("VACUUM pgbench_tellers")
 
+    def prewarm(self, server):
+        """Reads the accounts into the page cache, but not into the engine's buffers."""
+        with server.connector()() as connection:
+            if not connection.rows("SELECT 1 FROM pg_extension WHERE extname = 'pg_prewarm'"):
+                connection.rows("CREATE EXTENSION pg_prewarm")
+            connection.rows("SELECT pg_prewarm('pgbench_accounts', 'read'), pg_prewarm('pgbench_accounts_pkey', 'read')")
+
     def size(self, server):
         """The size of the database in bytes."""
         with server.connector()() as connection:

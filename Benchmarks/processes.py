@@ -133,15 +133,15 @@ def resident(pid):
 
 
 def device(path):
-    """Bytes written and flushes since boot on the device that holds `path`, or zeros if it is not a disk.
+    """Bytes read and written, and flushes, since boot on the device that holds `path`. Zeros if it is not a disk.
 
     The counts are machine-wide. /proc/PID/io is unsuitable, because it counts a whole folio for each small write.
     """
     number = os.stat(path).st_dev
     fields = _read(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").split()
     if len(fields) < 17:
-        return {"diskBytes": 0, "diskFlushes": 0}
-    return {"diskBytes": int(fields[6]) * 512, "diskFlushes": int(fields[15])}
+        return {"diskReadBytes": 0, "diskBytes": 0, "diskFlushes": 0}
+    return {"diskReadBytes": int(fields[2]) * 512, "diskBytes": int(fields[6]) * 512, "diskFlushes": int(fields[15])}
 
 
 def settle(roles, seconds_max, threshold=0.04, step=0.25):

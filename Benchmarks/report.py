@@ -73,11 +73,12 @@ def _costs(title, slices, order):
                 f"{cpu['standbys']:.0f}" if "standbys" in cpu else "-", f"{cpu.get('clients', 0):.0f}",
                 f"{median(s['cpuAfterPerTransaction'] * 1e6 for s in chosen):.0f}", f"{switches:.1f}",
                 f"{counted('flushes'):.2f}", f"{counted('logBytes'):.0f}", f"{counted('shippedBytes'):.0f}",
-                f"{counted('diskBytes') / 1024:.1f}", f"{counted('diskFlushes'):.2f}",
+                *(f"{counted(name) / 1024:.1f}" for name in ("diskReadBytes", "diskBytes")),
+                f"{counted('diskFlushes'):.2f}",
                 *(f"{median(s['processors'][name] for s in chosen) * 100:.0f}" for name in ("idle", "stolen")),
             ])
     head = ["load, clients", "system", "engine us", "storage us", "instance us", "standbys us", "clients us", "after us",
-            "switches", "flushes", "log B", "shipped B", "disk KB", "disk flushes", "idle %", "stolen %"]
+            "switches", "flushes", "log B", "shipped B", "read KB", "written KB", "disk flushes", "idle %", "stolen %"]
     return Table(title, head, body, left=2)
 
 
@@ -144,7 +145,7 @@ def tables(results):
 NOTES = """\
 Values are medians over {rounds} rounds. Ratios are computed within each round, before the median.
 "after us" is the CPU time from the end of the load until the system is idle. Log bytes are per copy.
-"flushes" counts the engine's waits for its log. "disk" is machine-wide and includes the final writeback.
+"flushes" counts the engine's waits for its log. Disk I/O is machine-wide and includes the final writeback.
 "idle" and "stolen" are shares of all CPUs. If more than a few percent is stolen, other guests distort the slice.
 """
 ENGINE_NOTES = {
