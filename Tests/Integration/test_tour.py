@@ -247,6 +247,13 @@ def test_missing_engine(make_region):
     assert not (region.directory / "metadata.sqlite").exists()
 
 
+@pytest.mark.parametrize("option, says", [("--pg-bin", "/nowhere"), ("--engine-user", "--engine-user")])
+def test_unusable_engines_are_reported_without_a_demo_cluster(make_region, option, says):
+    region = make_region()
+    refuse(region, "--detach", "--no-demo", "--no-api", option, "/nowhere", says=says)
+    assert not (region.directory / "metadata.sqlite").exists()
+
+
 @pytest.mark.parametrize("name", ["my data", "a:b", "build#12", "a,b"])
 def test_a_path_that_engines_would_truncate(make_region, name):
     region = Region(make_region().directory / name)

@@ -85,7 +85,7 @@ package final class HostAgent: Sendable {
         try directory.prepare()
         self.invitation = try Self.accept(invitation, in: directory)
         standing = Mutex(Standing(self.invitation, in: directory))
-        engines = RegionSetup.installed(options, directory: directory, environment: environment)
+        engines = try RegionSetup.installed(options, directory: directory, environment: environment)
         let shim = try ShimLibrary.locate(executable: executable, environment: environment)
         try ShimLibrary.install(from: shim, to: directory.shim)
         machine = LocalMachine(

@@ -76,9 +76,7 @@ struct RegionSetup {
         let kinds = Self.wantedEngines(options, usual)
         wanted = Set(kinds)
         let settings: [EngineKind: [(name: String, value: String?)]]
-        let needed: [EngineKind: Installation]
-        (needed, settings) = try Self.checked(options, usual, directory: directory, environment: environment)
-        engines = Self.installed(options, directory: directory, environment: environment).merging(needed) { $1 }
+        (engines, settings) = try Self.checked(options, usual, directory: directory, environment: environment)
         let shim = try ShimLibrary.locate(executable: executable, environment: environment)
         try ShimLibrary.install(from: shim, to: directory.shim)
         authority = try LocalAuthority(directory: directory.tls)
@@ -127,7 +125,7 @@ struct RegionSetup {
         try metadata.clusters().filter { engines[$0.engine] != nil && ($0.isManaged || wanted.contains($0.engine)) }
     }
 
-    /// Validates and returns the binaries, accounts and settings of the requested engines. Also validates the object
+    /// Validates and returns the usable engines and the settings of the requested ones. Also validates the object
     /// store and the network, if specified.
     private static func checked(
         _ options: UpOptions, _ usual: Set<EngineKind>, directory: DataDirectory, environment: [String: String]
@@ -135,7 +133,7 @@ struct RegionSetup {
         if let address = options.backups { _ = try openObjectStore(address, environment: environment) }
         if let range = options.network { _ = try readNetwork(range) }
         let kinds = wantedEngines(options, usual)
-        let engines = try install(kinds, options, directory: directory, environment: environment)
+        let engines = try installed(options, needed: kinds, directory: directory, environment: environment)
         return (engines, try settings(options, kinds))
     }
 
@@ -150,27 +148,30 @@ struct RegionSetup {
         }
     }
 
-    /// All engines that are installed.
+    /// All engines that can run on this machine.
+    ///
+    /// - Throws: why an engine cannot run, if it is needed, if the options name its binaries, or if it is installed and
+    ///   no other engine can run either
     static func installed(
-        _ options: UpOptions, directory: DataDirectory, environment: [String: String]
-    ) -> [EngineKind: Installation] {
-        EngineKind.allCases.reduce(into: [:]) { engines, kind in
-            engines[kind] =
-                try? install([kind], options, directory: directory, environment: environment)[kind]
-        }
-    }
-
-    private static func install(
-        _ kinds: [EngineKind], _ options: UpOptions, directory: DataDirectory, environment: [String: String]
+        _ options: UpOptions, needed: [EngineKind] = [], directory: DataDirectory, environment: [String: String]
     ) throws -> [EngineKind: Installation] {
         var found: [EngineKind: Installation] = [:]
-        for kind in kinds {
-            let accounts = try EngineAccounts(requested: options.engineUser, for: kind)
+        var obstacles: [any Error] = []
+        for kind in EngineKind.allCases {
             let requested = kind == .postgres ? options.binaries : options.mariaBinaries
-            found[kind] = Installation(
-                accounts: accounts, binaries: try kind.locateBinaries(requested: requested, environment: environment))
-            try directory.checkPassage(of: accounts.account(EngineAccounts.numbers.lowerBound))
+            var isInstalled = false
+            do {
+                let binaries = try kind.locateBinaries(requested: requested, environment: environment)
+                isInstalled = true
+                let accounts = try EngineAccounts(requested: options.engineUser, for: kind)
+                try directory.checkPassage(of: accounts.account(EngineAccounts.numbers.lowerBound))
+                found[kind] = Installation(accounts: accounts, binaries: binaries)
+            } catch {
+                if needed.contains(kind) || requested != nil { throw error }
+                if isInstalled { obstacles.append(error) }
+            }
         }
+        if found.isEmpty, let obstacle = obstacles.first { throw obstacle }
         return found
     }
 
