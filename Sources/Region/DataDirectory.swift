@@ -156,11 +156,12 @@ package struct DataDirectory: Sendable {
         }
     }
 
+    /// Missing parents are created too. Engines' accounts can pass through them, whatever the umask.
     package func make(_ path: String, mode: UInt32) throws {
         if access(path, F_OK) != 0 {
-            do {
-                try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-            } catch {
+            let parent = (path as NSString).deletingLastPathComponent
+            if parent.count > 1, access(parent, F_OK) != 0 { try make(parent, mode: 0o711) }
+            guard mkdir(path, mode) == 0 || errno == EEXIST else {
                 throw RegionError(
                     "cannot create \(path): \(String(cString: strerror(errno)))",
                     remedy: "choose another directory with --data")

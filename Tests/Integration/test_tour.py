@@ -254,6 +254,13 @@ def test_unusable_engines_are_reported_without_a_demo_cluster(make_region, optio
     assert not (region.directory / "metadata.sqlite").exists()
 
 
+def test_engines_can_pass_through_new_parents_under_a_strict_umask(make_region):
+    region = make_region(launcher=["sh", "-c", 'umask 077 && exec "$@"', "sh"])
+    region.directory /= "data"
+    region.up("--no-demo", "--no-api")
+    assert region.directory.parent.stat().st_mode & 0o111 == 0o111
+
+
 @pytest.mark.parametrize("name", ["my data", "a:b", "build#12", "a,b"])
 def test_a_path_that_engines_would_truncate(make_region, name):
     region = Region(make_region().directory / name)
