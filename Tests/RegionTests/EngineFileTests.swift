@@ -54,6 +54,20 @@ import Testing
         #expect(try facts(target).st_mode & 0o777 == 0o755)
     }
 
+    @Test func `a closed directory above a link's target is an obstacle`() throws {
+        let files = FileManager.default
+        defer { try? files.removeItem(atPath: directory) }
+        let closed = "\(directory)/closed"
+        try files.createDirectory(atPath: "\(closed)/data", withIntermediateDirectories: true)
+        try files.createSymbolicLink(atPath: "\(directory)/link", withDestinationPath: "\(closed)/data")
+        for path in [directory, "\(closed)/data"] { chmod(path, 0o711) }
+        chmod(closed, 0o700)
+        let number = EngineAccounts.numbers.lowerBound
+        let account = EngineAccount(name: "borealis", uid: number, gid: number)
+        let obstacle = try #require(account.obstacle(on: closed))
+        #expect(account.obstacle(on: "\(directory)/link/new") == obstacle)
+    }
+
     private func facts(_ path: String) throws -> stat {
         var status = stat()
         try #require(lstat(path, &status) == 0)
