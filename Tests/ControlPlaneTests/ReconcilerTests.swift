@@ -123,6 +123,19 @@ import Testing
         }
     }
 
+    @Test(.mustEnd) func `a deleted writer reports that it waits for failed readers`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        await plane.obstruct("the engine ended with signal 9: it does not like its parameters")
+        try await fixture.keeper.update { $0.instances["j"]?.status = .incompatibleParameters }
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "i"])
+        try await fixture.reconcile(plane) { _ in !events("0069").isEmpty }
+        try await fixture.reconcile(plane, for: .milliseconds(200))
+        #expect(events("0069").count == 1)
+        _ = try await fixture.perform("DeleteDBInstance", ["DBInstanceIdentifier": "j"])
+        try await fixture.reconcile(plane) { $0.instances.isEmpty }
+    }
+
     @Test(.mustEnd) func `a failover that does not start fails after a minute`() async throws {
         try await make("c", ["i", "j"])
         try await settle("c")

@@ -74,6 +74,14 @@ struct EventKind: Sendable {
     static let failoverFailed = EventKind(
         "0069", "failover", "Cluster failover failed, check the health of your cluster instances and try again.")
 
+    /// AWS has no dedicated event for this.
+    static func deletionWaits(_ writer: String) -> EventKind {
+        EventKind(
+            "0069", "failover",
+            "The writer \(writer) cannot be deleted until a reader can take over. Fix a reader's incompatible "
+                + "parameters and reboot it, or delete the readers.")
+    }
+
     static func failoverStarted(to name: String, crossesZones: Bool) -> EventKind {
         crossesZones
             ? EventKind("0073", "failover", "Started cross AZ failover to DB instance: \(name)")

@@ -27,7 +27,7 @@ package actor Reconciler {
     /// The maximum number of clusters waiting for backups at once. Each holds one of the region's connections, which
     /// other calls also need.
     private static let waitingMax = 8
-    /// The minimum interval between events that report why a cluster cannot be restored.
+    /// The minimum interval between events that report the same lasting problem of a cluster.
     private static let troubleSeconds: Int64 = 600
 
     let keeper: StateKeeper
@@ -506,6 +506,9 @@ package actor Reconciler {
         if isWriter(instance, cluster) {
             let others = others(of: instance)
             let heirs = others.filter { $0.status != .deleting }
+            if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters }) {
+                return try await note(.deletionWaits(instance.id), of: cluster)
+            }
             guard heirs.isEmpty else { return try await handOver(cluster, to: heirs, found) }
             guard others.isEmpty else { return }
         }
