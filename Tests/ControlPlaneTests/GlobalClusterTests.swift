@@ -62,6 +62,29 @@ import Testing
         #expect(try await fixture.perform("DescribeGlobalClusters", [:])["GlobalClusters"]?.list?.isEmpty == true)
     }
 
+    @Test(.mustEnd) func `a member that reuses a deleted member's name is told its role`() async throws {
+        let fixture = try await ServiceFixture()
+        let plane = ScriptedPlane()
+        let link = try RegionLink(
+            keeper: fixture.keeper, plane: plane, account: Account(), path: "/none/regions", endpoint: nil,
+            authorityFile: "/none", logger: ServiceFixture.logger)
+        let reconciler = GlobalReconciler(
+            keeper: fixture.keeper, plane: plane, link: link, account: Account(), crash: CrashPoint(environment: [:]),
+            logger: ServiceFixture.logger)
+        let work = Task { await reconciler.run() }
+        defer { work.cancel() }
+        _ = try await fixture.perform("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"])
+        for _ in 0..<2 {
+            _ = try await fixture.perform(
+                "CreateDBCluster", ServiceFixture.cluster("c").with(["GlobalClusterIdentifier": "world"]))
+            try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+            while await plane.globalParts.isEmpty { try await Task.sleep(for: .milliseconds(5)) }
+            // The cluster is deleted without being detached first, like a secondary that has no data yet.
+            try await fixture.keeper.update { $0.clusters["c"] = nil }
+            try await plane.removeCluster("c", keepsBackups: false)
+        }
+    }
+
     @Test func `a switchover changes the primary only after the old primary hands over`() async throws {
         var global = try await global(Self.there)
         try global.perform(.switchOver(to: Self.there))

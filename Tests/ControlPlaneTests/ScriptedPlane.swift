@@ -150,6 +150,7 @@ actor ScriptedPlane: DataPlane {
     func removeCluster(_ id: String, keepsBackups: Bool) async throws {
         clusters[id] = nil
         windows[id] = nil
+        globalParts[id] = nil
     }
 
     func removeBackups(of volume: String) async throws {

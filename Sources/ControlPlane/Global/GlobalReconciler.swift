@@ -24,7 +24,7 @@ package actor GlobalReconciler {
     private let account: Account
     private let crash: CrashPoint
     private let logger: Logger
-    /// The role last sent to the data plane, by the cluster's data plane name.
+    /// The role last sent to the data plane, by resource ID: a new cluster may reuse a deleted one's name.
     private var told: [String: GlobalPart] = [:]
     private var troubles: [String: String] = [:]
 
@@ -130,11 +130,11 @@ package actor GlobalReconciler {
     @discardableResult
     private func tell(_ part: GlobalPart, to cluster: ClusterRecord) async throws -> Bool {
         // The primary's region may be unreachable. Keep using the last known source.
-        if !part.isPrimary, part.source == nil, let last = told[cluster.planeID], !last.isPrimary { return false }
-        guard told[cluster.planeID] != part else { return false }
+        if !part.isPrimary, part.source == nil, let last = told[cluster.resourceID], !last.isPrimary { return false }
+        guard told[cluster.resourceID] != part else { return false }
         try await plane.setGlobalPart(part, of: cluster.planeID)
         crash.pass("global-part-told")
-        told[cluster.planeID] = part
+        told[cluster.resourceID] = part
         return true
     }
 
@@ -168,7 +168,7 @@ package actor GlobalReconciler {
     private func detach(_ cluster: ClusterRecord) async throws {
         let lossTerm = keeper.state.globalCluster(of: cluster)?.lossTerm ?? 0
         try await tell(GlobalPart(isPrimary: true, lossTerm: lossTerm), to: cluster)
-        told[cluster.planeID] = nil
+        told[cluster.resourceID] = nil
         try await keeper.update { $0.clusters[cluster.id]?.globalCluster = nil }
     }
 
