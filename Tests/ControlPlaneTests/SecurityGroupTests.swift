@@ -95,6 +95,16 @@ import Testing
         #expect(await refusal("DeleteSecurityGroup", ["GroupName": "default"]) == "CannotDelete")
     }
 
+    @Test func `revoking an unknown rule fails outside the default VPC`() async throws {
+        let network = try await ec2("CreateVpc", ["CidrBlock": "10.1.0.0/16"])
+        let vpc = try #require(network["Vpc"]?["VpcId"])
+        let made = try await ec2("CreateSecurityGroup", ["GroupName": "g", "Description": "d", "VpcId": vpc])
+        let id = try #require(made["GroupId"]?.string)
+        _ = try await allow(Self.permission("10.0.0.0/8"), in: id)
+        let mistyped: AWSValue = ["GroupId": .string(id), "IpPermissions": [Self.permission("10.0.0.0/9")]]
+        #expect(await refusal("RevokeSecurityGroupIngress", mistyped) == "InvalidPermission.NotFound")
+    }
+
     @Test func `a rule is unique, and can be modified and revoked by its identifier`() async throws {
         let id = try await make("g")
         let answer = try await allow(Self.permission("10.0.0.0/8"), Self.permission("10.0.0.0/8", port: 1), in: id)

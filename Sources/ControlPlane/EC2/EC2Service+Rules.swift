@@ -16,6 +16,8 @@ extension EC2Service {
     ]
 
     private static let notFound = "InvalidSecurityGroupRuleId.NotFound"
+    private static let noRule = AWSError(
+        "InvalidPermission.NotFound", "The specified rule does not exist in this security group.")
 
     private func authorize(_ input: Input, isEgress: Bool) async throws -> AWSValue {
         let tags = try tags(for: .rule, input)
@@ -45,7 +47,7 @@ extension EC2Service {
                 + "from port: \(traffic.fromPort), to port: \(traffic.toPort), ALLOW\" already exists")
     }
 
-    /// As in a default VPC, unknown rules are listed in the response and do not fail the call.
+    /// As on AWS, unknown rules fail the call, except in the default VPC, where the response lists them.
     private func revoke(_ input: Input, isEgress: Bool) async throws -> AWSValue {
         try await keeper.update { state in
             var group = try group(input, in: state)
@@ -59,6 +61,7 @@ extension EC2Service {
                 revoked = known.filter { rule in wanted.contains { $0.traffic == rule.traffic } }
                 unknown = wanted.filter { rule in !known.contains { $0.traffic == rule.traffic } }
             }
+            guard unknown.isEmpty || group.vpc == VPCRecord.defaultID else { throw Self.noRule }
             group.rules.removeAll(where: revoked.contains)
             state.securityGroups[group.id] = group
             return [
@@ -113,8 +116,7 @@ extension EC2Service {
             } else {
                 for wanted in try rules(input, isEgress: isEgress, in: state) {
                     guard let index = group.rules.firstIndex(where: { $0.traffic == wanted.traffic }) else {
-                        throw AWSError(
-                            "InvalidPermission.NotFound", "The specified rule does not exist in this security group.")
+                        throw Self.noRule
                     }
                     group.rules[index].description = wanted.description
                 }
