@@ -26,8 +26,8 @@ extension RDSService {
         if input.boolean("StorageEncrypted") == false {
             throw AWSError.invalidCombination("Every volume in this region is encrypted; omit StorageEncrypted.")
         }
-        let offer = try offer(
-            input.string("Engine") ?? EngineKind.postgres.awsName, version: input.string("EngineVersion"))
+        let engine = try source.map { try cluster($0, in: state).engine } ?? .postgres
+        let offer = try offer(input.string("Engine") ?? engine.awsName, version: input.string("EngineVersion"))
         let tags = try input.tags()
         let databaseName = try Self.databaseName(input, offer.kind)
         return try await update { state in
