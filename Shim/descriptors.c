@@ -210,16 +210,26 @@ static int open_volume(int dir, const char *path, const char *relative, int flag
     }
 }
 
-// A path outside the volume can still name a volume file, through a link or /proc/self/fd.
-static int adopt(int fd, int flags) {
+// Tracks a descriptor of unknown origin if it is a file or directory of the volume. Nonzero if it cannot be tracked.
+static int track_if_in_volume(int fd) {
     struct stat st;
+    if (fstat(fd, &st) != 0 || st.st_dev != bx.root_device) return 0;
+    if (S_ISDIR(st.st_mode)) {
+        struct bx_place place;
+        if (bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0) return 0;
+        bx_classify(&place);
+        return place.where == BX_VOLUME ? track(fd, BX_KIND_DIRECTORY, 0, st.st_ino, 0, 0) : 0;
+    }
     uint32_t slot;
-    uint64_t id;
+    const uint64_t id = S_ISREG(st.st_mode) ? bx_table_find(st.st_ino, &slot) : 0;
+    return id ? track(fd, BX_KIND_FILE, fd_flags(bx_real.fcntl(fd, F_GETFL, NULL)), st.st_ino, id, slot) : 0;
+}
+
+// A path outside the volume can still lead into it, through a link or /proc/self/fd.
+static int adopt(int fd) {
     if (fd < 0) return fd;
     bx_forget_descriptor(fd); // closedir and similar calls close descriptors without the shim
-    if (fstat(fd, &st) != 0 || st.st_dev != bx.root_device || !S_ISREG(st.st_mode)) return fd;
-    if (!(id = bx_table_find(st.st_ino, &slot))) return fd;
-    if (track(fd, BX_KIND_FILE, fd_flags(flags), st.st_ino, id, slot) == 0) return fd;
+    if (track_if_in_volume(fd) == 0) return fd;
     bx_real.close(fd);
     errno = EMFILE;
     return -1;
@@ -255,7 +265,7 @@ int bx_open_any(int dir, const char *path, int flags, mode_t mode) {
         }
     }
     fd = bx_real.openat(dir, path, flags, mode);
-    if (place.where == BX_OUTSIDE) fd = adopt(fd, flags);
+    if (place.where == BX_OUTSIDE) fd = adopt(fd);
     else if (fd >= 0) bx_forget_descriptor(fd);
     if (fd >= 0) errno = saved;
     return fd;
@@ -509,18 +519,7 @@ void bx_classify_inherited(void) {
             if (one->d_name[0] < '0' || one->d_name[0] > '9') continue;
             int fd = 0;
             for (const char *c = one->d_name; *c; c++) fd = fd * 10 + (*c - '0');
-            struct stat st;
-            uint32_t slot;
-            uint64_t id;
-            if (fd == dir || fstat(fd, &st) != 0 || st.st_dev != bx.root_device) continue;
-            if (S_ISREG(st.st_mode) && (id = bx_table_find(st.st_ino, &slot))) {
-                track(fd, BX_KIND_FILE, fd_flags(bx_real.fcntl(fd, F_GETFL, NULL)), st.st_ino, id, slot);
-            } else if (S_ISDIR(st.st_mode)) {
-                struct bx_place place;
-                if (bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0) continue;
-                bx_classify(&place);
-                if (place.where == BX_VOLUME) track(fd, BX_KIND_DIRECTORY, 0, st.st_ino, 0, 0);
-            }
+            if (fd != dir) track_if_in_volume(fd);
         }
     }
     bx_real.close(dir);

@@ -94,6 +94,20 @@ static const volatile bx_ring *map_ring(void) {
     return ring;
 }
 
+// A directory's sync goes to the volume even if it was opened through a symbolic link outside the volume.
+static void check_linked_directory(void) {
+    const volatile bx_ring *ring = map_ring();
+    const char *paths[] = {".", "/proc/self/cwd"};
+    uint64_t syncs[2];
+    for (int i = 0; i < 2; i++) {
+        const uint64_t before = ring->syncs;
+        int dir = open(paths[i], O_RDONLY);
+        MUST(dir >= 0 && fsync(dir) == 0 && close(dir) == 0);
+        syncs[i] = ring->syncs - before;
+    }
+    MUST(syncs[1] == syncs[0]);
+}
+
 // Writes and syncs until a sync has to wait.
 static void *write_and_wait(void *fd) {
     const volatile bx_ring *ring = map_ring();
@@ -449,6 +463,7 @@ int main(int count, char **arguments) {
     close(fd);
     int dir = open(".", O_RDONLY | O_DIRECTORY);
     MUST(dir >= 0 && fsync(dir) == 0);
+    check_linked_directory();
     FAILS(openat(dir, "./x/../at", O_RDWR | O_CREAT, 0600) < 0, ENOENT);
     MUST(mkdirat(dir, "x", 0777) == 0);
     fd = openat(dir, "./x/../at", O_RDWR | O_CREAT, 0600);
