@@ -144,6 +144,7 @@ def test_a_clone(api, shop):
     api.delete(name)
 
 
+@pytest.mark.long
 def test_an_automated_snapshot(api, shop):
     """One is taken daily at the start of the backup window, set here to the first restorable minute."""
     rds, name, minute = api.rds, api.name(), datetime.timedelta(minutes=1)

@@ -226,6 +226,7 @@ def test_a_lost_master_password_can_be_reset(api, postgres):
     assert ask(api, postgres, "SELECT 1") == 1
 
 
+@pytest.mark.long("aurora-mysql")
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_the_password_of_a_cluster_without_instances(api, engine):
     """The next writer uses the new password, whether the volume is empty or was initialized with the old one."""
@@ -262,6 +263,7 @@ def test_buffers_follow_the_memory_limit_of_the_environment(api, postgres):
     assert "not a number of megabytes" in refusal.stderr
 
 
+@pytest.mark.long
 def test_parameters_that_the_engine_rejects(api):
     rds, name, group = api.rds, api.create(), api.name("pg")
     instance = f"{name}-1"

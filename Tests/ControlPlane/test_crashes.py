@@ -31,6 +31,7 @@ def shop(kept):
     return kept.create(DatabaseName="shop")
 
 
+@pytest.mark.long("etcd-database-made", "etcd-instance-available")
 @pytest.mark.parametrize("step", ["cluster-known", "instance-wanted", "database-made", "instance-available"])
 def test_a_crash_while_creating(kept, step):
     kept.crash_at(step)
@@ -158,6 +159,7 @@ def wait_available(kept, cluster):
     kept.wait("db_cluster_available", DBClusterIdentifier=cluster)
 
 
+@pytest.mark.long
 def test_a_crash_while_stopping(kept, shop):
     wait_available(kept, shop)
     kept.crash_at("instance-stopped")

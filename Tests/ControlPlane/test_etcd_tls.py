@@ -64,6 +64,7 @@ def test_a_region_stores_its_state_over_tls(secure, address):
         assert api.rds.describe_db_subnet_groups(DBSubnetGroupName=name)["DBSubnetGroups"]
 
 
+@pytest.mark.long("certificate")
 @pytest.mark.parametrize("wrong", ["authority", "certificate"])
 def test_untrusted_peers_are_refused(secure, address, wrong):
     """A server that another authority has signed, and a client that etcd does not know."""

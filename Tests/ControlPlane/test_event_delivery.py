@@ -131,6 +131,7 @@ def test_messages_have_the_sns_format(api, receiver, topic, subscription, group)
     assert event["Event Time"] == listed["Date"].strftime("%Y-%m-%d %H:%M:%S.") + f"{listed['Date'].microsecond // 1000:03}"
 
 
+@pytest.mark.long
 def test_delivery_is_retried_until_accepted(api, receiver, topic, subscription, group):
     receiver.answers = [500, 429, 503]
     api.region.command("topic", "set", topic, receiver.address)

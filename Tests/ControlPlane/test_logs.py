@@ -82,6 +82,7 @@ def test_each_message_is_exported_once_across_restarts(api, logs, postgres):
     assert messages(logs, group) == []
 
 
+@pytest.mark.long
 def test_slow_statements_of_mariadb(api, logs):
     parameters = api.name("slow")
     api.rds.create_db_cluster_parameter_group(

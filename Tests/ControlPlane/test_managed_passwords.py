@@ -32,6 +32,7 @@ def managed(api):
     api.delete(name)
 
 
+@pytest.mark.long("aurora-mysql")
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_from_creation_to_deletion(api, engine):
     rds, secrets = api.rds, api.client("secretsmanager")

@@ -253,6 +253,7 @@ def test_a_reader_finishes_its_statements_before_deletion(api, trio):
     api.wait("db_instance_deleted", DBInstanceIdentifier=f"{trio}-4")
 
 
+@pytest.mark.long
 def test_failover_prefers_another_zone(api):
     """The two readers are equivalent, and the one that sorts first by name is in the writer's zone."""
     name = api.create(DatabaseName="shop", zone="us-east-1b")

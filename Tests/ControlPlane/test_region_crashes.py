@@ -91,7 +91,7 @@ def volumes(region):
     return sorted({path.name for path in region.directory.glob("storage/*/*/vol-*")}), known
 
 
-@pytest.mark.long("etcd")
+@pytest.mark.long
 def test_the_region_crashes_between_any_two_steps(mortal):
     api, rds = mortal.api, mortal.api.rds
 

@@ -23,6 +23,7 @@ def volume_of(region, name):
     return next(cluster["volume"] for cluster in region.status()["clusters"] if cluster["id"] == name)
 
 
+@pytest.mark.long
 def test_space_is_reclaimed_in_a_zone_that_was_down(zones):
     region = zones.region
     other = zones.create(DatabaseName="shop")

@@ -155,6 +155,7 @@ class TestPostgres:
                 region.command("backup", *line)
 
 
+@pytest.mark.long
 def test_another_region(make_region, tmp_path, monkeypatch):
     """A region is lost with all its disks. What is left is a bucket and a copy of the key ring."""
     server = ThreadedMotoServer(ip_address="127.0.0.1", port=free_port())
@@ -253,6 +254,7 @@ def test_without_a_retention_period(make_region):
         until("the backup data is gone", lambda: not list(backups.glob("vol-*")))
 
 
+@pytest.mark.long
 def test_a_clock_that_was_set_back(make_region):
     """The newest backup's timestamp is now in the future, but the backup lacks the changes made since."""
     region = make_region(arguments=["--no-api"])
@@ -293,6 +295,7 @@ def test_a_crash_with_no_subsequent_writer(make_region, way):
             assert set(committer.acknowledged) <= set(Committer.numbers(connection))
 
 
+@pytest.mark.long
 def test_older_metadata(make_region, tmp_path):
     """Clusters missing from older metadata keep their backups. A cluster that is removed loses them."""
     region = make_region(arguments=["--no-api"])
@@ -338,7 +341,7 @@ def connect(url):
         autocommit=True, connect_timeout=10)
 
 
-@pytest.mark.long("compact")
+@pytest.mark.long
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_backtrack_from_a_backup(make_region, layout):
     """If the storage nodes no longer have the data, the cluster is restored in place from its backups."""

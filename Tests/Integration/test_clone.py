@@ -85,6 +85,7 @@ def test_a_clone_of_a_busy_cluster(region, seed):
         bank.stop()
 
 
+@pytest.mark.long
 def test_a_clone_outlives_its_source_and_a_node(region):
     source, url = clone(region, "second"), clone(region, "third", "second")
     with psycopg.connect(source, autocommit=True) as connection:

@@ -28,6 +28,7 @@ def segments(uid):
         return sum(line.split()[7] == str(uid) for line in file)
 
 
+@pytest.mark.long
 def test_root_with_few_capabilities(make_region):
     region = make_region(launcher=CONTAINER, arguments=["--no-api"])
     region.up("--engine", "both", "--mariadb-port", free_port(), "--readers", 1)

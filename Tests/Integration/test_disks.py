@@ -197,6 +197,7 @@ def test_a_full_cache(make_region):
         disk.close()
 
 
+@pytest.mark.long
 def test_a_volume_outgrows_the_disk_of_its_cache(make_region):
     """With no cap set, the cache evicts blocks when its disk fills up."""
     if os.geteuid() != 0:

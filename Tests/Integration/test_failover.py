@@ -174,6 +174,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
     wait_equal(region)
 
 
+@pytest.mark.long
 def test_a_machine_that_has_slept_keeps_its_writer(region):
     """All processes freeze for longer than the timeout for an unresponsive writer, and the writer resumes last."""
     if region.layout == "compact":
@@ -200,7 +201,7 @@ def test_failover_when_the_writer_is_cut_off(region, capsys):
     wait_equal(region)
 
 
-@pytest.mark.long("compact")
+@pytest.mark.long
 def test_slow_commits_do_not_trigger_a_failover(region):
     """Each commit outlasts the writer's commit probe, but the log advances, so another writer would do no better."""
     before = wait_all(region, 2)
@@ -248,6 +249,7 @@ def test_without_a_reader_the_writer_starts_again(make_region):
 STEPS = ["before-decision", "decided", "roles-written", "old-stopped", "new-told", "new-available", "completed"]
 
 
+@pytest.mark.long
 def test_the_supervisor_dies_at_every_step_of_a_failover(make_region, tmp_path):
     """A recorded decision stands. The next supervisor repeats everything else."""
     region = make_region(layout="zones", arguments=["--no-api"])
@@ -275,6 +277,7 @@ def test_the_supervisor_dies_at_every_step_of_a_failover(make_region, tmp_path):
     wait_equal(region)
 
 
+@pytest.mark.long
 def test_dropping_the_cache_does_not_trigger_a_failover(make_region):
     region = make_region(arguments=["--no-api"])
     region.up("--readers", 1)

@@ -227,6 +227,7 @@ def test_crash_during_an_outage(region, bank):
     bank.wait_for_commits(20)
 
 
+@pytest.mark.long("zones")
 def test_corrupt_and_repair(region, bank):
     """Corrupt data is never served: the node detects it and fetches a peer's copy while commits continue."""
     with region.connect() as connection:
@@ -244,6 +245,7 @@ def test_corrupt_and_repair(region, bank):
         assert connection.execute("SELECT count(*), count(DISTINCT repeat) FROM ballast").fetchone() == (30000, 30000)
 
 
+@pytest.mark.long("zones")
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_many_groups_share_the_memory_for_the_log(make_region, layout):
     """No group has a layer's worth of log, all together have more than the limit: commits must not wait for ever."""

@@ -90,6 +90,7 @@ def test_eviction_goes_on_after_a_failover(pair):
     pair.agree()
 
 
+@pytest.mark.long
 def test_replay_goes_on_over_evicted_pages(pair, rng, is_long):
     end = time.monotonic() + (150 if is_long else 8)
     for number in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(1)):

@@ -217,6 +217,7 @@ def test_cold_reads_go_on_while_commits_wait(make_region):
         commit.result(60)
 
 
+@pytest.mark.long
 def test_a_full_cache_fetches_blocks_for_lookups_and_chunks_for_scans(make_region):
     region = make_region()
     region.up("--cache-bytes", 16 << 20, "--set", "shared_buffers=4MB", "--set", "autovacuum=off")
@@ -340,7 +341,8 @@ def test_blocks_hinted_by_the_engine_are_prefetched(region):
     amcheck(region.url)
 
 
-@pytest.mark.parametrize("layout", ["zones", pytest.param("compact", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("layout", ["zones", "compact"])
 def test_the_cap_holds_under_load(make_region, layout):
     """Clients write and read all over a table that is several times the cap; the files stay near it all the while."""
     region = make_region(layout=layout)

@@ -192,7 +192,7 @@ def test_lost_metadata(region):
         assert connection.execute("SELECT count(*) FROM ballast").fetchone() == (12000,)
 
 
-@pytest.mark.long("zones")
+@pytest.mark.long
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_the_new_node_is_lost_during_a_replacement(make_region, layout):
     """One cluster has b3 by then, and one whose writer is cut off still has b2."""
@@ -214,7 +214,7 @@ def test_the_new_node_is_lost_during_a_replacement(make_region, layout):
         assert verified["isSound"] and verified["copies"]["b4"] == verified["copies"]["a1"] > 0
 
 
-@pytest.mark.long("zones")
+@pytest.mark.long
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
     """One cluster is paused and one has no instance. Neither keeps the replacement waiting, and neither is started for
@@ -246,6 +246,7 @@ def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
             assert connection.execute("DELETE FROM ballast WHERE body = repeat(md5(i::text), 30)").rowcount == 12000
 
 
+@pytest.mark.long
 def test_a_backtrack_can_be_undone_after_a_replacement(make_region):
     """Without backups, only the storage nodes have the volume that the cluster had before."""
     region = make_region(arguments=["--no-api", "--backup-days", "0", "--group-bytes", "8M"])

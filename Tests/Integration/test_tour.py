@@ -503,6 +503,7 @@ def test_tls_on_request(region):
         assert connection.pgconn.ssl_in_use
 
 
+@pytest.mark.long
 def test_a_setting_that_the_engine_refuses_is_reverted(region):
     region.down()
     result = region.command("up", "--detach", "--timeout", "10", "--set", "no_such=1", check=False)

@@ -108,6 +108,7 @@ def test_a_reader_follows_through_tls(loaded):
     assert (row[at - 1], row[at + 6]) == ("Yes", "Yes")
 
 
+@pytest.mark.long
 def test_a_reader_that_exits_is_remounted_under_load(loaded, is_long):
     region, bank = loaded
     for _ in range(12 if is_long else 3):
@@ -204,6 +205,7 @@ def test_a_cluster_backtracks_with_its_readers(loaded):
     agree(region, bank, readers=readers, has_loose=False)
 
 
+@pytest.mark.long
 def test_a_binlog_that_was_turned_off_after_a_crash_is_read_once_more(make_maria, seed):
     region = make_maria()
     region.up("--set", "log_bin=on")
@@ -232,6 +234,7 @@ def test_a_binlog_that_was_turned_off_after_a_crash_is_read_once_more(make_maria
         bank.stop()
 
 
+@pytest.mark.long
 def test_a_reader_evicts_what_it_has_not_changed(make_maria):
     region = make_maria(arguments=["--no-api", "--backup-days", "0"])
     region.up("--cache-bytes", "16M", "--set", "innodb_buffer_pool_size=8M")

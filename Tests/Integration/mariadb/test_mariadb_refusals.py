@@ -3,6 +3,8 @@
 
 import sqlite3
 
+import pytest
+
 from harness.region import until
 
 
@@ -39,6 +41,7 @@ def test_files_of_a_newer_server_are_refused(make_maria, tmp_path):
         assert connection.execute("SHOW DATABASES LIKE 'kept'") == [("kept",)]
 
 
+@pytest.mark.long
 def test_a_failed_cluster_creation_does_not_affect_others(make_region):
     """The other clusters run in the same process."""
     region = make_region()
@@ -60,6 +63,7 @@ def test_a_failed_cluster_creation_does_not_affect_others(make_region):
     region.up("--unset", "mariadb:no_such")
 
 
+@pytest.mark.long
 def test_files_of_another_engine_are_refused(make_maria):
     """The metadata says MariaDB, but PostgreSQL initialized the volume."""
     region = make_maria()
