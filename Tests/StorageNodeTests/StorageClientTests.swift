@@ -132,6 +132,16 @@ import VolumeModel
         #expect(String(buffer: answer) == "in three pieces")
     }
 
+    @Test func `a client backs off from a server that closes every connection`() throws {
+        let (client, listener) = try Self.connect(.peer)
+        defer { close(listener) }
+        defer { client.close() }
+        let start = ContinuousClock.now
+        for _ in 0..<6 { close(accept(listener, nil, nil)) }
+        // Five pauses that double from 20 ms add up to 620 ms.
+        #expect(start.duration(to: .now) > .milliseconds(500))
+    }
+
     @Test func `a client that nobody answers can be closed`() throws {
         let (client, listener) = try Self.connect(.peer)
         #expect(client.isWritable)

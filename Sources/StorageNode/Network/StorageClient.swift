@@ -107,10 +107,12 @@ package final class StorageClient: Sendable {
         var pause = Self.pauseMilliseconds.first
         while true {
             if let link = connect() {
-                pause = Self.pauseMilliseconds.first
+                let steady = ContinuousClock.now + .milliseconds(Self.pauseMilliseconds.longest)
                 onConnect(true)
                 link.receive(take)
                 disconnected()
+                // A server refuses a hello by closing the connection, so a short one counts as a failed attempt.
+                if ContinuousClock.now >= steady { pause = Self.pauseMilliseconds.first }
             }
             let seen = closing.value
             if thread.isStopping { return }
