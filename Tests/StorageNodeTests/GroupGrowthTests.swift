@@ -30,6 +30,24 @@ import VolumeDriver
         }
     }
 
+    @Test func `changes to an unlinked file are not logged`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            ring.create("scratch", as: 1, "old")
+            ring.enter(Int(BX_OP_UNLINK), file: 1, body: Array("scratch".utf8))
+            try until { ring.isDrained }
+            let end = driver.status().end
+            ring.write("new", to: 1)
+            ring.enter(Int(BX_OP_SIZE), file: 1, offset: 4096)
+            ring.enter(Int(BX_OP_ZERO), file: 1, length: 8192)
+            try until { ring.isDrained }
+            #expect(driver.status().end == end)
+            #expect(!ring.isFailed)
+        }
+    }
+
     @Test func `extending a file to the maximum size uses little log`() throws {
         try VolumeCreationTests().withDriver(groupBytes: 1 << 20) { driver, _ in
             #expect(try driver.createVolume())

@@ -12,6 +12,9 @@ internal import VolumeModel
 /// inside a call. Content of (file, chunk) belongs to the group that the namespace maps the chunk to; an unmapped chunk
 /// belongs to group 0. A chunk that lies wholly beyond the file's end when the file grows over it is mapped to the
 /// group that is being filled, if that is not group 0 (`fill`).
+///
+/// Changes to a file that has lost its last name make no records. Storage has dropped its content, and nothing would
+/// drop it again.
 final class BatchBuilder {
     let epoch: VolumeEpoch
     let chunkBytes: UInt64
@@ -163,7 +166,8 @@ final class BatchBuilder {
         let data = UnsafeRawBufferPointer(rebasing: body[tableBytes...])
         let table = UnsafeRawBufferPointer(rebasing: body[..<tableBytes])
         guard takeRanges(table, of: head, dataBytes: data.count) else { return false }
-        let grows = head.file_size > 0 && head.file_size > (namespace.size(of: file) ?? 0)
+        guard let size = namespace.size(of: file) else { return true }
+        let grows = head.file_size > size
         if grows { grow(file, to: head.file_size) }
         let last = grows ? 0 : RecordHeader.consistencyPoint
         if let first = ranges.first, let final = ranges.last {
@@ -219,10 +223,10 @@ final class BatchBuilder {
     }
 
     private func zero(_ file: FileID, _ head: bx_entry) {
+        guard let size = namespace.size(of: file) else { return }
         let end = head.offset + head.length
-        let grows = head.flags & UInt16(BX_KEEP_SIZE) == 0 && end > (namespace.size(of: file) ?? 0)
+        let grows = head.flags & UInt16(BX_KEEP_SIZE) == 0 && end > size
         // Zeros beyond the old end need no record: nothing was ever there, or a shrink has zeroed it.
-        let size = namespace.size(of: file) ?? 0
         if head.offset < size {
             let groups = namespace.groups(of: file, from: head.offset, to: min(end, size), chunkBytes: chunkBytes)
             for (index, group) in groups.enumerated() {
@@ -239,7 +243,7 @@ final class BatchBuilder {
     }
 
     private func resize(_ file: FileID, to size: UInt64) {
-        let old = namespace.size(of: file) ?? 0
+        guard let old = namespace.size(of: file) else { return }
         guard size < old else {
             grow(file, to: size)
             return setSize(file, size)
