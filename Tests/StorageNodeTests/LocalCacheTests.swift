@@ -46,6 +46,21 @@ import VolumeDriver
         }
     }
 
+    @Test func `rebuilding a cache restores hard links`() throws {
+        try withFiles { driver, root, ringPath in
+            var ring = try EngineRing(mapping: ringPath)
+            defer { ring.unmap() }
+            for name in ["inner/alias", "third"] {
+                ring.enter(Int(BX_OP_LINK), file: 2, body: Array("second\0\(name)\0".utf8))
+            }
+            try until { ring.isDrained }
+            _ = try driver.reattachAfterEngineExit(keepingCache: false)
+            let urls = ["inner/alias", "inner/first", "second", "third"].map { URL(fileURLWithPath: "\(root)/\($0)") }
+            let handles = try urls.map(FileHandle.init(forReadingFrom:))
+            #expect(handles.map(Self.links) == [3, 1, 3, 3])
+        }
+    }
+
     @Test func `at most 128 small files are emptied in place, and the trash is removed`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())

@@ -55,12 +55,8 @@ extension VolumeDriver {
         let ring = try makeRing(mode: mode, nextFile: nextFile)
         try asOwner {
             try keepInodes(of: namespace)
-            var failure: DriverError?
-            namespace.forEachItem { item in
-                guard failure == nil else { return }
-                do throws(DriverError) { try lay(item, namespace, ring) } catch { failure = error }
-            }
-            if let failure { throw failure }
+            var linked: [FileID: String] = [:]
+            try namespace.forEachItem { item in try lay(item, namespace, ring, linked: &linked) }
             // Checked last, when there is free space again.
             try checkHoles()
         }
@@ -232,7 +228,10 @@ extension VolumeDriver {
         }
     }
 
-    private func lay(_ item: Namespace.Item, _ namespace: Namespace, _ ring: Ring) throws(DriverError) {
+    /// - Parameter linked: where the files that have several names were first laid out
+    private func lay(
+        _ item: Namespace.Item, _ namespace: Namespace, _ ring: Ring, linked: inout [FileID: String]
+    ) throws(DriverError) {
         let path = "\(root)/\(item.path)"
         switch item.entry {
         case .directory(let mode):
@@ -244,11 +243,11 @@ extension VolumeDriver {
             _ = lchown(path, uid_t(bitPattern: configuration.owner.uid), gid_t(bitPattern: configuration.owner.gid))
         case .file(let id):
             guard let file = namespace.file(id) else { return }
-            // A hard link to a file that is already laid out under its first name.
-            if file.links > 1, let first = namespace.paths(of: id).first, first != item.path {
-                guard Glibc.link("\(root)/\(first)", path) == 0 else { throw failed("link", path) }
+            if let first = linked[id] {
+                guard Glibc.link(first, path) == 0 else { throw failed("link", path) }
                 return
             }
+            if file.links > 1 { linked[id] = path }
             let fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0o600)
             guard fd >= 0 else { throw failed("create", path) }
             defer { close(fd) }
