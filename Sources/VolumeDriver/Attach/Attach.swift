@@ -144,6 +144,12 @@ extension VolumeDriver {
             core.vdl = at
         }
         try takePin(at: at)
+        // Laying out many files can outlast the lease, and the pump, which renews it, is not running yet.
+        let done = Latch()
+        defer { done.open() }
+        startThread("lease") { [self] in
+            while !done.wait(.seconds(1)) { renewPin() }
+        }
         let namespace = try readNamespace(at: at, required: required, recovered: nil)
         core.withLock { $0.namespace = namespace }
         let attachment = try mount(namespace, mode: UInt32(BX_MODE_LOCAL))
