@@ -87,9 +87,11 @@ package final class LayerStore: Sendable {
 
     // MARK: - State
 
-    /// Whether a directory holds an intact manifest of the segment. Unlike opening the store, this changes nothing.
-    package static func hasValidManifest(of identity: SegmentID, in directory: String) -> Bool {
-        (try? Manifest(readingFrom: directory, identity)) != nil
+    /// Whether a directory holds an intact manifest of the segment whose layers reach `lsn`. Unlike opening the store,
+    /// this changes nothing.
+    package static func hasValidManifest(of identity: SegmentID, in directory: String, reaching lsn: LSN) -> Bool {
+        guard let manifest = try? Manifest(readingFrom: directory, identity) else { return false }
+        return manifest.layeredLSN >= lsn
     }
 
     var current: LayerSet { state.withLock { $0.set } }

@@ -33,6 +33,34 @@ private typealias F = HostFixture
         }
     }
 
+    /// As above, a2 rejoins only after a1 has been due.
+    @Test func `a node does not replay its journal while its manifest is outdated`() throws {
+        try F.run { fixture in
+            let (host, files) = (fixture.host, FileManager.default)
+            func manifest(of node: NodeID) -> URL { URL(fileURLWithPath: "\(fixture.layers(of: node))/MANIFEST") }
+            for node in F.both { fixture.install(F.both, on: node) }
+            let end = try fixture.append(1, after: .zero, to: F.both)
+            try fixture.wait { host.bytesHeld == 0 }
+            let outdated = try F.both.map { try Data(contentsOf: manifest(of: $0)) }
+            _ = try fixture.append(1, after: end, to: F.both)
+            try fixture.wait { host.bytesHeld == 0 }
+            let (layers, saved) = (fixture.layers(of: F.a2), "\(fixture.directory)/saved")
+            try files.copyItem(atPath: layers, toPath: saved)
+            for (node, content) in zip(F.both, outdated) {
+                try host.inject(.killNode(node))
+                try content.write(to: manifest(of: node))
+                try host.inject(.startNode(node))
+            }
+            // A replay would open a1's segment, which removes this file.
+            let leftover = "\(fixture.layers(of: F.a1))/MANIFEST.tmp"
+            try Data().write(to: URL(fileURLWithPath: leftover))
+            try files.removeItem(atPath: layers)
+            try files.moveItem(atPath: saved, toPath: layers)
+            try fixture.wait { host.status().map(\.state) == ["failed", "up"] }
+            #expect(files.fileExists(atPath: leftover))
+        }
+    }
+
     @Test func `a node that lost the layers of a volume rejoins once the volume is removed`() throws {
         try F.run { fixture in
             let host = fixture.host

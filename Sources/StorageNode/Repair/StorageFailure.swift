@@ -10,6 +10,8 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
     package var errno: Int32
     /// The segment whose files must be restored, if any. `path` is then its directory.
     private(set) var segment: SegmentID?
+    /// How far that segment's layers must reach, if known.
+    private(set) var floor = LSN.zero
 
     package init(_ action: String, path: String, errno: Int32) {
         self.action = action
@@ -18,9 +20,10 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
     }
 
     /// Layers that were there are not there any more.
-    static func lostLayers(of id: SegmentID, in path: String) -> StorageFailure {
+    static func lostLayers(of id: SegmentID, in path: String, upTo floor: LSN = .zero) -> StorageFailure {
         var failure = StorageFailure("find the layers", path: path, errno: ENOENT)
         failure.segment = id
+        failure.floor = floor
         return failure
     }
 

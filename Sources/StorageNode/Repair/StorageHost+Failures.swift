@@ -98,7 +98,7 @@ extension StorageHost {
     private func isUsable(_ node: NodeID) -> Bool {
         let directory = nodeDirectory(node)
         if let failure = state.withLock({ $0.failed[node] }), let id = failure.segment, !isRemoved(id.volume),
-            !LayerStore.hasValidManifest(of: id, in: failure.path)
+            !LayerStore.hasValidManifest(of: id, in: failure.path, reaching: failure.floor)
         {
             return false
         }
@@ -125,7 +125,7 @@ extension StorageHost {
                 let path = segmentDirectory(id, state.directories[id.node])
                 // The empty store that was just created must not be mistaken for the original.
                 if segment.layers.statistics.layers == 0 { removeTree(path) }
-                takeOut(id.node, .lostLayers(of: id, in: path), in: &state)
+                takeOut(id.node, .lostLayers(of: id, in: path, upTo: segment.machine.floor.lsn), in: &state)
             }
         }
     }
