@@ -88,6 +88,18 @@ import Testing
         #expect(effects(text).pins == pins)
     }
 
+    @Test func `dynamic SQL has the effects of its text`() {
+        #expect(effects("EXECUTE IMMEDIATE 'SELECT ?' USING 1").pins.isEmpty)
+        #expect(effects("EXECUTE IMMEDIATE 'COMMIT'").shortcut == nil)
+        #expect(effects("EXECUTE IMMEDIATE 'LOCK TABLES t READ'").pins == .tableLock)
+        #expect(effects("EXECUTE IMMEDIATE 'DO GET_LOCK(''a'', 1)'").changes == [.lock("'a'")])
+        #expect(effects("EXECUTE IMMEDIATE CONCAT('LOCK TABLES ', @t, ' READ')").pins == .processState)
+        #expect(effects(#"PREPARE s FROM 'SELECT \'a\',\nGET_LOCK(?, 1)'"#).pins == .processState)
+        for text in ["EXECUTE IMMEDIATE 'SET ROLE r'", "PREPARE s FROM 'SET ROLE r'", "PREPARE s FROM @text"] {
+            #expect(effects(text).flags.contains(.setsRole))
+        }
+    }
+
     @Test func `quotes follow sql_mode`() {
         var mode = MySQLScanner.Mode()
         #expect(effects("SELECT 'a\\'; LOCK TABLES t READ; '").pins.isEmpty)

@@ -14,16 +14,20 @@ public struct MySQLClassifier: Sendable {
         var effects = MySQLEffects()
         if truncated { effects.flags.formUnion([.truncated, .changesInsertID]) }
         var scanner = MySQLScanner(text, mode: mode)
-        var statements = 0
+        if statements(&scanner, &effects) != 1 || truncated { effects.shortcut = nil }
+        return effects
+    }
+
+    /// Adds the effects of all statements, and returns their number.
+    private func statements(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) -> Int {
+        var count = 0
         while true {
             var token = scanner.next()
             while token == .symbol(UInt8(ascii: ";")) || token == .symbol(UInt8(ascii: "(")) { token = scanner.next() }
-            if token == .end { break }
-            statements += 1
+            if token == .end { return count }
+            count += 1
             statement(token, &scanner, &effects)
         }
-        if statements != 1 || truncated { effects.shortcut = nil }
-        return effects
     }
 
     private func statement(_ token: MySQLScanner.Token, _ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
@@ -42,7 +46,7 @@ public struct MySQLClassifier: Sendable {
                 returns = true
             }
         case UInt8(ascii: "e"):
-            if scanner.isWord("execute") { effects.flags.formUnion([.changesInsertID, .returnsVariables]) }
+            if scanner.isWord("execute") { return execute(&scanner, &effects) }
         case UInt8(ascii: "r"):
             if scanner.isWord("rollback") { return transactionEnd(.rollback, &scanner, &effects) }
             if scanner.isWord("rename") { effects.flags.insert(.definition) }
@@ -287,25 +291,40 @@ public struct MySQLClassifier: Sendable {
         let name = scanner.name(scanner.token)
         token = scanner.next()
         guard token == .word, scanner.isWord("from") else { return body(&scanner, &effects) }
-        token = scanner.next()
-        let end = scanner.index
-        var probe = scanner
-        let after = probe.next()
-        if token == .string, after == .end || after == MySQLClassifier.semicolon {
+        var prepared = MySQLEffects()
+        if let end = dynamicText(after: scanner, &prepared) {
             let text = scanner.string(start..<end)
             effects.changes.append(.prepare(name, text))
-            if text.isLossy || quotedTextPins(scanner) { effects.pins.insert(.processState) }
-            body(&scanner, &effects)
-        } else {
-            effects.pins.insert(.processState)
-            body(&scanner, &effects)
+            if text.isLossy { effects.pins.insert(.processState) }
         }
+        // EXECUTE does not show what the statement does, so its lasting effects count from now.
+        if !prepared.pins.isEmpty { effects.pins.insert(.processState) }
+        effects.flags.formUnion(prepared.flags.intersection([.setsRole, .changesTracking]))
+        body(&scanner, &effects)
     }
 
-    /// Whether the statement in the current string token would pin. Its EXECUTE does not show that.
-    private func quotedTextPins(_ scanner: MySQLScanner) -> Bool {
-        let quoted = scanner.text[scanner.token].dropFirst().dropLast()
-        return !effects(of: UnsafeRawBufferPointer(rebasing: quoted)).pins.isEmpty
+    private func execute(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
+        effects.flags.formUnion([.changesInsertID, .returnsVariables])
+        var probe = scanner
+        if probe.next() == .word, probe.isWord("immediate") { _ = dynamicText(after: probe, &effects) }
+        body(&scanner, &effects)
+    }
+
+    /// Adds the effects of the text that PREPARE or EXECUTE IMMEDIATE is given. Returns its end if it is a constant.
+    private func dynamicText(after scanner: MySQLScanner, _ effects: inout MySQLEffects) -> Int? {
+        var text = scanner
+        let token = text.next()
+        var probe = text
+        let after = probe.next()
+        guard token == .string, after == .end || after == MySQLClassifier.semicolon || probe.isWord("using") else {
+            // A computed text may do anything, even set a role, which outlives a reset.
+            effects.pins.insert(.processState)
+            effects.flags.insert(.setsRole)
+            return nil
+        }
+        text.scanQuoted { inner in _ = statements(&inner, &effects) }
+        effects.shortcut = nil
+        return text.index
     }
 
     private func deallocate(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {

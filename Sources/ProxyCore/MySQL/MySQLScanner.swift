@@ -145,6 +145,14 @@ public struct MySQLScanner: ScannedText {
     @inline(__always)
     public func isWord(_ word: StaticString) -> Bool { spells(tokenStart..<index, word) }
 
+    /// Calls `body` with a scanner for the SQL inside the string token last returned.
+    func scanQuoted(_ body: (inout MySQLScanner) -> Void) {
+        unquoted(token, backslashes: !mode.noBackslashEscapes).withUnsafeBytes { bytes in
+            var inner = MySQLScanner(bytes, mode: mode)
+            body(&inner)
+        }
+    }
+
     /// An identifier without its quotes, in lower case: table names are case-sensitive only on some servers.
     public func name(_ range: Range<Int>) -> String {
         let raw = string(range)

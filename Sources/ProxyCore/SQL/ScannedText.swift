@@ -35,6 +35,25 @@ extension ScannedText {
         return text.count
     }
 
+    /// The SQL in a quoted token, with escaped quotes and white space restored. Numeric escapes are not decoded.
+    func unquoted(_ token: Range<Int>, backslashes: Bool) -> [UInt8] {
+        let start = Self.isLetter(text[token.lowerBound]) ? token.lowerBound + 1 : token.lowerBound
+        var content: [UInt8] = []
+        var index = start + 1
+        while index < token.upperBound - 1 {
+            let isEscape = text[index] == text[start] || (backslashes && text[index] == UInt8(ascii: "\\"))
+            if isEscape { index += 1 }
+            switch text[index] {
+            case UInt8(ascii: "n") where isEscape: content.append(0x0a)
+            case UInt8(ascii: "r") where isEscape: content.append(0x0d)
+            case UInt8(ascii: "t") where isEscape: content.append(0x09)
+            default: content.append(text[index])
+            }
+            index += 1
+        }
+        return content
+    }
+
     /// The index just past the comment that opens at `start`.
     func endOfComment(from start: Int, nests: Bool) -> Int {
         var depth = 1
