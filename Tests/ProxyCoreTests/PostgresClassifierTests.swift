@@ -82,8 +82,14 @@ import Testing
         #expect(effects("DEALLOCATE ALL") == [StatementEffect(.deallocateAll)])
     }
 
-    @Test func `a parameter set in a DO block is audited by name`() {
-        let effect = effects("DO $x$ BEGIN PERFORM set_config('my.a', 'b', false); END $x$").first
+    @Test(arguments: [
+        "DO $x$ BEGIN PERFORM set_config('my.a', 'b', false); END $x$",
+        "DO 'BEGIN PERFORM set_config(''my.a'', ''b'', false); END'",
+        "DO $$ BEGIN SET LOCAL my.b = 1; UPDATE t SET c = 1; SET my.a = 1; END $$",
+        "DO $$ BEGIN EXECUTE format('SET SESSION my.a = %L', 1); END $$",
+    ])
+    func `a parameter set in a DO block is audited by name`(text: String) {
+        let effect = effects(text).first
         #expect(effect?.needsAudit == true)
         #expect(effect?.customNames == ["my.a"])
     }

@@ -43,7 +43,7 @@ public struct StatementEffect: Equatable, Sendable {
     public var needsAudit = false
     /// Statements parsed after this one may have a different meaning.
     public var changesParsing: Bool
-    /// Dotted parameter names passed to `set_config`. No catalog lists them, so an audit must query them by name.
+    /// Dotted parameters that the statement may set. No catalog lists them, so an audit must query them by name.
     public var customNames: [String] = []
     /// If the statement pins, its query text without constants. The text itself is gone by the time the pin is set.
     public var fingerprint = ""
@@ -447,12 +447,28 @@ public struct PostgresClassifier {
         while true {
             let token = scanner.next()
             if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
-            guard token == .string, var inner = scanner.insideDollarQuotes() else { continue }
-            var next = inner.next()
-            while next != .end {
-                if next == .word { bodyWord(inner, inner.tokenStart..<inner.index, &effect) }
-                next = inner.next()
+            if token == .string { scanner.scanQuoted { code(&$0, &effect, isNested: false) } }
+        }
+    }
+
+    /// Finds what an audit cannot in a block's code and in its strings, which it may EXECUTE.
+    private func code(_ scanner: inout PostgresScanner, _ effect: inout StatementEffect, isNested: Bool) {
+        var token = scanner.next()
+        while token != .end {
+            if token == .string, !isNested { scanner.scanQuoted { code(&$0, &effect, isNested: true) } }
+            let word = scanner.tokenStart..<scanner.index
+            if token == .word { bodyWord(scanner, word, &effect) }
+            token = scanner.next()
+            guard scanner.spells(word, "set") else { continue }
+            if scanner.spells(scanner.tokenStart..<scanner.index, "session"),
+                scanner.byte(scanner.index) != UInt8(ascii: ".")
+            {
+                token = scanner.next()
             }
+            guard token == .word || token == .quotedName else { continue }
+            var name = scanner.name(scanner.tokenStart..<scanner.index)
+            token = complete(&name, &scanner)
+            if name.contains(".") { effect.customNames.append(name.lowercased()) }
         }
     }
 

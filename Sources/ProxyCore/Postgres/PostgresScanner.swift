@@ -89,14 +89,20 @@ public struct PostgresScanner: ScannedText {
         }
     }
 
-    /// A scanner for the text inside the dollar quotes of the token last returned; nil for other strings.
-    public func insideDollarQuotes() -> PostgresScanner? {
-        guard tokenStart < index, text[tokenStart] == UInt8(ascii: "$") else { return nil }
-        var tagEnd = tokenStart + 1
-        while tagEnd < index, text[tagEnd] != UInt8(ascii: "$") { tagEnd += 1 }
-        let length = tagEnd - tokenStart + 1
-        guard index - length >= tagEnd + 1 else { return nil }
-        return PostgresScanner(UnsafeRawBufferPointer(rebasing: text[(tagEnd + 1)..<(index - length)]))
+    /// Calls `body` with a scanner for the SQL inside the string token last returned.
+    func scanQuoted(_ body: (inout PostgresScanner) -> Void) {
+        let content: [UInt8]
+        if text[tokenStart] == UInt8(ascii: "$") {
+            var tagLength = 2
+            while text[tokenStart + tagLength - 1] != UInt8(ascii: "$") { tagLength += 1 }
+            content = Array(text[tokenStart..<index].dropFirst(tagLength).dropLast(tagLength))
+        } else {
+            content = unquoted(tokenStart..<index, backslashes: lowercasedFirst(tokenStart) == UInt8(ascii: "e"))
+        }
+        content.withUnsafeBytes { bytes in
+            var inner = PostgresScanner(bytes)
+            body(&inner)
+        }
     }
 
     /// Skips `$tag$ ... $tag$` if one starts here.
