@@ -94,6 +94,13 @@ import Testing
         #expect(effect?.customNames == ["my.a"])
     }
 
+    @Test func `set_config pins if its name is unknown, unless it is local`() {
+        #expect(effects("SELECT set_config($1, $2, false)").first?.pins == .unknownSetting)
+        #expect(effects("SELECT set_config('app.' || k, v, false) FROM t").first?.pins == .unknownSetting)
+        #expect(effects("SELECT set_config($1, lower($2), TRUE), set_config($3, $4, true)").first?.pins == [])
+        #expect(effects("SELECT set_config('app.a'::text, $1, false)").first?.pins == [])
+    }
+
     @Test func `a fingerprint holds no constants`() {
         var text = "INSERT INTO t VALUES (42, 'secret', E'x\\'y', $$z$$)"
         let print = text.withUTF8 { Fingerprint.of(UnsafeRawBufferPointer($0)) }

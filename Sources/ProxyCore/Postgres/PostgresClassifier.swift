@@ -249,6 +249,8 @@ public struct PostgresClassifier {
             effect.needsAudit = true
             let name = PostgresClassifier.constant(behind: scanner)
             if let name, name.contains(".") { effect.customNames.append(name) }
+            // An audit cannot find a custom parameter without its name.
+            if name == nil, PostgresClassifier.mayOutlastTransaction(scanner) { effect.pins.insert(.unknownSetting) }
             if name.map(SessionSettings.affectsParsing) ?? true { effect.changesParsing = true }
         case 14... where scanner.spells(word, "dblink_connect"):
             effect.pins.insert(.processState)
@@ -478,8 +480,27 @@ public struct PostgresClassifier {
         guard probe.next() == .symbol(UInt8(ascii: "(")), probe.next() == .string else { return nil }
         let text = probe.string(probe.tokenStart..<probe.index)
         guard text.hasPrefix("'"), text.hasSuffix("'") else { return nil }
+        guard probe.next() != .symbol(UInt8(ascii: "|")) else { return nil }
         let name = text.dropFirst().dropLast().lowercased()
         return name.contains("'") ? nil : name
+    }
+
+    /// Whether the `set_config` just read is a call whose last argument is not the constant true.
+    private static func mayOutlastTransaction(_ scanner: PostgresScanner) -> Bool {
+        var probe = scanner
+        guard probe.next() == .symbol(UInt8(ascii: "(")) else { return false }
+        var depth = 1
+        var isLocal = false
+        while true {
+            let token = probe.next()
+            let range = probe.tokenStart..<probe.index
+            // Stopping at a nested call keeps the scan linear.
+            if token == .end || probe.spells(range, "set_config") { return true }
+            if token == .symbol(UInt8(ascii: "(")) { depth += 1 }
+            if token == .symbol(UInt8(ascii: ")")) { depth -= 1 }
+            if depth == 0 { return !isLocal }
+            isLocal = probe.spells(range, "true") || probe.spells(range, "'true'") || probe.spells(range, "'t'")
+        }
     }
 
     private func named(
