@@ -629,6 +629,18 @@ private enum Server {
         #expect(relay.client.settings == MySQLSettings.none)
     }
 
+    @Test func `a local response tells the driver how the session escapes strings`() throws {
+        let relay = Relay()
+        let status: MySQLStatus = [.autocommit, .noBackslashEscapes]
+        try relay.say(.query, "SET sql_mode = 'NO_BACKSLASH_ESCAPES'")
+        let track = Server.variable("sql_mode", "NO_BACKSLASH_ESCAPES")
+        try relay.answer(Server.packets([Server.ok(status, track: track)]))
+        #expect(relay.releases == 1)
+        _ = relay.takeGot()
+        try relay.say(.ping)
+        #expect(relay.takeGot() == Server.packets([Server.ok(status)]))
+    }
+
     @Test func `settings are applied and reverted in the right order`() {
         let wanted = MySQLSettings.none.changed {
             $0.database = "app"

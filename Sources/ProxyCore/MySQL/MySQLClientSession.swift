@@ -201,6 +201,11 @@ public final class MySQLClientSession {
         case "'OFF'": status.remove(.autocommit)
         default: break
         }
+        // Drivers escape strings according to this flag in the latest response.
+        if let sqlMode = settings.content.variables["sql_mode"] {
+            status.remove(.noBackslashEscapes)
+            if sqlMode.contains("NO_BACKSLASH_ESCAPES") { status.insert(.noBackslashEscapes) }
+        }
         return status
     }
 
