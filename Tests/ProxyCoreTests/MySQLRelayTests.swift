@@ -641,6 +641,12 @@ private enum Server {
         #expect(relay.takeGot() == Server.packets([Server.ok(status)]))
     }
 
+    @Test func `a character set variable of the previous client is undone by NAMES`() {
+        let wanted = MySQLSettings.none.changed { $0.names = "NAMES utf8mb4" }
+        let previous = wanted.changed { $0.variables = ["character_set_results": "NULL"] }
+        #expect(wanted.steps(from: previous) == [.query("SET NAMES utf8mb4")])
+    }
+
     @Test func `settings are applied and reverted in the right order`() {
         let wanted = MySQLSettings.none.changed {
             $0.database = "app"

@@ -77,11 +77,13 @@ public final class MySQLSettings: Sendable, Equatable {
         if let database = new.database, database != old.database { steps.append(.initDatabase(database)) }
         if new.multiStatements != old.multiStatements { steps.append(.multiStatements(new.multiStatements)) }
         var parts: [String] = []
-        if new.names != old.names { parts.append(new.names ?? "NAMES utf8mb4 COLLATE utf8mb4_general_ci") }
-        // NAMES resets the four variables it stands for.
-        let renamed = !parts.isEmpty
+        // NAMES resets the four variables it stands for. DEFAULT would give them the server's global values instead.
+        let renamed =
+            new.names != old.names
+            || old.variables.keys.contains { MySQLSettings.isCoveredByNames($0) && new.variables[$0] == nil }
+        if renamed { parts.append(new.names ?? "NAMES utf8mb4 COLLATE utf8mb4_general_ci") }
         for name in old.variables.keys.sorted() where new.variables[name] == nil {
-            if renamed, MySQLSettings.isCoveredByNames(name) { continue }
+            if MySQLSettings.isCoveredByNames(name) { continue }
             parts.append("\(MySQLSettings.target(name))=\(name.hasPrefix("@") ? "NULL" : "DEFAULT")")
         }
         for name in new.variables.keys.sorted() {
