@@ -3,6 +3,7 @@
 internal import Glibc
 internal import NIOCore
 internal import NIOPosix
+internal import NetworkModel
 
 /// A client connection being routed from an endpoint to an engine.
 ///
@@ -119,9 +120,9 @@ final class Client {
             .channelOption(.allowRemoteHalfClosure, value: true)
             // The engine's own probes end at the relay, and would never find that a client has vanished.
             .channelOption(.socketOption(.so_keepalive), value: 1)
-            .channelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: 30)
-            .channelOption(.tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: 10)
-            .channelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: 3)
+            .channelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: numericCast(Keepalive.idleSeconds))
+            .channelOption(.tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: numericCast(Keepalive.intervalSeconds))
+            .channelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: numericCast(Keepalive.probes))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(relay()) }
             }

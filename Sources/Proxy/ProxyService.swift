@@ -6,6 +6,7 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 import NIOSSL
+internal import NetworkModel
 import PostgresWire
 import ProxyCore
 
@@ -164,11 +165,12 @@ actor RunningProxy {
             .serverChannelOption(.backlog, value: 1024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            // A client that vanishes keeps its locks for a minute, not for the default two hours.
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
-            .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: 30)
-            .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: 10)
-            .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: 3)
+            .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPIDLE)), value: numericCast(Keepalive.idleSeconds))
+            .childChannelOption(
+                .tcpOption(.init(rawValue: TCP_KEEPINTVL)), value: numericCast(Keepalive.intervalSeconds)
+            )
+            .childChannelOption(.tcpOption(.init(rawValue: TCP_KEEPCNT)), value: numericCast(Keepalive.probes))
             .childChannelOption(.writeBufferWaterMark, value: .init(low: 32 << 10, high: 128 << 10))
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
