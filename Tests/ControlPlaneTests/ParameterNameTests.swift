@@ -36,4 +36,33 @@ import Testing
         // It is a dynamic one, so the running engine gets it.
         try await fixture.reconcile(plane) { $0.instances["i"]?.applied?.settings["timezone"] == "Europe/Berlin" }
     }
+
+    @Test(.mustEnd) func `a reset with pending-reboot waits for a reboot`() async throws {
+        let fixture = try await ServiceFixture()
+        let plane = ScriptedPlane()
+        func change(_ operation: String, _ method: String) async throws {
+            let parameter: AWSValue = [
+                "ParameterName": "timezone", "ParameterValue": "UTC", "ApplyMethod": .string(method),
+            ]
+            _ = try await fixture.perform(operation, ["DBParameterGroupName": "g", "Parameters": [parameter]])
+        }
+        func status() async throws -> String? {
+            let instance = try await fixture.perform("DescribeDBInstances", [:])["DBInstances"]?.list?.first
+            return instance?["DBParameterGroups"]?.list?.first?["ParameterApplyStatus"]?.string
+        }
+        let catalog = try JSONDecoder().decode(ParameterCatalogRecord.self, from: Data(Self.catalog.utf8))
+        try await fixture.keeper.update { $0.catalogs[catalog.id] = catalog }
+        _ = try await fixture.perform("CreateDBParameterGroup", ServiceFixture.parameterGroup("DBParameterGroup", "g"))
+        try await change("ModifyDBParameterGroup", "immediate")
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform(
+            "CreateDBInstance", ServiceFixture.instance("i", "c").with(["DBParameterGroupName": "g"]))
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        try await change("ResetDBParameterGroup", "pending-reboot")
+        #expect(try await status() == "pending-reboot")
+        _ = try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "i"])
+        try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
+        #expect(try await status() == "in-sync")
+        #expect(fixture.keeper.state.instances["i"]?.applied?.settings["timezone"] == nil)
+    }
 }

@@ -131,7 +131,7 @@ extension RDSService {
         guard (1...Self.changesMax).contains(changes.count) else {
             throw AWSError.invalidValue("Between 1 and \(Self.changesMax) parameters can be modified in one request.")
         }
-        return try await changeValues(name, api) { group, catalog, note in
+        return try await changeValues(name, api) { group, catalog, state in
             for change in changes {
                 let name = try change.required("ParameterName").lowercased()
                 let parameter = try modifiable(name, catalog)
@@ -141,7 +141,9 @@ extension RDSService {
                 let method = try applyMethod(change, of: parameter, in: group)
                 try check(try Self.sample(of: value, parameter), of: parameter, catalog)
                 group.values[name] = .init(value: value, waitsForReboot: method == "pending-reboot")
-                note(.parameterUpdated(name, to: value, method: method))
+                state.setPendingReset(false, of: name, in: group)
+                state.note(
+                    .parameterUpdated(name, to: value, method: method), group: group, account: account, now: .now)
             }
         }
     }
@@ -153,11 +155,12 @@ extension RDSService {
         guard resetsAll != !changes.isEmpty else {
             throw AWSError.invalidCombination("ResetAllParameters and Parameters cannot be specified together.")
         }
-        return try await changeValues(name, api) { group, catalog, _ in
+        return try await changeValues(name, api) { group, catalog, state in
             if resetsAll { group.values = [:] }
             for change in changes {
                 let name = try change.required("ParameterName").lowercased()
-                _ = try applyMethod(change, of: modifiable(name, catalog), in: group)
+                let waits = try applyMethod(change, of: modifiable(name, catalog), in: group) == "pending-reboot"
+                if !waits || group.values[name] != nil { state.setPendingReset(waits, of: name, in: group) }
                 group.values[name] = nil
             }
         }
@@ -165,7 +168,7 @@ extension RDSService {
 
     private func changeValues(
         _ name: String, _ api: GroupAPI,
-        _ body: @Sendable (inout ParameterGroupRecord, ParameterCatalogRecord, (EventKind) -> Void) throws -> Void
+        _ body: @Sendable (inout ParameterGroupRecord, ParameterCatalogRecord, inout DesiredState) throws -> Void
     ) async throws -> AWSValue {
         await learnCatalog(try parameterGroup(api.level, name, in: state).family)
         return try await withoutActuallyEscaping(body) { body in
@@ -174,10 +177,9 @@ extension RDSService {
                 guard !group.isDefault else {
                     throw invalidGroup("\(group.name) is a default parameter group, which cannot be modified.")
                 }
-                var events: [EventKind] = []
-                try body(&group, try catalog(group.family, state)) { events.append($0) }
+                let known = try catalog(group.family, state)
+                try body(&group, known, &state)
                 state.parameterGroups[group.id] = group
-                for event in events { state.note(event, group: group, account: account, now: .now) }
                 return [api.nameKey: .string(group.name)]
             }
         }

@@ -44,10 +44,11 @@ struct InstanceSettings {
         for name in Set(wanted.keys).union(applied.settings.keys)
         where wanted[name] != applied.settings[name] && name != ActivityIdentity.setting {
             let parameter = catalog?.parameters.first { $0.name.lowercased() == name }
-            let waits = values[name]?.waitsForReboot ?? false
+            let resetLevel = applied.pendingResets?[name]
+            let waits = resetLevel != nil || values[name]?.waitsForReboot == true
             if sameGroups, !waits, parameter?.isDynamic == true {
                 now.insert(name)
-            } else if instanceValues[name] != nil {
+            } else if instanceValues[name] != nil || resetLevel == .instance {
                 instanceWaits = true
             } else {
                 clusterWaits = true
@@ -69,6 +70,24 @@ extension InstanceSettings {
             return text
         }
         return "\(value)"
+    }
+}
+
+extension DesiredState {
+    /// Records in a group's instances whether a parameter's reset waits for their next start. The group cannot hold
+    /// this, because each instance stops waiting at its own reboot.
+    mutating func setPendingReset(_ isPending: Bool, of name: String, in group: ParameterGroupRecord) {
+        func mark(_ start: inout InstanceRecord.Applied?) {
+            guard (group.level == .cluster ? start?.clusterGroup : start?.instanceGroup) == group.name else { return }
+            var resets = start?.pendingResets ?? [:]
+            resets[name] = isPending ? group.level : nil
+            start?.pendingResets = resets.isEmpty ? nil : resets
+        }
+        for var instance in instances.values {
+            mark(&instance.applied)
+            mark(&instance.given)
+            instances[instance.id] = instance
+        }
     }
 }
 

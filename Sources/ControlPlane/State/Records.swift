@@ -152,6 +152,8 @@ package struct InstanceRecord: StateRecord {
         package var instanceGroup: String
         /// The generation of the engine start that applied the settings.
         package var generation: Int?
+        /// Parameters whose reset waits for the next start, each with the level of the group in which it was reset.
+        package var pendingResets: [String: ParameterGroupRecord.Level]?
     }
 
     package var id: String
