@@ -17,6 +17,16 @@ import Testing
         return record
     }
 
+    private func startReconciler(_ fixture: ServiceFixture, _ plane: ScriptedPlane) throws -> Task<Void, Never> {
+        let link = try RegionLink(
+            keeper: fixture.keeper, plane: plane, account: Account(), path: "/none/regions", endpoint: nil,
+            authorityFile: "/none", logger: ServiceFixture.logger)
+        let reconciler = GlobalReconciler(
+            keeper: fixture.keeper, plane: plane, link: link, account: Account(), crash: CrashPoint(environment: [:]),
+            logger: ServiceFixture.logger)
+        return Task { await reconciler.run() }
+    }
+
     @Test func `a cluster cannot be deleted while it is the primary of a global cluster`()
         async throws
     {
@@ -65,13 +75,7 @@ import Testing
     @Test(.mustEnd) func `a member that reuses a deleted member's name is told its role`() async throws {
         let fixture = try await ServiceFixture()
         let plane = ScriptedPlane()
-        let link = try RegionLink(
-            keeper: fixture.keeper, plane: plane, account: Account(), path: "/none/regions", endpoint: nil,
-            authorityFile: "/none", logger: ServiceFixture.logger)
-        let reconciler = GlobalReconciler(
-            keeper: fixture.keeper, plane: plane, link: link, account: Account(), crash: CrashPoint(environment: [:]),
-            logger: ServiceFixture.logger)
-        let work = Task { await reconciler.run() }
+        let work = try startReconciler(fixture, plane)
         defer { work.cancel() }
         _ = try await fixture.perform("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"])
         for _ in 0..<2 {
@@ -161,5 +165,22 @@ import Testing
         try await fixture.keeper.update { $0.clusters["c"]?.isUnfilled = nil }
         _ = try await fixture.perform("FailoverGlobalCluster", failover)
         #expect(fixture.keeper.state.globalClusters[global.id]?.primary == Self.here)
+    }
+
+    @Test(.mustEnd) func `a removed member that cannot be promoted says so and can be deleted`() async throws {
+        let fixture = try await ServiceFixture()
+        let plane = ScriptedPlane()
+        _ = try await fixture.perform("CreateGlobalCluster", ["GlobalClusterIdentifier": "world"])
+        _ = try await fixture.perform(
+            "CreateDBCluster", ServiceFixture.cluster("c").with(["GlobalClusterIdentifier": "world"]))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        await plane.refuseGlobalParts()
+        _ = try await fixture.perform(
+            "RemoveFromGlobalCluster", ["GlobalClusterIdentifier": "world", "DbClusterIdentifier": "c"])
+        let work = try startReconciler(fixture, plane)
+        defer { work.cancel() }
+        try await fixture.reconcile(plane) { state in state.events.values.contains { $0.event == "RDS-EVENT-0354" } }
+        _ = try await fixture.perform("DeleteDBCluster", ["DBClusterIdentifier": "c", "SkipFinalSnapshot": true])
+        try await fixture.reconcile(plane) { $0.clusters.isEmpty }
     }
 }

@@ -45,6 +45,7 @@ actor ScriptedPlane: DataPlane {
     /// The requested backtrack times, by backtrack id.
     private(set) var backtracks: [String: Date] = [:]
     private var refusesBacktracks = false
+    private var refusesGlobalParts = false
     /// Each cluster's role in its global cluster.
     private(set) var globalParts: [String: GlobalPart] = [:]
     /// The volumes whose backups it was told to remove.
@@ -75,6 +76,7 @@ actor ScriptedPlane: DataPlane {
 
     func refuseFailovers() { refusesFailovers = true }
     func refuseBacktracks() { refusesBacktracks = true }
+    func refuseGlobalParts() { refusesGlobalParts = true }
     func keepHistory(of cluster: String, from earliest: Date) { backtrackFrom[cluster] = earliest }
 
     /// Makes engines refuse connections for the given reason; nil restores them.
@@ -178,7 +180,11 @@ actor ScriptedPlane: DataPlane {
         return "vol-\(backtracks.count)"
     }
 
-    func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws { globalParts[cluster] = part }
+    func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {
+        guard !refusesGlobalParts else { throw Refusal() }
+        globalParts[cluster] = part
+    }
+
     func globalSource(of cluster: String) async throws -> GlobalSource { throw Refusal() }
     func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error> { throw Refusal() }
 

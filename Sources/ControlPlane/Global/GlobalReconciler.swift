@@ -165,9 +165,16 @@ package actor GlobalReconciler {
     }
 
     /// Makes a cluster standalone after its removal from a global cluster.
+    ///
+    /// This fails for a secondary that has no complete copy. Its removal is accepted all the same, because a member
+    /// cannot be deleted.
     private func detach(_ cluster: ClusterRecord) async throws {
         let lossTerm = keeper.state.globalCluster(of: cluster)?.lossTerm ?? 0
-        try await tell(GlobalPart(isPrimary: true, lossTerm: lossTerm), to: cluster)
+        do { try await tell(GlobalPart(isPrimary: true, lossTerm: lossTerm), to: cluster) } catch {
+            let (event, account) = (EventKind.detachFailed("\(error)"), account)
+            try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account, now: .now) }
+            throw error
+        }
         told[cluster.resourceID] = nil
         try await keeper.update { $0.clusters[cluster.id]?.globalCluster = nil }
     }

@@ -111,6 +111,11 @@ struct EventKind: Sendable {
         EventKind("0354", "failure", "The DB cluster cannot be created; the restore will be retried: \(reason)")
     }
 
+    /// AWS has no dedicated event for this.
+    static func detachFailed(_ reason: String) -> EventKind {
+        EventKind("0354", "failure", "The DB cluster has left its global cluster but cannot be promoted: \(reason)")
+    }
+
     static func parameterUpdated(_ name: String, to value: String, method: String) -> EventKind {
         EventKind(
             "0037", "configuration change", "Updated parameter \(name) to \(value) with apply method \(method)")
@@ -158,9 +163,20 @@ extension DesiredState {
     static let eventSeconds: Int64 = 14 * 86400
     /// Beyond this number, the oldest events are dropped.
     private static let eventsMax = 5000
+    /// The minimum interval between events that report the same lasting problem of a cluster.
+    private static let troubleSeconds: Int64 = 600
 
     mutating func note(_ kind: EventKind, cluster: ClusterRecord, account: Account, now: Timestamp) {
         note(kind, sourceType: "db-cluster", source: cluster.id, arn: account.arn("cluster", cluster.id), now: now)
+    }
+
+    /// Records a recurring event at most once every `troubleSeconds`.
+    mutating func noteTrouble(_ kind: EventKind, cluster: ClusterRecord, account: Account, now: Timestamp) {
+        let since = now.seconds - Self.troubleSeconds
+        let isKnown = events.values.contains {
+            $0.event == kind.id && $0.source == cluster.id && $0.date.seconds > since
+        }
+        if !isKnown { note(kind, cluster: cluster, account: account, now: now) }
     }
 
     mutating func note(_ kind: EventKind, snapshot: SnapshotRecord, account: Account, now: Timestamp) {

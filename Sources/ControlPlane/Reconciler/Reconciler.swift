@@ -27,8 +27,6 @@ package actor Reconciler {
     /// The maximum number of clusters waiting for backups at once. Each holds one of the region's connections, which
     /// other calls also need.
     private static let waitingMax = 8
-    /// The minimum interval between events that report the same lasting problem of a cluster.
-    private static let troubleSeconds: Int64 = 600
 
     let keeper: StateKeeper
     let plane: any DataPlane
@@ -288,16 +286,9 @@ package actor Reconciler {
         }
     }
 
-    /// Records a recurring event at most once every `troubleSeconds`.
     private func note(_ event: EventKind, of cluster: ClusterRecord) async throws {
         let account = account
-        try await keeper.update { state in
-            let since = Timestamp.now.seconds - Self.troubleSeconds
-            let isKnown = state.events.values.contains {
-                $0.event == event.id && $0.source == cluster.id && $0.date.seconds > since
-            }
-            if !isKnown { state.note(event, cluster: cluster, account: account, now: .now) }
-        }
+        try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account, now: .now) }
     }
 
     private func create(_ cluster: ClusterRecord) async throws {

@@ -52,7 +52,8 @@ extension Supervisor {
         if part.isPrimary, known?.isPrimary == false, cluster.state != .available {
             // It would begin with an empty database, and the other regions would copy that.
             throw RegionError(
-                "\(id) has no complete copy of the primary cluster", remedy: "let another region take over")
+                "\(id) has no complete copy of the primary cluster",
+                remedy: part.isShared ? "let another region take over" : "delete it, unless its copy is still running")
         }
         let wasAwaited = setup.awaited.remove(id)
         if let known, !part.isPrimary {
