@@ -123,6 +123,9 @@ struct Up: ParsableCommand {
             )
         }
         for trouble in report.network?.troubles ?? [] { Terminal.note(trouble) }
+        for cluster in report.clusters where cluster.status == "stopped" {
+            if let reason = cluster.reason { Terminal.note("cluster \(cluster.id) cannot start: \(reason)") }
+        }
         for (cluster, lines) in report.clientLines {
             print("cluster \(cluster) accepts connections:")
             for line in lines { print("  \(line)") }

@@ -104,8 +104,9 @@ extension RegionSetup {
     }
 
     func instance(_ record: InstanceRecord) throws -> RoleConfiguration.Instance {
-        guard let cluster = try metadata.clusters().first(where: { $0.id == record.cluster }),
-            let volume = try metadata.volumes().first(where: { $0.id == cluster.volume }),
+        let found = try metadata.clusters().first { $0.id == record.cluster }
+        if let found, let obstacle = engineObstacle(to: found.engine) { throw obstacle }
+        guard let cluster = found, let volume = try metadata.volumes().first(where: { $0.id == cluster.volume }),
             let installation = engines[cluster.engine]
         else { throw RegionError("the metadata is incomplete", remedy: "restore it from a backup") }
         let path = directory.instance(record.id)

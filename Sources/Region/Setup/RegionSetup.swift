@@ -120,9 +120,21 @@ struct RegionSetup {
     /// The default clusters of a new region.
     private static let firstClusters: Set<EngineKind> = [.postgres]
 
-    /// The clusters that run: the control plane's, and those of `borealis up` whose engines were asked for.
+    /// Whether a cluster should run: the control plane's do, and those of `borealis up` whose engines were asked for.
+    func isWanted(_ cluster: ClusterRecord) -> Bool { cluster.isManaged || wanted.contains(cluster.engine) }
+
+    /// The clusters that run.
     func clusters() throws -> [ClusterRecord] {
-        try metadata.clusters().filter { engines[$0.engine] != nil && ($0.isManaged || wanted.contains($0.engine)) }
+        try metadata.clusters().filter { engines[$0.engine] != nil && isWanted($0) }
+    }
+
+    /// Why an engine's clusters cannot run, if they cannot.
+    func engineObstacle(to kind: EngineKind) -> RegionError? {
+        guard engines[kind] == nil else { return nil }
+        let option = kind == .postgres ? "--pg-bin" : "--mariadb-bin"
+        return RegionError(
+            "no usable \(kind.title) server was found when the region started",
+            remedy: "restart the region after `apt-get install \(kind.package)`, or with \(option)")
     }
 
     /// Validates and returns the usable engines and the settings of the requested ones. Also validates the object

@@ -107,9 +107,7 @@ extension Supervisor {
             throw RegionError(
                 "the request for \(id) is incomplete", remedy: "use the same borealis version on both sides")
         }
-        guard setup.engines[engine] != nil else {
-            throw RegionError("\(engine.title) is not installed", remedy: "run `apt-get install \(engine.package)`")
-        }
+        if let obstacle = setup.engineObstacle(to: engine) { throw obstacle }
         let masterKey = note?.dataKey.masterKey
         try checkKeys([order.masterKey, masterKey])
         // A node replacement covers only the clusters that exist at the time.

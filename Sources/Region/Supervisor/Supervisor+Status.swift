@@ -60,15 +60,16 @@ extension Supervisor {
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }
 
     private func clusters(_ answers: [String: ProcessStatus]) -> [StatusReport.Cluster] {
-        guard let records = try? setup.clusters() else { return [] }
+        guard let records = try? setup.metadata.clusters().filter(setup.isWanted) else { return [] }
         let instances = answers.values.flatMap(\.instances)
         let known = (try? setup.metadata.instances()) ?? []
         let volumes = (try? setup.metadata.volumes()) ?? []
         return records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
-            let isWanted = own.contains { $0.id == record.writer && $0.isRunning }
-            let obstacle = setup.keyObstacle(to: record)?.description
+            let missing = setup.engineObstacle(to: record.engine)?.description
+            let isWanted = missing == nil && own.contains { $0.id == record.writer && $0.isRunning }
+            let obstacle = missing ?? setup.keyObstacle(to: record)?.description
             let isUp = isWanted || writer != nil
             // A writer whose process is merely silent already has its data key, so it is not locked.
             let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
@@ -77,7 +78,7 @@ extension Supervisor {
             let isPaused = isWanted && record.isPaused && !isLocked && !isGoingBack
             let rest = isPaused ? "paused" : isGoingBack ? "backtracking" : nil
             let status = isLocked ? "locked" : rest ?? (isUp ? Self.status(writer) : "stopped")
-            let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : nil
+            let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
             // Clients need a paused writer's address too.
             let shown: StatusReport.Instance? =
                 writer != nil || isPaused

@@ -5,7 +5,7 @@ import sqlite3
 
 import pytest
 
-from harness.region import until
+from harness.region import free_port, until
 
 
 def test_a_missing_program_is_named(make_maria, tmp_path):
@@ -15,6 +15,18 @@ def test_a_missing_program_is_named(make_maria, tmp_path):
     assert result.returncode != 0 and len(lines) == 1 and lines[0].startswith("borealis: error: "), result.stderr
     assert f"no program mariadbd or mysqld in or beside {tmp_path}" in lines[0] and "--mariadb-bin" in lines[0]
     assert not (region.directory / "metadata.sqlite").exists()
+
+
+def test_an_api_cluster_without_its_engine_says_why(make_region):
+    region = make_region(arguments=["--no-demo", "--no-api"])
+    region.up()
+    assert region.order(
+        "ensureCluster", cluster="shop", engine="mariadb", port=free_port(), superuser="app", password="long-enough")
+    region.down()
+    result = region.up(environment={"BOREALIS_MARIADB_BIN": "/nowhere/at/all"})
+    assert "cluster shop cannot start: no usable MariaDB server" in result.stderr
+    cluster = region.cluster()
+    assert cluster["status"] == "stopped" and "--mariadb-bin" in cluster["reason"]
 
 
 def test_files_of_a_newer_server_are_refused(make_maria, tmp_path):
