@@ -285,3 +285,17 @@ def test_dropping_the_cache_does_not_trigger_a_failover(make_region):
     region.command("volume", "detach-cache")
     cluster = wait_all(region, 2)
     assert cluster["writer"]["id"] == writer and "failover" not in cluster
+
+
+@pytest.mark.long
+def test_a_target_that_is_stopped_during_the_failover_stays_stopped(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up("--readers", 1)
+    target = {"cluster": "demo", "instance": wait_all(region, 2)["readers"][0]["id"]}
+    assert region.order("failover", **target)
+    assert region.order("ensureInstance", **target, isRunning=False)
+    # The new writer's order is resent after five seconds.
+    time.sleep(7)
+    region.wait("the writer is stopped", lambda s: s["clusters"][0]["status"] == "stopped")
+    assert region.order("ensureInstance", **target)
+    assert wait_all(region, 2)["writer"]["id"] == target["instance"]

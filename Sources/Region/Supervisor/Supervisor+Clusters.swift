@@ -343,12 +343,37 @@ extension Supervisor {
     func adoptCurrent(_ id: String, keyKnown: Bool = false) {
         do {
             try ordering.withLock { _ in
-                let record = try setup.metadata.instances().first { $0.id == id && $0.isRunning }
-                if let record { try adopt(record, keyKnown: keyKnown) }
+                if let record = try wanted(id) { try adopt(record, keyKnown: keyKnown) }
             }
         } catch {
             logger.error("cannot start or update an instance", metadata: ["instance": "\(id)", "error": "\(error)"])
         }
+    }
+
+    /// Like `adoptCurrent`, for failure handling, which must not wait for `ordering`. An order that stops the instance
+    /// meanwhile may reach its process first, so that stop is repeated.
+    func adoptAtOnce(_ id: String) {
+        do {
+            guard let record = try wanted(id) else { return }
+            try adopt(record, keyKnown: true)
+            if try wanted(id) == nil { Thread.detachNewThread { [self] in releaseUnlessWanted(id) } }
+        } catch {
+            logger.error("cannot start or update an instance", metadata: ["instance": "\(id)", "error": "\(error)"])
+        }
+    }
+
+    private func releaseUnlessWanted(_ id: String) {
+        do {
+            try ordering.withLock { _ in
+                guard try wanted(id) == nil else { return }
+                try release(id)
+            }
+        } catch { logger.error("cannot stop an instance", metadata: ["instance": "\(id)", "error": "\(error)"]) }
+    }
+
+    /// An instance's current record, if the instance should be running.
+    private func wanted(_ id: String) throws -> InstanceRecord? {
+        try setup.metadata.instances().first { try $0.id == id && $0.isRunning && setup.mayRun($0) }
     }
 
     func release(_ id: String) throws {

@@ -84,18 +84,10 @@ extension Supervisor {
         Thread.detachNewThread { [self] in
             stopOld(from, isPlanned: isPlanned)
             CrashPoint.pass("old-stopped")
-            tellNew(target)
+            adoptAtOnce(target)
             CrashPoint.pass("new-told")
             try? setup.saveCopies()
         }
-    }
-
-    /// The instance's role is read from the metadata, so it reflects any later decision.
-    func tellNew(_ id: String) {
-        do {
-            guard let new = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
-            try adopt(new, keyKnown: true)
-        } catch { logger.error("cannot notify the new writer", metadata: ["instance": "\(id)", "error": "\(error)"]) }
     }
 
     /// Makes a writer's engine flush while it still serves, to shorten its shutdown or a recovery from its log. Best
@@ -156,9 +148,7 @@ extension Supervisor {
         {
             return keeper.signal(SIGKILL)
         }
-        do { try adopt(record, keyKnown: true) } catch {
-            logger.warning("cannot reconfigure an instance as a reader", metadata: ["error": "\(error)"])
-        }
+        adoptAtOnce(record.id)
     }
 
     /// Called before an instance's process is restarted. A writer's restart waits for the outcome of the failover, so

@@ -165,7 +165,7 @@ extension Supervisor {
         let mayStart = setup.keyObstacle(to: cluster) == nil
         for record in records where mayStart && isMissed(record) {
             logger.notice("an instance is missing from its process", metadata: ["instance": "\(record.id)"])
-            Thread.detachNewThread { [self] in try? adopt(record, keyKnown: true) }
+            Thread.detachNewThread { [self] in adoptAtOnce(record.id) }
         }
         guard records.count > 1 else { return }
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
@@ -179,9 +179,9 @@ extension Supervisor {
             return try failOver(cluster, to: target.id, reason: reason, isPlanned: false)
         }
         guard let (status, _) = heard(of: writer) else { return }
-        if status.watch.lost != nil, let record = records.first(where: { $0.id == writer }) {
+        if status.watch.lost != nil {
             // There is no candidate, so let the writer restart in place immediately.
-            try adopt(record, keyKnown: true)
+            adoptAtOnce(writer)
         }
         if let mark = status.watch.mark { tell(mark, to: cluster.id, records) }
     }
@@ -215,7 +215,7 @@ extension Supervisor {
             memory.told[cluster.id] = .now
             return true
         }
-        if isDue { Thread.detachNewThread { [self] in tellNew(failover.to) } }
+        if isDue { Thread.detachNewThread { [self] in adoptAtOnce(failover.to) } }
     }
 
     private func tell(_ mark: StreamMark, to cluster: String, _ records: [InstanceRecord]) {
