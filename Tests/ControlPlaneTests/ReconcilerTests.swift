@@ -162,10 +162,20 @@ import Testing
     @Test(.mustEnd) func `promoting the previous writer again raises its own event`() async throws {
         try await make("c", ["i"])
         try await settle("c")
-        await plane.promoteAgain("i", in: "c")
+        await plane.endFailover(from: "i", to: "i", in: "c")
         try await fixture.reconcile(plane) { $0.clusters["c"]?.failover?.isComplete == true }
         try await settle("c")
         #expect(events("0070").map(\.message) == ["Promoting previous primary again: i"])
+        #expect(events("0071").isEmpty)
+    }
+
+    @Test(.mustEnd) func `a failover whose target was removed is reported as failed`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        await plane.endFailover(from: "i", to: "removed", in: "c")
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.failover?.isComplete == true }
+        try await settle("c")
+        #expect(events("0069").count == 1)
         #expect(events("0071").isEmpty)
     }
 

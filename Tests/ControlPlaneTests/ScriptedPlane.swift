@@ -88,10 +88,10 @@ actor ScriptedPlane: DataPlane {
     /// Makes all instances wait for their master key.
     func lock(_ isLocked: Bool) { self.isLocked = isLocked }
 
-    /// Simulates a lost writer that returns as the writer.
-    func promoteAgain(_ instance: String, in cluster: String) {
+    /// Simulates an unplanned failover that has ended.
+    func endFailover(from old: String, to new: String, in cluster: String) {
         failovers[cluster] = ObservedCluster.Failover(
-            number: 1, from: instance, to: instance, reason: "lost", isPlanned: false, isComplete: true)
+            number: 1, from: old, to: new, reason: "lost", isPlanned: false, isComplete: true)
     }
 
     func observe() async throws -> [ObservedCluster] {

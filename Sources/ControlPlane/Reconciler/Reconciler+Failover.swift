@@ -38,7 +38,7 @@ extension Reconciler {
                 let host = found.endpoint(.custom(endpoint.resourceID))?.host
                 state.endpoints[endpoint.id]?.host = host ?? endpoint.host
             }
-            state.note(found.failover, of: record, account)
+            state.noteFailover(of: record, found, account)
             if let offer { state.compare(with: found, record, offer, account) }
             for instance in found.instances {
                 guard let known = state.instances.values.first(where: { $0.planeID == instance.id }) else { continue }
@@ -119,10 +119,8 @@ extension DesiredState {
     }
 
     /// Records the latest failover's progress and emits events for any changes.
-    fileprivate mutating func note(
-        _ failover: ObservedCluster.Failover?, of cluster: ClusterRecord, _ account: Account
-    ) {
-        guard let failover, var record = clusters[cluster.id] else { return }
+    fileprivate mutating func noteFailover(of cluster: ClusterRecord, _ found: ObservedCluster, _ account: Account) {
+        guard let failover = found.failover, var record = clusters[cluster.id] else { return }
         let target = instances.values.first { $0.planeID == failover.to }
         let name = target?.id ?? failover.to
         if failover.number > record.failover?.number ?? 0 {
@@ -141,9 +139,10 @@ extension DesiredState {
         if failover.isComplete, record.failover?.isComplete == false {
             record.failover?.isComplete = true
             record.failoverWish = nil
-            note(
-                failover.from == failover.to ? .promotedAgain(name) : .failoverCompleted(to: name), cluster: record,
-                account: account, now: .now)
+            let success: EventKind = failover.from == failover.to ? .promotedAgain(name) : .failoverCompleted(to: name)
+            // The data plane also ends a failover when its target is removed.
+            let event: EventKind = found.instanceIDs.contains(failover.to) ? success : .failoverFailed
+            note(event, cluster: record, account: account, now: .now)
             if record.status == .failingOver { record.status = .available }
         }
         clusters[cluster.id] = record
