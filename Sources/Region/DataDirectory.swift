@@ -124,13 +124,8 @@ package struct DataDirectory: Sendable {
     /// Creates the directory itself. An existing directory may be unrelated, so nothing is changed, not even its mode,
     /// until that is ruled out.
     package func make() throws {
-        if exists {
-            try checkFormat()
-        } else if let odd = path.first(where: { $0.isWhitespace || Self.special.contains($0) }) {
-            throw RegionError(
-                "\(path) contains \(String(reflecting: odd))",
-                remedy: "choose a --data path without spaces or any of \(Self.special)")
-        } else if access(path, F_OK) == 0 {
+        if exists { try checkFormat() } else { try Self.checkCharacters(of: path, option: "--data") }
+        if !exists, access(path, F_OK) == 0 {
             guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
                 throw RegionError("cannot list \(path)", remedy: "run as its owner, or choose another --data")
             }
@@ -139,6 +134,14 @@ package struct DataDirectory: Sendable {
             }
         }
         try make(path, mode: 0o711)
+    }
+
+    /// - Parameter option: the command-line option that sets the path
+    static func checkCharacters(of path: String, option: String) throws {
+        guard let odd = path.first(where: { $0.isWhitespace || special.contains($0) }) else { return }
+        throw RegionError(
+            "\(path) contains \(String(reflecting: odd))",
+            remedy: "choose a \(option) path without spaces or any of \(special)")
     }
 
     /// Whether an entry could be left over from a first start that exited before writing the format file.
@@ -176,13 +179,16 @@ package struct DataDirectory: Sendable {
 
     /// Checks that the longest socket path that the region needs fits in a Unix socket address.
     package func checkSocketPaths(instance: String, port: Int) throws {
-        let longest = max(
-            "\(engine(instance))/run/.s.PGSQL.\(port)".utf8.count,
-            socket("instance-\(instance)").utf8.count)
+        try Self.checkSocketPath(engine: engine(instance), port: port, under: path, option: "--data")
+    }
+
+    /// Checks PostgreSQL's socket in an engine's directory, which has the longest path of an instance's sockets.
+    static func checkSocketPath(engine: String, port: Int, under path: String, option: String) throws {
+        let longest = PostgresEngine.socket(in: PostgresEngine.socketDirectory(in: engine), port: port).utf8.count
         guard longest <= LocalSocket.pathBytesMax else {
             throw RegionError(
                 "the path \(path) is too long for Unix sockets by \(longest - LocalSocket.pathBytesMax) bytes",
-                remedy: "choose a shorter one with --data")
+                remedy: "choose a shorter one with \(option)")
         }
     }
 }

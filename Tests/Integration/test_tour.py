@@ -211,6 +211,20 @@ def test_new_files_need_an_empty_directory(region, tmp_path, command):
     assert [n["id"] for n in region.status()["nodes"]] == ["a1", "a2", "b1", "b2", "c1", "c2"]
 
 
+@pytest.mark.parametrize("name, says", [("a b", "without spaces"), ("x" * 80, "too long")], ids=["space", "length"])
+def test_a_mount_refuses_a_path_that_its_engine_cannot_use(region, name, says):
+    path = region.directory.parent / name
+    refuse(region, "open", "--directory", path, command="volume", says=[says, "--directory"])
+    assert not path.exists()
+
+
+def test_a_mount_accepts_a_private_directory(region):
+    path = region.directory.parent / "private"
+    path.mkdir(mode=0o700)
+    with region.opened(arguments=["--directory", path]):
+        assert (path / "volume").exists()
+
+
 def test_the_next_mount_cleans_up_after_a_killed_one(region):
     """Its settings have the master password in them."""
     def left():

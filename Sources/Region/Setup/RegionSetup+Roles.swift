@@ -58,6 +58,7 @@ extension RegionSetup {
             throw obstacle
         }
         try DataDirectory.checkUnused(path)
+        try DataDirectory.checkCharacters(of: path, option: "--directory")
         var settings = try instance(record)
         settings.id = role
         settings.directory = path
@@ -76,7 +77,12 @@ extension RegionSetup {
         guard Ports.isFree(settings.engine.port) else {
             throw RegionError("port \(settings.engine.port) is in use", remedy: "choose another with --port")
         }
-        if let account = settings.engine.account, let obstacle = account.obstacle(on: path) {
+        try DataDirectory.checkSocketPath(
+            engine: settings.engine.directory, port: settings.engine.port, under: path, option: "--directory")
+        // The directory itself is no obstacle, because `make` sets its mode.
+        if let account = settings.engine.account, let obstacle = account.obstacle(on: path),
+            FileIdentity(obstacle) != FileIdentity(path)
+        {
             throw RegionError(
                 "the account \(account.name) cannot access \(obstacle)", remedy: "choose another --directory")
         }

@@ -344,9 +344,9 @@ class Region:
     # Copy-on-write mounts
 
     @contextlib.contextmanager
-    def opened(self, lsn=None, deadline=DEADLINE):
+    def opened(self, lsn=None, deadline=DEADLINE, arguments=()):
         """A PostgreSQL on a copy of the volume at an LSN; yields its URL."""
-        line = [BOREALIS, "volume", "open", "--json", "--data", str(self.directory)]
+        line = [BOREALIS, "volume", "open", "--json", "--data", str(self.directory), *arguments]
         if lsn is not None:
             line += ["--at", str(lsn)]
         with tempfile.TemporaryFile() as errors:
