@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import pathlib
 import socket
 import sqlite3
 import struct
@@ -254,3 +255,18 @@ def parameter_groups(region):
         return [g["DBClusterParameterGroupName"] for g in region.aws().describe_db_cluster_parameter_groups()[
             "DBClusterParameterGroups"]]
     return []
+
+
+@pytest.mark.long
+def test_a_host_reports_that_its_path_is_too_long_for_an_instance(make_region):
+    """The hosts' paths leave room for their own sockets, but not for an engine's."""
+    lengths = iter([0, 75, 75])
+
+    def make(**options):
+        region = make_region(**options)
+        region.directory = pathlib.Path(str(region.directory).ljust(next(lengths), "x"))
+        return region
+    region = Machines(make).region
+    assert region.order("ensureInstance", cluster="demo", instance="far", zone="b")
+    region.wait("the reason is given", lambda status: any(
+        "too long for Unix sockets" in (process.get("reason") or "") for process in status["processes"]))

@@ -284,6 +284,7 @@ package final class HostAgent: Sendable {
         }
         settings.engine.binaries = installation.binaries
         settings.engine.account = installation.accounts.account(settings.account ?? EngineAccounts.numbers.lowerBound)
+        try directory.checkSocketPaths(instance: settings.id, port: settings.engine.port)
         try directory.make(settings.directory, mode: 0o711)
         return settings
     }
