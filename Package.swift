@@ -101,7 +101,7 @@ let package = Package(
             name: "Proxy",
             dependencies: [
                 "ProxyCore", "PostgresWire", "MySQLWire", "NetworkModel", crypto, nioCore, nioPosix, nioLocks, nioSSL,
-                logging, metrics, yams,
+                nioHTTP1, logging, metrics, yams,
             ], swiftSettings: hotPath),
         .target(
             name: "Keyring", dependencies: ["VolumeModel", "CBorealis", "CLZ4", "COpenSSL", crypto, nioCore],

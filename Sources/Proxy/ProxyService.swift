@@ -215,8 +215,8 @@ actor RunningProxy {
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(
-                        MetricsEndpoint(state: state, prometheus: prometheus))
+                    try MetricsEndpoint(state: state, prometheus: prometheus)
+                        .install(in: channel.pipeline.syncOperations)
                 }
             }
         metrics = try await listen(bootstrap, at: address, for: "metrics")

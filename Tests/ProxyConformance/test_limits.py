@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client admission limits, client timeouts, and which server connections are kept."""
-import os, signal, socket, threading, time
+import os, signal, socket, threading, time, urllib.request
 
 import psycopg
 import pymysql
@@ -181,6 +181,11 @@ def test_a_kill_that_another_proxy_does_not_answer(maria):
                 assert maria.value(c, "SELECT 3") == 3
         finally:
             maria.reconfigure(text)
+
+
+def test_the_metrics_port_ignores_a_query_string(cluster):
+    with urllib.request.urlopen(f"http://127.0.0.1:{cluster.metrics_port}/metrics?x=1", timeout=10) as answer:
+        assert b"ClientConnections" in answer.read()
 
 
 def test_the_metrics_port_disconnects_on_an_invalid_request(cluster):

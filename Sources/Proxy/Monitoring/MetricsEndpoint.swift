@@ -1,24 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import Foundation
 import NIOCore
+import NIOHTTP1
 
 /// Serves `GET /metrics` in Prometheus' text format, and `/pins`, `/clients`, `/pools` and `/targets` as JSON. One
 /// request per connection.
 ///
-/// Only the request line is parsed. The connection is closed after ten seconds, or if the request exceeds 8 KiB.
+/// The connection is closed after ten seconds, or if the request is malformed or its head exceeds 8 KiB.
 final class MetricsEndpoint: ChannelInboundHandler {
-    typealias InboundIn = ByteBuffer
+    typealias InboundIn = HTTPServerRequestPart
 
     private let state: ProxyState
     private let prometheus: PrometheusMetrics
-    private var head = ByteBuffer()
     private var isAnswered = false
-    private static let longestRequest = 8192
+    private static let longestHead = 8192
     private static let patience = TimeAmount.seconds(10)
 
     init(state: ProxyState, prometheus: PrometheusMetrics) {
         self.state = state
         self.prometheus = prometheus
+    }
+
+    /// Adds the HTTP codec and this handler to a new connection.
+    func install(in pipeline: ChannelPipeline.SynchronousOperations) throws {
+        var limits = NIOHTTPDecoderLimitConfiguration()
+        limits.maxHeaderListSize = Self.longestHead
+        try pipeline.addHandler(HTTPResponseEncoder())
+        try pipeline.addHandler(ByteToMessageHandler(HTTPRequestDecoder(limitConfiguration: limits)))
+        try pipeline.addHandler(self)
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -28,51 +38,37 @@ final class MetricsEndpoint: ChannelInboundHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard !isAnswered else { return }
-        head.writeImmutableBuffer(unwrapInboundIn(data))
-        guard head.readableBytes <= Self.longestRequest else { return context.close(promise: nil) }
-        let text = String(buffer: head)
-        guard text.contains("\r\n\r\n") || text.contains("\n\n") else { return }
+        guard !isAnswered, case .head(let request) = unwrapInboundIn(data) else { return }
         isAnswered = true
-        let path = text.split(separator: " ").dropFirst().first ?? ""
-        let subject = text.hasPrefix("GET ") ? String(path.dropFirst()) : "?"
         let channel = context.channel
         let (proxy, prometheus) = (state, prometheus)
         state.gather(on: context.eventLoop).whenSuccess { state in
             proxy.report(state)
-            let (type, found) = MetricsEndpoint.body(subject, state, prometheus)
-            let body = found ?? "not found\n"
-            var answer = ByteBuffer()
-            answer.writeString("HTTP/1.1 \(found == nil ? "404 Not Found" : "200 OK")\r\n")
-            answer.writeString("Content-Type: \(type)\r\nContent-Length: \(body.utf8.count)\r\n")
-            answer.writeString("Connection: close\r\n\r\n\(body)")
-            channel.writeAndFlush(answer).whenComplete { _ in channel.close(promise: nil) }
+            let found = MetricsEndpoint.content(for: request, state, prometheus)
+            let (type, body) = found ?? ("text/plain", ByteBuffer(string: "not found\n"))
+            let head = HTTPResponseHead(
+                version: .http1_1, status: found == nil ? .notFound : .ok,
+                headers: ["Content-Type": type, "Content-Length": "\(body.readableBytes)", "Connection": "close"])
+            channel.write(HTTPServerResponsePart.head(head), promise: nil)
+            channel.write(HTTPServerResponsePart.body(.byteBuffer(body)), promise: nil)
+            channel.writeAndFlush(HTTPServerResponsePart.end(nil)).whenComplete { _ in channel.close(promise: nil) }
         }
     }
 
-    private static func body(
-        _ subject: String, _ state: ProxyState.Part, _ prometheus: PrometheusMetrics
-    ) -> (String, String?) {
-        if subject.isEmpty || subject == "metrics" { return ("text/plain; version=0.0.4", prometheus.text) }
-        guard let (columns, rows) = AdminConsole.table(subject, state) else { return ("text/plain", nil) }
-        let objects = rows.map { row in
-            "{" + zip(columns, row).map { "\(quoted($0)):\($1.map(quoted) ?? "null")" }.joined(separator: ",") + "}"
+    /// The content type and body of the response; nil if there is no such route.
+    private static func content(
+        for request: HTTPRequestHead, _ state: ProxyState.Part, _ prometheus: PrometheusMetrics
+    ) -> (String, ByteBuffer)? {
+        guard request.method == .GET else { return nil }
+        let subject = String(request.uri.dropFirst().prefix { $0 != "?" })
+        if subject.isEmpty || subject == "metrics" {
+            return ("text/plain; version=0.0.4", ByteBuffer(string: prometheus.text))
         }
-        return ("application/json", "[" + objects.joined(separator: ",\n") + "]\n")
-    }
-
-    private static func quoted(_ text: String) -> String {
-        var result = "\""
-        for scalar in text.unicodeScalars {
-            switch scalar {
-            case "\"", "\\": result += "\\\(scalar)"
-            case "\u{0}"..<" ":
-                let hex = String(scalar.value, radix: 16)
-                result += "\\u" + String(repeating: "0", count: 4 - hex.count) + hex
-            default: result.unicodeScalars.append(scalar)
-            }
-        }
-        return result + "\""
+        guard let (columns, rows) = AdminConsole.table(subject, state) else { return nil }
+        let objects: [[String: String?]] = rows.map { Dictionary(uniqueKeysWithValues: zip(columns, $0)) }
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+        return try? ("application/json", ByteBuffer(bytes: encoder.encode(objects)))
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
