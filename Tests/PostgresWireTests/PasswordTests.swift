@@ -57,7 +57,8 @@ import Testing
         #expect(Base64.decode(Base64.encode(bytes)) == bytes)
     }
 
-    @Test(arguments: ["a", "ab", "a===", "ab=c", "*aaa"]) func `broken base64 is refused`(text: String) {
+    @Test(arguments: ["a", "ab", "a===", "ab=c", "*aaa", "=", "====", "YQ===", "YWJj====", "YQ==YQ==", "YR=="])
+    func `broken base64 is refused`(text: String) {
         #expect(Base64.decode(text) == nil)
     }
 }
