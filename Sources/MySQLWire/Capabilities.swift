@@ -24,7 +24,6 @@ public struct MySQLCapabilities: OptionSet, Sendable, Hashable {
     public static let connectAttributes = MySQLCapabilities(rawValue: 1 << 20)
     public static let lengthEncodedAuthentication = MySQLCapabilities(rawValue: 1 << 21)
     public static let sessionTrack = MySQLCapabilities(rawValue: 1 << 23)
-    public static let deprecateEOF = MySQLCapabilities(rawValue: 1 << 24)
     public static let zstd = MySQLCapabilities(rawValue: 1 << 26)
 
     /// The capabilities that the proxy offers to clients. Compression is omitted so that no client requests it.

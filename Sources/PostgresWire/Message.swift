@@ -36,7 +36,6 @@ public enum BackendMessage {
     public static let parameterStatus = UInt8(ascii: "S")
     public static let rowDescription = UInt8(ascii: "T")
     public static let functionResult = UInt8(ascii: "V")
-    public static let copyBoth = UInt8(ascii: "W")
     public static let ready = UInt8(ascii: "Z")
     public static let copyDone = UInt8(ascii: "c")
     public static let copyData = UInt8(ascii: "d")
