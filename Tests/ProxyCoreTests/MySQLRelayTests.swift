@@ -246,6 +246,20 @@ private enum Server {
         #expect(relay.client.settings.content.variables == ["autocommit": "'OFF'"])
     }
 
+    @Test(arguments: ["LOCK TABLES t READ", "BEGIN"])
+    func `a ping reaches the backend that the session holds`(statement: String) throws {
+        let relay = Relay()
+        let ok = Server.packets([Server.ok(statement == "BEGIN" ? .inTransaction : .autocommit)])
+        try relay.say(.query, statement)
+        try relay.answer(ok)
+        _ = (relay.takeSent(), relay.takeGot())
+        try relay.say(.ping)
+        #expect(relay.takeSent() == ByteBuffer(bytes: [1, 0, 0, 0, MySQLCommand.ping.rawValue]))
+        try relay.answer(ok)
+        #expect(relay.takeGot() == ok)
+        #expect(relay.releases == 0)
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = Relay(registry: registry)

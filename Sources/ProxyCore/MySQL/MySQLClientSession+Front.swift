@@ -115,6 +115,9 @@ extension MySQLClientSession {
         answerSequence = front.sequence &+ 1
         switch MySQLCommand(rawValue: front.command) {
         case .quit: return .termination
+        case .ping where isLinked && !isIdlyLinked && !oneShot:
+            // Keeps a held backend from reaching wait_timeout. Any forwarded command would end a `oneShot` hold.
+            forward(front, .simple, MySQLEffects(), &toBackend)
         case .ping: answerOK(front, &toClient)
         case .query: return query(front, &toBackend, &toClient)
         case .prepare: return prepare(front, &toBackend, &toClient)
