@@ -260,6 +260,13 @@ private enum Server {
         #expect(relay.releases == 0)
     }
 
+    @Test func `SET autocommit reaches a backend whose default differs from the greeting`() throws {
+        let relay = Relay(backend: MySQLBackendSession(connectionID: 5, status: [], tracks: true))
+        try relay.say(.query, "SET autocommit = 1")
+        try relay.say(.query, "INSERT INTO t VALUES (1)")
+        #expect(relay.takeSentText() == "SET SESSION `autocommit`='ON'")
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = Relay(registry: registry)

@@ -301,10 +301,8 @@ extension MySQLClientSession {
         switch shortcut {
         case .commit, .rollback: return true
         case .autocommit(let on):
-            settings = settings.changed { content in
-                let isDefault = defaultStatus.contains(.autocommit) == on
-                content.variables["autocommit"] = isDefault ? nil : on ? "'ON'" : "'OFF'"
-            }
+            // Recorded even if it matches `defaultStatus`: an initial query or SET GLOBAL may change the default.
+            settings = settings.changed { $0.variables["autocommit"] = on ? "'ON'" : "'OFF'" }
             return true
         case .names:
             guard case .names(let text)? = effects.changes.first, effects.changes.count == 1,
