@@ -460,6 +460,23 @@ private enum Server {
         }
     }
 
+    @Test func `variables set while a cursor was open are read back when it is closed`() throws {
+        let relay = Relay()
+        try relay.say(.prepare, "SELECT 1")
+        try relay.answer(Server.packets([Server.prepared(1)]))
+        try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 1, 1, 0, 0, 0]) }
+        try relay.answer(Server.packets([[1], Array("def".utf8), Server.eof([.autocommit, .cursorExists])]))
+        try relay.say(.query, "SET @a = 2 + 3")
+        try relay.answer(Server.packets([Server.ok()]))
+        try relay.say(.closeStatement) { $0.writeBytes([1, 0, 0, 0]) }
+        #expect(!relay.client.isIdlyLinked)
+        try relay.answer(Server.packets([Server.ok()]))
+        let row = ["v", MySQLText.hex("a".utf8), MySQLText.hex("5".utf8), "INT", "latin1"]
+        try relay.answer(Server.rows([Server.row(row)]))
+        #expect(relay.client.settings.content.variables == ["@a": "5"])
+        #expect(!relay.client.isLinked)
+    }
+
     @Test func `long data is gone when its statement fails`() throws {
         let relay = Relay()
         try relay.say(.prepare, "SELECT 1")

@@ -533,6 +533,11 @@ extension MySQLClientSession {
             // Statements normally stay prepared for other clients, but not with this client's cursor or long data.
             if hadCursor || hadData, let backend { toBackend.append(backend.close(statement.shared)) }
         }
+        if needsAudit || needsInsertID, isIdlyLinked, let backend {
+            // The queries that the statement held up start after a response, and COM_STMT_CLOSE has none.
+            phase = .settling
+            toBackend.append(backend.beginPing())
+        }
         drop(front)
     }
 
