@@ -62,7 +62,18 @@ package struct Attachment: Sendable {
 }
 
 package struct DriverStatus: Sendable, Codable {
-    package var state: String
+    package enum State: String, Sendable, Codable {
+        /// The volume is not open.
+        case detached
+        /// A takeover is under way.
+        case recovering
+        /// The volume is open.
+        case attached
+        /// The driver has stopped serving the volume; `waiting` says why.
+        case failed
+    }
+
+    package var state: State
     /// Why commits wait, if they do.
     package var waiting: String?
     package var vdl: UInt64

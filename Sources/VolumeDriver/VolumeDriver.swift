@@ -25,7 +25,7 @@ package final class VolumeDriver: Sendable {
     static let fetchThreads = 12
 
     struct Core {
-        var phase = Phase.detached
+        var phase = DriverStatus.State.detached
         var writer: WriterMachine?
         var builder: BatchBuilder?
         var ring: Ring?
@@ -83,13 +83,6 @@ package final class VolumeDriver: Sendable {
         var readBytes: UInt64 { fetchedBytes + prefetchedBytes + hintedBytes }
         /// Bytes that have come into the cache from storage, less those evicted.
         var intake: Int64 { Int64(readBytes) - Int64(evictedBytes) }
-    }
-
-    enum Phase {
-        case detached
-        case recovering
-        case attached
-        case failed
     }
 
     struct Batch {
@@ -327,15 +320,8 @@ package final class VolumeDriver: Sendable {
                         + behind.sorted().map(\.description).joined(separator: ", ")
                 }
             }
-            let state =
-                switch core.phase {
-                case .detached: "detached"
-                case .recovering: "recovering"
-                case .attached: "attached"
-                case .failed: "failed"
-                }
             return DriverStatus(
-                state: state, waiting: core.failure ?? waiting, vdl: core.vdl.value, end: end.value,
+                state: core.phase, waiting: core.failure ?? waiting, vdl: core.vdl.value, end: end.value,
                 epoch: core.epoch.value, groups: core.writer?.openGroups.count ?? 0,
                 records: core.builder?.records ?? 0,
                 batches: core.counters.batches, logBytes: core.counters.logBytes,

@@ -42,7 +42,7 @@ struct Backtrack: ParsableCommand {
             guard let now = try target.region.status().clusters.first(where: { $0.id == cluster }) else {
                 throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
             }
-            return (now.isReady ? now : nil, "\(cluster): \(now.reason ?? now.status)")
+            return (now.isReady ? now : nil, "\(cluster): \(now.reason ?? now.status.rawValue)")
         }
         let time = Date(timeIntervalSince1970: found.time).formatted(.iso8601)
         if target.json { return try ["cluster": cluster, "time": time, "url": now?.url].printJSON() }

@@ -77,7 +77,7 @@ extension Instance {
             let began = ContinuousClock.now
             _ = try target.send(order)
             let found = try target.wait(for: name, in: cluster.id) { cluster in
-                cluster.members.first { $0.id == name && $0.state == "available" }
+                cluster.members.first { $0.id == name && $0.state == .available }
             }
             let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
             if target.json {
@@ -166,7 +166,7 @@ struct Failover: ParsableCommand {
         let began = ContinuousClock.now
         let new = try common.send(order).required(\.instance, "writer")
         let url = try common.wait(for: new, in: found.id) { cluster in
-            cluster.writer?.id == new && cluster.status == "available" ? cluster.shownURL : nil
+            cluster.writer?.id == new && cluster.status == .available ? cluster.shownURL : nil
         }
         let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
         if common.json {

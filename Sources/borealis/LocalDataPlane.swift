@@ -29,7 +29,7 @@ struct LocalDataPlane: DataPlane {
             guard let engine = EngineKind(rawValue: cluster.engine), let host = cluster.host, let port = cluster.port
             else { return nil }
             var writer = cluster.writer.map { Self.observed($0, .writer, directory) }
-            writer?.isAvailable = ["available", "waiting"].contains(cluster.status)
+            writer?.isAvailable = cluster.status == .available || cluster.status == .waiting
             writer?.reason = cluster.reason
             var observed = ObservedCluster(
                 id: cluster.id, engine: engine, host: host, port: port, masterUsername: cluster.superuser ?? "",
@@ -43,7 +43,7 @@ struct LocalDataPlane: DataPlane {
             observed.volume = cluster.volume
             observed.isFilled = cluster.isFilled ?? true
             observed.masterKey = cluster.masterKey
-            observed.isLocked = cluster.status == "locked"
+            observed.isLocked = cluster.status == .locked
             observed.isPublic = report.network != nil || report.supervisor != nil
             observed.allowed = cluster.allowed
             observed.readers = cluster.readers.map { Self.observed($0, .reader, directory) }
@@ -83,7 +83,7 @@ struct LocalDataPlane: DataPlane {
         _ instance: StatusReport.Instance, _ role: ObservedCluster.Instance.Role, _ directory: DataDirectory
     ) -> ObservedCluster.Instance {
         var observed = ObservedCluster.Instance(
-            id: instance.id, generation: instance.generation ?? 0, isAvailable: instance.state == "available",
+            id: instance.id, generation: instance.generation ?? 0, isAvailable: instance.state == .available,
             url: instance.url, reason: instance.reason)
         if instance.machine == nil {
             observed.socketDirectory = PostgresEngine.socketDirectory(in: directory.engine(instance.id))
@@ -95,7 +95,7 @@ struct LocalDataPlane: DataPlane {
         observed.promotionTier = instance.tier ?? 1
         observed.lagMilliseconds = instance.lagMs
         observed.replayed = instance.replayed
-        observed.phase = instance.state ?? ""
+        observed.phase = instance.state?.rawValue ?? ""
         observed.enginePID = instance.pid
         observed.instanceClass = instance.class
         observed.endedByItself = instance.endedByItself ?? false

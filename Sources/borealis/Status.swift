@@ -3,6 +3,7 @@
 internal import ArgumentParser
 internal import Foundation
 internal import Region
+internal import StorageNode
 internal import VolumeModel
 
 struct Status: ParsableCommand {
@@ -37,7 +38,8 @@ struct Status: ParsableCommand {
             ["CLUSTER", "ENGINE", "STATUS", "VDL", "EPOCH", "WRITER", "PID", "RESTARTS"],
             report.clusters.map { cluster in
                 [
-                    cluster.id, cluster.engine, cluster.status, Self.lsn(cluster.vdl), Self.text(cluster.epoch),
+                    cluster.id, cluster.engine, cluster.status.rawValue, Self.lsn(cluster.vdl),
+                    Self.text(cluster.epoch),
                     cluster.writer?.id ?? "-", Self.text(cluster.writer?.pid), Self.text(cluster.writer?.restarts),
                 ]
             })
@@ -61,7 +63,9 @@ struct Status: ParsableCommand {
         print()
         Terminal.table(
             ["NODE", "AZ", "STATE", "SCL", "PID", ""],
-            report.nodes.map { [$0.id, $0.az, $0.state, Self.lsn($0.scl), Self.text($0.pid), $0.reason ?? ""] })
+            report.nodes.map {
+                [$0.id, $0.az, $0.state.rawValue, Self.lsn($0.scl), Self.text($0.pid), $0.reason ?? ""]
+            })
         print()
         showProcesses(report)
     }
@@ -80,7 +84,7 @@ struct Status: ParsableCommand {
             report.processes.map { process in
                 let memory = process.residentBytes.map { "\($0 >> 20) MB" } ?? "-"
                 return [
-                    process.machine.map { "\(process.role) on \($0)" } ?? process.role, process.state,
+                    process.machine.map { "\(process.role) on \($0)" } ?? process.role, process.state.rawValue,
                     Self.text(process.pid), "\(process.restarts)", memory,
                     process.reason ?? "",
                 ]
@@ -108,7 +112,7 @@ struct Status: ParsableCommand {
     private static func row(_ instance: StatusReport.Instance, _ cluster: String, _ role: String) -> [String] {
         let lag = instance.lagMs.map { "\($0) ms" } ?? "-"
         return [
-            instance.id, cluster, role, instance.state ?? "-", instance.az ?? "-", text(instance.tier), lag,
+            instance.id, cluster, role, instance.state?.rawValue ?? "-", instance.az ?? "-", text(instance.tier), lag,
             instance.host ?? "-", text(instance.pid), instance.reason ?? "",
         ]
     }

@@ -7,6 +7,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 internal import Region
+internal import StorageNode
 
 struct Up: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -106,7 +107,7 @@ struct Up: ParsableCommand {
         var last = ""
         while true {
             let report = supervisor.status()
-            if report.isAvailable && report.nodes.contains(where: { $0.state == "up" }) { return report }
+            if report.isAvailable && report.nodes.contains(where: { $0.state == .up }) { return report }
             if report.progressText != last && !quiet { Terminal.note(report.progressText) }
             last = report.progressText
             usleep(100_000)
@@ -123,7 +124,7 @@ struct Up: ParsableCommand {
             )
         }
         for trouble in report.network?.troubles ?? [] { Terminal.note(trouble) }
-        for cluster in report.clusters where cluster.status == "stopped" {
+        for cluster in report.clusters where cluster.status == .stopped {
             if let reason = cluster.reason { Terminal.note("cluster \(cluster.id) cannot start: \(reason)") }
         }
         for (cluster, lines) in report.clientLines {

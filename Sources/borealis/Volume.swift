@@ -91,7 +91,7 @@ extension Volume {
             // Until the epoch changes, "available" refers to the old engine.
             let epoch = cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in
-                now.status == "available" && (now.epoch ?? 0) > epoch ? now : nil
+                now.status == .available && (now.epoch ?? 0) > epoch ? now : nil
             }
             target.json ? try ["note": note].printJSON() : print(note)
         }

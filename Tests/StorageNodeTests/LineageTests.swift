@@ -48,7 +48,7 @@ import VolumeModel
         let copy = try Data(contentsOf: file)
         try withHost { host in
             try until { try exchange(with: host) == 2 }
-            #expect(host.status().map(\.state) == ["up"])
+            #expect(host.status().map(\.state) == [.up])
         }
         try copy.write(to: file)
     }
@@ -56,7 +56,7 @@ import VolumeModel
     @Test func `nodes of a rolled-back directory stay failed, even after a restart without the peer`() throws {
         try rollBack()
         try withHost { try exchange(with: $0) }
-        try withHost { #expect($0.status().map(\.state) == ["failed"]) }
+        try withHost { #expect($0.status().map(\.state) == [.failed]) }
     }
 
     @Test func `a node that joins after the rollback is not blamed for it`() throws {
@@ -65,7 +65,7 @@ import VolumeModel
             try exchange(with: host)
             try host.addNode(HostFixture.a2, directory: nil)
             try exchange(with: host)
-            #expect(host.status().map(\.state) == ["failed", "up"])
+            #expect(host.status().map(\.state) == [.failed, .up])
         }
     }
 
@@ -78,7 +78,7 @@ import VolumeModel
         if isDamaged { try bytes.write(to: file) } else { try FileManager.default.removeItem(at: file) }
         try withHost { host in
             try exchange(with: host)
-            #expect(host.status().map(\.state) == ["up"])
+            #expect(host.status().map(\.state) == [.up])
         }
     }
 

@@ -28,7 +28,7 @@ private typealias F = HostFixture
             let leftover = "\(fixture.layers(of: F.a1))/MANIFEST.tmp"
             try Data().write(to: URL(fileURLWithPath: leftover))
             try intact.write(to: manifest(of: F.a2))
-            try fixture.wait { host.status().map(\.state) == ["failed", "up"] }
+            try fixture.wait { host.status().map(\.state) == [.failed, .up] }
             #expect(FileManager.default.fileExists(atPath: leftover))
         }
     }
@@ -56,7 +56,7 @@ private typealias F = HostFixture
             try Data().write(to: URL(fileURLWithPath: leftover))
             try files.removeItem(atPath: layers)
             try files.moveItem(atPath: saved, toPath: layers)
-            try fixture.wait { host.status().map(\.state) == ["failed", "up"] }
+            try fixture.wait { host.status().map(\.state) == [.failed, .up] }
             #expect(files.fileExists(atPath: leftover))
         }
     }
@@ -72,7 +72,7 @@ private typealias F = HostFixture
             try host.inject(.startNode(F.a1))
             #expect(host.status()[0].reason?.contains("find the layers") == true)
             try host.removeVolume(F.volume)
-            try fixture.wait { host.status()[0].state == "up" }
+            try fixture.wait { host.status()[0].state == .up }
         }
     }
 
@@ -93,13 +93,13 @@ private typealias F = HostFixture
             try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
             try fixture.wait {
                 end = try other.append(after: end, to: [F.a2])
-                return host.status()[1].state == "failed"
+                return host.status()[1].state == .failed
             }
             #expect(throws: StorageFailure.self) { try host.inject(.startNode(F.a1)) }
             #expect(fixture.segment(of: F.a1) == nil)
 
             #expect(unlink(link) == 0)
-            try fixture.wait { host.status().map(\.state) == ["up", "up"] }
+            try fixture.wait { host.status().map(\.state) == [.up, .up] }
             #expect(fixture.segment(of: F.a1)?.promised == 7)
         }
     }

@@ -37,7 +37,7 @@ import VolumeDriver
             ring.enter(
                 numbers.op, file: numbers.file, offset: numbers.offset, length: numbers.length, ranges: numbers.ranges)
             try until { ring.isFailed }
-            #expect(driver.status().state == "attached")
+            #expect(driver.status().state == .attached)
         }
     }
 
@@ -73,7 +73,7 @@ import VolumeDriver
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
             #expect(truncate(attachment.ringPath, off_t(length)) == 0)
-            try until { driver.status().state == "failed" }
+            try until { driver.status().state == .failed }
             #expect(driver.status().waiting?.contains("ring") == true)
         }
     }
@@ -82,7 +82,7 @@ import VolumeDriver
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             #expect(unlink(try driver.attach { _ in }.ringPath) == 0)
-            try until { driver.status().state == "failed" }
+            try until { driver.status().state == .failed }
             #expect(driver.status().waiting?.contains("/dev/shm") == true)
         }
     }
@@ -98,7 +98,7 @@ import VolumeDriver
             ring.enter(Int(BX_OP_MARKER), body: [UInt8](repeating: 1, count: 8192)) {
                 #expect(truncate(attachment.ringPath, secondPage) == 0)
             }
-            try until { driver.status().state == "failed" }
+            try until { driver.status().state == .failed }
             #expect(driver.status().end == end)
         }
     }

@@ -154,7 +154,7 @@ import VolumeModel
             try FileManager.default.removeItem(atPath: "\(directory)/a2")
             try Data([1]).write(to: URL(fileURLWithPath: "\(directory)/a2"))
             Self.make(Self.a2, on: host)
-            #expect(host.status().map(\.state) == ["up", "failed"])
+            #expect(host.status().map(\.state) == [.up, .failed])
             #expect(host.status()[1].reason?.contains("Not a directory") == true)
         }
     }
@@ -167,7 +167,7 @@ import VolumeModel
             content[20] ^= 1
             try content.write(to: manifest)
             try host.inject(.startNode(Self.a1))
-            #expect(host.status()[0].state == "failed")
+            #expect(host.status()[0].state == .failed)
             #expect(host.status()[0].reason?.contains("list of layers") == true)
         }
     }
@@ -193,10 +193,10 @@ import VolumeModel
             let layers = try files.contentsOfDirectory(atPath: segment).sorted()
             #expect(!layers.isEmpty)
             try host.inject(.startNode(Self.a1))
-            #expect(host.status()[0].state == "failed")
+            #expect(host.status()[0].state == .failed)
             #expect(try files.contentsOfDirectory(atPath: segment).sorted() == layers)
             #expect(rename(aside, list) == 0)
-            try wait { host.status()[0].state == "up" && host.status()[0].segments.first?.layered == layered }
+            try wait { host.status()[0].state == .up && host.status()[0].segments.first?.layered == layered }
         }
     }
 
@@ -376,7 +376,7 @@ import VolumeModel
             }
             // Reads all layers.
             _ = try host.answer(.timeline(volume: Self.volume, node: Self.a1))
-            #expect(host.status()[0].state == "up" && host.status()[0].damaged == 0)
+            #expect(host.status()[0].state == .up && host.status()[0].damaged == 0)
         }
     }
 
@@ -407,7 +407,7 @@ import VolumeModel
             }
             try #require(slow.isAwaited.wait(.seconds(30)))
             // It must not count as up yet for callers looking for the end of the log.
-            #expect(host.status().map(\.state) == ["down", "up"])
+            #expect(host.status().map(\.state) == [.down, .up])
             let last = end
             Thread.detachNewThread {
                 _ = try? fixture.append(after: last, to: [HostFixture.a2])
@@ -443,7 +443,7 @@ import VolumeModel
             try FileManager.default.removeItem(atPath: directory)
             try Data().write(to: URL(fileURLWithPath: directory))
             try host.inject(.startNode(HostFixture.a1))
-            #expect(host.status()[0].state == "failed")
+            #expect(host.status()[0].state == .failed)
             slow.prepare(fixture, on: HostFixture.a1)
             try FileManager.default.removeItem(atPath: directory)
             try #require(slow.isAwaited.wait(.seconds(30)))
@@ -666,7 +666,7 @@ import VolumeModel
             #expect(!isRemoved.wait(.milliseconds(100)))
             slow.mayGoOn.open()
             #expect(isRemoved.wait(.seconds(30)))
-            #expect(host.status().map(\.state) == ["up", "up"] && host.status().allSatisfy(\.segments.isEmpty))
+            #expect(host.status().map(\.state) == [.up, .up] && host.status().allSatisfy(\.segments.isEmpty))
             #expect(!FileManager.default.fileExists(atPath: segment))
         }
     }

@@ -25,7 +25,7 @@ extension StatusReport {
             for (instance, role) in instances {
                 let own = labels + [("DBInstanceIdentifier", instance.id), ("Role", role)]
                 // A paused instance resumes when a client connects.
-                let isAvailable = instance.state == "available" || instance.state == "paused"
+                let isAvailable = instance.state == .available || instance.state == .paused
                 text.add(.gauge, "InstanceAvailable", own, isAvailable ? 1 : 0)
                 text.add(.counter, "EngineRestarts", own, instance.restarts ?? 0)
             }
@@ -36,7 +36,7 @@ extension StatusReport {
         }
         for node in nodes {
             let labels = [("StorageNode", node.id), ("AvailabilityZone", node.az)]
-            text.add(.gauge, "StorageNodeUp", labels, node.state == "up" ? 1 : 0)
+            text.add(.gauge, "StorageNodeUp", labels, node.state == .up ? 1 : 0)
         }
         return text.text
     }

@@ -9,13 +9,37 @@ package import VolumeDriver
 ///
 /// Optional values that the shape promises are written as null, not left out.
 package struct StatusReport: Codable, Sendable {
+    /// What an instance or a cluster is doing. A cluster's condition is usually its writer's.
+    package enum Condition: String, Codable, Sendable {
+        /// The `InstanceStatus.Phase` of the same name. An instance that should run but reports none is `starting`.
+        case starting, attaching, creating, recovering, available, stopping, stopped, failed
+        /// Starts when a client connects.
+        case paused
+        /// Clusters only: commits wait for a write quorum.
+        case waiting
+        /// Clusters only: starts when its master key is usable again.
+        case locked
+        /// Clusters only: stopping, to restart from an earlier state.
+        case backtracking
+
+        init(_ phase: InstanceStatus.Phase) {
+            switch phase {
+            case .starting: self = .starting
+            case .attaching: self = .attaching
+            case .creating: self = .creating
+            case .recovering: self = .recovering
+            case .available: self = .available
+            case .stopping: self = .stopping
+            case .stopped: self = .stopped
+            case .failed: self = .failed
+            }
+        }
+    }
+
     package struct Cluster: Codable, Sendable {
         package var id: String
         package var engine: String
-        /// `available`, `starting`, `attaching`, `creating`, `recovering`, `waiting` (no write quorum), `stopping`,
-        /// `failed`, `locked` (starts when its master key is usable again), `paused` (starts when a client connects),
-        /// `backtracking` (stopping, to restart from an earlier state).
-        package var status: String
+        package var status: Condition
         /// The volume durable LSN; null while it is not known.
         @NullCodable package var vdl: UInt64?
         @NullCodable package var writer: Instance?
@@ -102,8 +126,7 @@ package struct StatusReport: Codable, Sendable {
         package var lastRecoveryMs: Int?
         /// The generation of the settings from the control plane.
         package var generation: Int?
-        /// `available`, `starting`, `attaching`, `creating`, `recovering`, `stopping`, `stopped`, `failed` or `paused`.
-        package var state: String?
+        package var state: Condition?
         package var reason: String?
         package var az: String?
         /// Promotion tier: 0 is promoted first, 15 last.
@@ -131,17 +154,25 @@ package struct StatusReport: Codable, Sendable {
         package var az: String
         /// The process that hosts it; null while there is none.
         @NullCodable package var pid: Int32?
-        /// `up`, `down`, `full` or `failed`.
-        package var state: String
+        package var state: NodeStatus.State
         @NullCodable package var scl: UInt64?
         package var reason: String?
         package var detail: NodeStatus?
     }
 
     package struct Process: Codable, Sendable {
+        package enum State: String, Codable, Sendable {
+            /// The process exists, whether or not it answers.
+            case running
+            /// An injected fault keeps it down.
+            case held
+            /// It is down and will be started again.
+            case restarting
+        }
+
         package var role: String
         @NullCodable package var pid: Int32?
-        package var state: String
+        package var state: State
         package var restarts: Int
         package var reason: String?
         package var residentBytes: UInt64?
@@ -195,7 +226,7 @@ package struct StatusReport: Codable, Sendable {
 
     /// Whether every cluster that is neither stopped nor locked is usable.
     package var isAvailable: Bool {
-        clusters.allSatisfy { $0.isReady || $0.awaitsClients || ["stopped", "locked"].contains($0.status) }
+        clusters.allSatisfy { $0.isReady || $0.awaitsClients || [Condition.stopped, .locked].contains($0.status) }
     }
 }
 
@@ -214,11 +245,11 @@ extension StatusReport.Cluster {
     }
 
     /// Whether the cluster accepts connections and is recorded as filled. Until then it has no backups or readers.
-    package var isReady: Bool { status == "available" && isFilled != false }
+    package var isReady: Bool { status == .available && isFilled != false }
 
     /// Whether the cluster is paused and will resume when a client connects.
     package var awaitsClients: Bool {
-        status == "paused" && endpoints?.contains { $0.kind == "writer" && $0.isListening } == true
+        status == .paused && endpoints?.contains { $0.kind == "writer" && $0.isListening } == true
     }
 
     /// Parses `name=value` by the rules of the cluster's engine.

@@ -85,7 +85,7 @@ extension VolumeInspector {
                 }
             ).sorted()
             // Do not wait for nodes that are down.
-            let isHopeless = unread.allSatisfy { node in !view.nodes.contains { $0.node == node && $0.state == "up" } }
+            let isHopeless = unread.allSatisfy { node in !view.nodes.contains { $0.node == node && $0.state == .up } }
             if isHopeless || Date() > deadline { return (view, unread) }
             let names = unread.map(\.description).joined(separator: ", ")
             guard progress("waiting for \(names) to catch up") else { return nil }

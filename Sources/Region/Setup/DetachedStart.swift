@@ -3,6 +3,7 @@
 internal import Engines
 internal import Foundation
 internal import Glibc
+internal import StorageNode
 
 /// The running program itself.
 package enum Executable {
@@ -56,7 +57,7 @@ package enum DetachedStart {
             let client = AdminClient(path: directory.regionSocket)
             if let report = try? client.send(AdminRequest(.status), timeoutSeconds: 10).region {
                 let isDone = isHost || report.host != nil
-                if isDone || report.isAvailable && report.nodes.contains(where: { $0.state == "up" }) { return report }
+                if isDone || report.isAvailable && report.nodes.contains(where: { $0.state == .up }) { return report }
                 let now = report.progressText
                 if now != last { progress(now) }
                 last = now
@@ -85,11 +86,11 @@ package enum DetachedStart {
 extension StatusReport {
     /// What the region is doing, in a few words.
     package var progressText: String {
-        let clusters = clusters.map { "\($0.id): \($0.status)\($0.reason.map { ", \($0)" } ?? "")" }
-        let up = nodes.count { $0.state == "up" }
+        let clusters = clusters.map { "\($0.id): \($0.status.rawValue)\($0.reason.map { ", \($0)" } ?? "")" }
+        let up = nodes.count { $0.state == .up }
         // Deduplicate: the nodes of a zone have the same reason.
         var known: Set<String> = []
-        let obstacles = nodes.filter { $0.state != "up" }.compactMap { node in
+        let obstacles = nodes.filter { $0.state != .up }.compactMap { node in
             node.reason.flatMap { known.insert($0).inserted ? ", \(node.id): \($0)" : nil }
         }
         return (["\(up) of \(nodes.count) storage nodes up\(obstacles.joined())"] + clusters).joined(separator: "; ")

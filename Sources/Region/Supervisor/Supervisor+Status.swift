@@ -76,8 +76,8 @@ extension Supervisor {
             let isLocked = isWanted && isGone && obstacle != nil
             let isGoingBack = record.isPaused && memory.withLock { $0.goingBack[record.id] != nil }
             let isPaused = isWanted && record.isPaused && !isLocked && !isGoingBack
-            let rest = isPaused ? "paused" : isGoingBack ? "backtracking" : nil
-            let status = isLocked ? "locked" : rest ?? (isUp ? Self.status(writer) : "stopped")
+            let rest: StatusReport.Condition? = isPaused ? .paused : isGoingBack ? .backtracking : nil
+            let status: StatusReport.Condition = isLocked ? .locked : rest ?? (isUp ? Self.status(writer) : .stopped)
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
             // Clients need a paused writer's address too.
             let shown: StatusReport.Instance? =
@@ -116,12 +116,12 @@ extension Supervisor {
         _ record: InstanceRecord?, _ status: InstanceStatus?, _ obstacle: String?, isPaused: Bool
     ) -> StatusReport.Instance {
         let settings = record.flatMap { try? setup.instance($0) }?.engine
-        let absence = record?.isRunning == false ? "stopped" : isPaused ? "paused" : "starting"
+        let absence: StatusReport.Condition = record?.isRunning == false ? .stopped : isPaused ? .paused : .starting
         return StatusReport.Instance(
             id: record?.id ?? status?.id ?? "", pid: status?.enginePid, url: status?.url ?? settings?.adapter.url ?? "",
             lagMs: status?.lagMilliseconds, replayed: status?.replayed, restarts: status?.restarts,
             lastRecoveryMs: status?.lastRecoveryMilliseconds, generation: status?.generation,
-            state: status?.phase.rawValue ?? absence,
+            state: status.map { StatusReport.Condition($0.phase) } ?? absence,
             reason: status == nil ? obstacle : status?.reason ?? status?.progress, az: record?.zone, tier: record?.tier,
             host: record?.host, port: settings?.port,
             machine: record.flatMap { setup.host(ofZone: $0.zone)?.address?.host },
@@ -130,11 +130,11 @@ extension Supervisor {
             hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS)
     }
 
-    private static func status(_ writer: InstanceStatus?) -> String {
+    private static func status(_ writer: InstanceStatus?) -> StatusReport.Condition {
         // A reader that has been chosen in a failover still runs as one for a moment.
-        guard let writer, writer.part != .reader else { return "starting" }
-        if writer.phase == .available && writer.driver?.waiting != nil { return "waiting" }
-        return writer.phase.rawValue
+        guard let writer, writer.part != .reader else { return .starting }
+        if writer.phase == .available && writer.driver?.waiting != nil { return .waiting }
+        return StatusReport.Condition(writer.phase)
     }
 
     private func reason(_ writer: InstanceStatus?, _ record: ClusterRecord) -> String? {
@@ -159,7 +159,7 @@ extension Supervisor {
             let keeper = keepers.first { $0.role == record.role }
             let detail = answers[record.role]?.nodes.first { $0.node == record.id }
             let isEmpty =
-                hasData && record.state == .member && detail?.state == "up" && detail?.segments.isEmpty == true
+                hasData && record.state == .member && detail?.state == .up && detail?.segments.isEmpty == true
             let remedy =
                 if records.replaced.contains(record.id), let new = records.first(where: { $0.state == .joining })?.id {
                     "\(new) is replacing it; if the new node's disk is lost too, run `borealis volume replace \(new)`"
@@ -168,7 +168,7 @@ extension Supervisor {
                 }
             let advice = isEmpty ? "it has lost its copies (\(remedy))" : nil
             return StatusReport.Node(
-                id: "\(record.id)", az: record.id.zoneName, pid: keeper?.pid, state: detail?.state ?? "down",
+                id: "\(record.id)", az: record.id.zoneName, pid: keeper?.pid, state: detail?.state ?? .down,
                 scl: detail?.scl, reason: detail == nil ? keeper?.reason : detail?.reason ?? advice, detail: detail
             )
         }
@@ -178,7 +178,7 @@ extension Supervisor {
         let pid = ProcessInfo.processInfo.processIdentifier
         return [
             StatusReport.Process(
-                role: "supervisor", pid: pid, state: "running", restarts: 0,
+                role: "supervisor", pid: pid, state: .running, restarts: 0,
                 residentBytes: ChildKeeper.residentBytes(of: pid))
         ]
     }
@@ -188,7 +188,7 @@ extension StatusReport.Process {
     init(_ keeper: any RoleKeeper) {
         let pid = keeper.pid
         self.init(
-            role: keeper.role, pid: pid, state: pid != nil ? "running" : keeper.heldBy != nil ? "held" : "restarting",
+            role: keeper.role, pid: pid, state: pid != nil ? .running : keeper.heldBy != nil ? .held : .restarting,
             restarts: keeper.restarts, reason: pid == nil ? keeper.reason : nil, residentBytes: keeper.residentBytes,
             machine: keeper.machine)
     }

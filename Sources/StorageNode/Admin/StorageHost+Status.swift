@@ -10,6 +10,17 @@ package import VolumeModel
 
 /// One node's state for status.
 package struct NodeStatus: Sendable, Codable {
+    package enum State: String, Sendable, Codable {
+        /// The node is online, although a fault may cut it off from the network.
+        case up
+        /// The node is stopped or is replaying its journal, or its process does not answer.
+        case down
+        /// The node is offline until its disk has free space.
+        case full
+        /// The node is offline because its disk failed or its files are missing, damaged or outdated.
+        case failed
+    }
+
     package struct Segment: Sendable, Codable {
         package var volume: String
         package var group: UInt32
@@ -26,8 +37,7 @@ package struct NodeStatus: Sendable, Codable {
     }
 
     package var node: NodeID
-    /// `up`, `down`, `full` or `failed`.
-    package var state: String
+    package var state: State
     package var reason: String?
     /// The highest LSN that a segment of the node is complete to.
     package var scl: UInt64
@@ -40,7 +50,7 @@ package struct NodeStatus: Sendable, Codable {
 extension [NodeStatus] {
     /// The segments that count: of nodes that are up, and members of their groups.
     package var copies: [(node: NodeID, segment: NodeStatus.Segment)] {
-        filter { $0.state == "up" }.flatMap { status in status.segments.filter(\.isMember).map { (status.node, $0) } }
+        filter { $0.state == .up }.flatMap { status in status.segments.filter(\.isMember).map { (status.node, $0) } }
     }
 }
 
@@ -105,19 +115,19 @@ extension StorageHost {
 
     /// A node's status, without its segments.
     private static func status(of node: NodeID, in state: State) -> NodeStatus {
-        let (condition, reason): (String, String?) =
+        let (condition, reason): (NodeStatus.State, String?) =
             if state.rolledBack.contains(node) {
-                ("failed", "its directory was restored from an older copy (run `borealis volume replace \(node)`)")
+                (.failed, "its directory was restored from an older copy (run `borealis volume replace \(node)`)")
             } else if state.down.contains(node) {
-                ("down", "stopped by a fault; `borealis fault heal` starts it")
+                (.down, "stopped by a fault; `borealis fault heal` starts it")
             } else if let failure = state.deviceFailure ?? state.failed[node] {
-                (failure.isFull ? "full" : "failed", advice(failure, node))
+                (failure.isFull ? .full : .failed, advice(failure, node))
             } else if state.starting.contains(node) {
-                ("down", "replaying its journal")
+                (.down, "replaying its journal")
             } else if state.isolated.contains(node) {
-                ("up", "cut off by a fault; `borealis fault heal` reconnects it")
+                (.up, "cut off by a fault; `borealis fault heal` reconnects it")
             } else {
-                ("up", nil)
+                (.up, nil)
             }
         return NodeStatus(
             node: node, state: condition, reason: reason, scl: 0, segments: [], damaged: state.damaged[node] ?? 0,

@@ -185,7 +185,7 @@ extension VolumeDriver {
     private func surveyOnce() -> (vdl: LSN, end: LSN, answered: Int) {
         let nodes = transport.nodes
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus {
-            let status = try HostInventory(decoding: answer).nodes.first { $0.node == node && $0.state == "up" }
+            let status = try HostInventory(decoding: answer).nodes.first { $0.node == node && $0.state == .up }
             guard let status else { throw DriverError("\(node) is not up") }
             return status
         }

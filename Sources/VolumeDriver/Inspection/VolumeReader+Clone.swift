@@ -27,7 +27,7 @@ extension VolumeReader {
     /// - Parameter nodes: the clone's six nodes, sorted
     package func obstacle(toCloneOn nodes: [NodeID]) -> String? {
         let found = survey().nodes
-        let away = nodes.filter { node in !found.contains { $0.node == node && $0.state == "up" } }
+        let away = nodes.filter { node in !found.contains { $0.node == node && $0.state == .up } }
         guard away.isEmpty else { return "no answer from \(away.map(\.description).joined(separator: ", "))" }
         let isMoving = segments(of: found).contains { $0.segment.sets != [nodes] }
         return isMoving ? "a storage node is being replaced" : nil

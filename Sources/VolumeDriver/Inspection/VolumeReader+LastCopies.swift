@@ -28,8 +28,8 @@ extension VolumeReader {
     /// unreachable, which may return with its copy.
     package func lastCopies() -> [LastCopies] {
         let nodes = survey().nodes
-        let up = nodes.filter { $0.state == "up" }
-        let failed = nodes.filter { $0.state == "failed" }.map(\.node)
+        let up = nodes.filter { $0.state == .up }
+        let failed = nodes.filter { $0.state == .failed }.map(\.node)
         let groups = Dictionary(grouping: nodes.copies) { "\($0.segment.volume)/\($0.segment.group)" }.values
         return groups.flatMap { copies -> [LastCopies] in
             guard let newest = copies.map(\.segment).max(by: { $0.membership < $1.membership }),
