@@ -63,6 +63,17 @@ import VolumeModel
         }
     }
 
+    @Test func `a file that cannot be synced is not replayed`() throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            // /dev/null can be read but not synced.
+            try FileManager.default.createSymbolicLink(
+                atPath: "\(directory)/journal-1", withDestinationPath: "/dev/null")
+            let failure = #expect(throws: StorageFailure.self) { _ = try Self.read(journal) }
+            #expect(failure?.action == "sync")
+        }
+    }
+
     @Test func `a shared record is replayed for each of its nodes, except removed ones`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)

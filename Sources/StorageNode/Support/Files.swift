@@ -38,7 +38,7 @@ func readFile(_ path: String) throws(StorageFailure) -> ByteBuffer {
     defer { close(fd) }
     // A killed process's unflushed writes may be only in the page cache, but the caller treats what it reads as
     // durable.
-    _ = fdatasync(fd)
+    guard fdatasync(fd) == 0 else { throw StorageFailure("sync", path: path, errno: errno) }
     return try readDevice(fd, path, count: .max, isPatched: true)
 }
 
