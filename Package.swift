@@ -211,7 +211,7 @@ let package = Package(
             dependencies: [
                 "Backup", "ObjectStore", "StorageNode", "StorageWire", "SegmentCore", "LogWire", "LayerCore",
                 "LayerStore", "NamespaceCore", "Keyring", "VolumeDriver", "VolumeModel", "CBorealis", crypto, nioCore,
-                logging,
+                logging, memoryLogging,
             ]),
         .testTarget(
             name: "LayerCoreTests",

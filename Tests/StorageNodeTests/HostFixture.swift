@@ -30,20 +30,20 @@ struct HostFixture {
 
     static func run(
         layerBytes: Int = 1, tailBytesMax: Int? = nil, deltasMax: Int? = nil, onLayerStep: LayerStore.StepHook? = nil,
-        _ body: (HostFixture) throws -> Void
+        port: Int = 0, logger: Logger = Logger(label: "test"), _ body: (HostFixture) throws -> Void
     ) throws {
         let directory = FileManager.default.temporaryDirectory.path + "/fixture-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var configuration = StorageHostConfiguration(
             directory: directory, nodes: both,
             peers: PeerDirectory([PeerAddress(nodes: both, host: "127.0.0.1", port: 1)]), listenHost: "127.0.0.1",
-            listenPort: 0, security: .plain)
+            listenPort: port, security: .plain)
         configuration.journalFileBytes = 1 << 20
         configuration.layerBytes = layerBytes
         if let tailBytesMax { configuration.tailBytesMax = tailBytesMax }
         if let deltasMax { configuration.deltasMax = deltasMax }
         configuration.onLayerStep = onLayerStep
-        let host = try StorageHost(configuration, keys: FixedVolumeKey(key), logger: Logger(label: "test"))
+        let host = try StorageHost(configuration, keys: FixedVolumeKey(key), logger: logger)
         try host.start()
         defer { host.stop() }
         try body(HostFixture(host: host, directory: directory, connection: host.connect { _ in }))

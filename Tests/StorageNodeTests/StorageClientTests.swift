@@ -2,6 +2,8 @@
 
 import Foundation
 import Glibc
+import InMemoryLogging
+import Logging
 import NIOCore
 import StorageNode
 import StorageWire
@@ -140,6 +142,23 @@ import VolumeModel
         for _ in 0..<6 { close(accept(listener, nil, nil)) }
         // Five pauses that double from 20 ms add up to 620 ms.
         #expect(start.duration(to: .now) > .milliseconds(500))
+    }
+
+    @Test func `a host logs the version of a hello that it refuses`() throws {
+        let (listener, port) = try Self.listen()
+        close(listener)
+        let log = InMemoryLogHandler()
+        let logger = Logger(label: "test") { _ in log }
+        try HostFixture.run(port: port, logger: logger) { _ in
+            let address = PeerAddress(nodes: HostFixture.both, host: "127.0.0.1", port: port)
+            let isConnected = Latch()
+            let client = try StorageClient(address, role: .tool, security: .plain) { if $0 { isConnected.open() } }
+            client.start()
+            defer { client.close() }
+            try #require(isConnected.wait(.seconds(30)))
+            client.send(Frame.hello(version: 99, .tool))
+            try until { log.entries.contains { $0.metadata["version"]?.description == "99" } }
+        }
     }
 
     @Test func `a client that nobody answers can be closed`() throws {

@@ -2,6 +2,7 @@
 
 internal import CBorealis
 internal import LogWire
+internal import Logging
 internal import NIOCore
 internal import NIOPosix
 internal import SegmentCore
@@ -33,7 +34,13 @@ final class StorageConnection {
         for frame in frames {
             switch frame {
             case .hello(let version, let role):
-                guard (1...Frame.version(of: role)).contains(version) else { return false }
+                let newest = Frame.version(of: role)
+                guard (1...newest).contains(version) else {
+                    host.logger.warning(
+                        "refused a client with an unsupported protocol version; run the same borealis build everywhere",
+                        metadata: ["client": "\(role)", "version": "\(version)", "newest": "\(newest)"])
+                    return false
+                }
                 if role == .driver { connect() }
             case .append(let nodes, let header, let vdl, let membership, let payload):
                 guard payload.checksum == header.payloadCRC else { continue }
