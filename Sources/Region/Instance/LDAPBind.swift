@@ -3,7 +3,7 @@
 package import PostgresWire
 internal import ProxyCore
 
-/// A password supplied by a client; prints redacted. (`Secret` is for passwords that the region stores.)
+/// A password supplied by a client; prints redacted.
 package typealias Password = PostgresWire.Secret
 
 /// A simple bind, the one request of LDAP that an engine makes to have a password checked, and the answer to it.

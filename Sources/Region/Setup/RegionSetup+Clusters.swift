@@ -26,7 +26,7 @@ extension RegionSetup {
         let cluster = ClusterRecord(
             id: id, engine: engine, volume: volume.id, state: clone == nil ? .creating : .cloned,
             host: try chooseClusterHost(id, port: port), port: port, superuser: superuser,
-            password: try keyring.wrap(Secret.key(password), context: Secret.context(cluster: id)), isManaged: true,
+            password: try keyring.wrapText(password, context: WrapContext.password(of: id)), isManaged: true,
             origin: origin, backupDays: backupDays, allowed: allowed)
         try metadata.insert(cluster, volume: volume, settings: settings)
         return cluster
@@ -110,7 +110,7 @@ extension RegionSetup {
     }
 
     func setPassword(_ password: String, of cluster: String) throws {
-        let wrapped = try keyring.wrap(Secret.key(password), context: Secret.context(cluster: cluster))
+        let wrapped = try keyring.wrapText(password, context: WrapContext.password(of: cluster))
         try metadata.update(password: wrapped, of: cluster)
     }
 

@@ -15,7 +15,7 @@ extension RegionSetup {
         }
         let clusters = try metadata.clusters().filter { keyring.isOutdated($0.password) }
         for cluster in clusters {
-            let wrapped = try keyring.rewrap(cluster.password, context: Secret.context(cluster: cluster.id))
+            let wrapped = try keyring.rewrap(cluster.password, context: WrapContext.password(of: cluster.id))
             try metadata.update(password: wrapped, of: cluster.id)
         }
         let members = try metadata.clusters().filter { $0.global.map(keyring.isOutdated) ?? false }
@@ -24,7 +24,7 @@ extension RegionSetup {
         }
         for cluster in try metadata.clusters() {
             guard let logins = cluster.logins, keyring.isOutdated(logins) else { continue }
-            let wrapped = try keyring.rewrap(logins, context: Secret.context(loginsOf: cluster.id))
+            let wrapped = try keyring.rewrap(logins, context: WrapContext.logins(of: cluster.id))
             try metadata.set(logins: wrapped, of: cluster.id)
         }
         return !volumes.isEmpty || !clusters.isEmpty || !members.isEmpty

@@ -10,7 +10,7 @@ extension RegionSetup {
     func setLogins(_ logins: TokenLogins?, of cluster: String) throws {
         let wrapped = try logins.map { logins in
             try keyring.wrap(
-                SymmetricKey(data: JSONEncoder().encode(logins)), context: Secret.context(loginsOf: cluster))
+                SymmetricKey(data: JSONEncoder().encode(logins)), context: WrapContext.logins(of: cluster))
         }
         try metadata.set(logins: wrapped, of: cluster)
     }
@@ -18,7 +18,7 @@ extension RegionSetup {
     /// The login settings for one instance, with the addresses at which clients reach it.
     func logins(at instance: InstanceRecord, in cluster: ClusterRecord) throws -> TokenLogins? {
         guard let wrapped = cluster.logins else { return nil }
-        let document = try keyring.unwrap(wrapped, context: Secret.context(loginsOf: cluster.id))
+        let document = try keyring.unwrap(wrapped, context: WrapContext.logins(of: cluster.id))
         var logins = try document.withUnsafeBytes { try JSONDecoder().decode(TokenLogins.self, from: Data($0)) }
         let shared = try endpointHosts(of: cluster.id).map { "\($0):\(cluster.port)" }
         logins.hosts = Set(shared + ["\(instance.host):\(instance.port ?? cluster.port)"]).sorted()

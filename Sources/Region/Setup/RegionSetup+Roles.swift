@@ -118,12 +118,12 @@ extension RegionSetup {
         let path = directory.instance(record.id)
         // Looking up an instance that is being removed must not recreate its directory.
         if record.isRunning, host(ofZone: record.zone) == nil { try directory.make(path, mode: 0o711) }
-        let password = try keyring.unwrap(cluster.password, context: Secret.context(cluster: cluster.id))
+        let password = try keyring.unwrapText(cluster.password, context: WrapContext.password(of: cluster.id))
         var engine = EngineSettings(
             engine: cluster.engine, binaries: installation.binaries,
             account: installation.accounts.account(cluster.account),
             directory: directory.engine(record.id), host: record.host, port: record.port ?? cluster.port,
-            superuser: cluster.superuser, password: Secret.text(password),
+            superuser: cluster.superuser, password: password,
             overrides: try engineSettings(of: record, in: cluster))
         engine.name = record.id
         engine.machines = machineHosts

@@ -320,7 +320,7 @@ struct RegionSetup {
             ClusterRecord(
                 id: id, engine: kind, volume: volume.id, state: .creating, host: RegionDefaults.host, port: port,
                 superuser: kind.defaultSuperuser,
-                password: try keyring.wrap(Secret.key(password), context: Secret.context(cluster: id)),
+                password: try keyring.wrapText(password, context: WrapContext.password(of: id)),
                 backupDays: RegionDefaults.backupDays),
             volume: volume, instance: InstanceRecord(id: "\(id)-1", cluster: id))
         try saveFirstGroup(volume.id)

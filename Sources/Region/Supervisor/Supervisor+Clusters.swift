@@ -98,7 +98,7 @@ extension Supervisor {
     private func makeCluster(_ id: String, _ order: ClusterOrder, _ content: ClusterContent?) throws -> ClusterRecord {
         let note = content?.note
         let known = try note.map { note in
-            Secret.text(try setup.keyring.unwrap(note.password, context: Secret.context(cluster: note.cluster)))
+            try setup.keyring.unwrapText(note.password, context: WrapContext.password(of: note.cluster))
         }
         guard let engine = note.flatMap({ EngineKind(rawValue: $0.engine) }) ?? order.engine,
             let port = order.port ?? note?.port, let superuser = note?.superuser ?? order.superuser,

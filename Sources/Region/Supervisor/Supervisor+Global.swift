@@ -68,7 +68,7 @@ extension Supervisor {
             }
         }
         if let password = part.source?.password,
-            try Secret.text(setup.keyring.unwrap(cluster.password, context: Secret.context(cluster: id))) != password
+            try setup.keyring.unwrapText(cluster.password, context: WrapContext.password(of: id)) != password
         {
             try setup.setPassword(password, of: id)
         }
@@ -131,13 +131,13 @@ extension RegionSetup {
     /// A cluster's role in a global cluster. Nil if it was never a member.
     func globalPart(of cluster: ClusterRecord) throws -> GlobalPart? {
         guard let sealed = cluster.global else { return nil }
-        let text = Secret.text(try keyring.unwrap(sealed, context: Secret.context(global: cluster.id)))
+        let text = try keyring.unwrapText(sealed, context: WrapContext.globalPart(of: cluster.id))
         return try JSONDecoder().decode(GlobalPart.self, from: Data(text.utf8))
     }
 
     func save(_ part: GlobalPart, of cluster: String) throws {
         let text = try MetadataStore.text(part)
-        let sealed = try keyring.wrap(Secret.key(text), context: Secret.context(global: cluster))
+        let sealed = try keyring.wrapText(text, context: WrapContext.globalPart(of: cluster))
         try metadata.setGlobalPart(sealed, cluster: cluster)
     }
 
