@@ -66,6 +66,48 @@ import X509
         #expect(try certificates(daysBehind: 1000) == made)
     }
 
+    private static func withDirectory(_ body: (String) throws -> Void) throws {
+        let directory = FileManager.default.temporaryDirectory.path + "/authority-\(UUID())"
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        try body(directory)
+    }
+
+    private static func authorityFiles(in directory: String) -> [Data?] {
+        ["key", "pem"].map { FileManager.default.contents(atPath: "\(directory)/authority.\($0)") }
+    }
+
+    @Test(arguments: ["authority.key", "authority.pem"], [false, true])
+    func `an authority with a damaged or lost file is not replaced`(file: String, isLost: Bool) throws {
+        try Self.withDirectory { directory in
+            _ = try LocalAuthority(directory: directory).identity(role: "storage", hosts: [])
+            try FileManager.default.removeItem(atPath: "\(directory)/\(file)")
+            if !isLost { try PrivateFile.write(Data("damaged".utf8), to: "\(directory)/\(file)") }
+            let before = Self.authorityFiles(in: directory)
+            #expect(throws: RegionError.self) { _ = try LocalAuthority(directory: directory) }
+            #expect(Self.authorityFiles(in: directory) == before)
+        }
+    }
+
+    @Test func `a creation that crashed after writing the key is completed`() throws {
+        try Self.withDirectory { directory in
+            let key = Data(P256.Signing.PrivateKey().pemRepresentation.utf8)
+            try PrivateFile.write(key, to: "\(directory)/authority.key")
+            _ = try LocalAuthority(directory: directory)
+            #expect(Self.authorityFiles(in: directory)[0] == key)
+        }
+    }
+
+    @Test func `opening an existing authority neither creates nor renews it`() throws {
+        try Self.withDirectory { directory in
+            #expect(throws: RegionError.self) { _ = try LocalAuthority(existingIn: directory) }
+            _ = try LocalAuthority(directory: directory) { Date(timeIntervalSinceNow: -3400 * 86400) }
+            let before = Self.authorityFiles(in: directory)
+            _ = try LocalAuthority(existingIn: directory)
+            #expect(Self.authorityFiles(in: directory) == before)
+        }
+    }
+
     private struct Keys: VolumeKeySource {
         func dataKey(volume: VolumeID) throws -> SymmetricKey { SymmetricKey(size: .bits256) }
     }

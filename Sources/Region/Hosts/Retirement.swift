@@ -16,7 +16,7 @@ enum Retirement {
             try RegionSetup.closeNetwork(metadata)
             guard let zone = RegionSetup.ownZone(try metadata.hosts()), let address = try RegionSetup.address(metadata)
             else { throw RegionError("no other machine can take over this region", remedy: "run `borealis up`") }
-            let authority = try LocalAuthority(directory: directory.tls)
+            let authority = try LocalAuthority(existingIn: directory.tls)
             try ConfigurationFile.save(
                 try Invitation(zone: zone, address: address, authority), to: directory.ownInvitation)
         }
@@ -38,8 +38,9 @@ enum Retirement {
     static func check(_ directory: DataDirectory) throws {
         let metadata = try MetadataStore(path: directory.metadata)
         let hosts = try metadata.hosts().filter { $0.address != nil }
-        guard !hosts.isEmpty else { return }
-        let context = try HostLine.context(LocalAuthority(directory: directory.tls))
+        // Without an authority no host can be asked. The start then creates one, and writes new invitations.
+        guard !hosts.isEmpty, !LocalAuthority.isMissing(in: directory.tls) else { return }
+        let context = try HostLine.context(LocalAuthority(existingIn: directory.tls))
         let term = try RegionSetup.term(metadata)
         let newer = Mutex<[Term]>([])
         hosts.forEachAtOnce { host in

@@ -58,7 +58,7 @@ struct TakeOver: Sendable {
 
     /// Requests the other machines' votes in parallel.
     func claim(_ term: Term, isOrdered: Bool) throws -> Answer {
-        let context = try HostLine.context(LocalAuthority(directory: directory.tls))
+        let context = try HostLine.context(LocalAuthority(existingIn: directory.tls))
         let claim = Succession.Claim(term, knowledge: knowledge, isOrdered: isOrdered)
         let answer = Mutex(Answer())
         others.forEachAtOnce { host in

@@ -9,10 +9,12 @@ internal import X509
 
 /// The certificate authority of one region. Every process gets a certificate and trusts only this authority.
 ///
-/// ECDSA P-256 throughout. Files are PEM, keys 0600. Certificates expire with the authority. Any that is missing,
-/// unreadable or in its last year is reissued at the next start, so a region can stay up for at least a year. A new
-/// authority reissues all certificates, which is safe because all processes start afterwards. Clients have copies of
-/// the old authority, so a clock that is behind must not trigger a renewal: certificates are backdated by years.
+/// ECDSA P-256 throughout. Files are PEM, keys 0600. Certificates expire with the authority. Any in its last year is
+/// reissued at the next start, so a region can stay up for at least a year. A renewed authority reissues all
+/// certificates, which is safe because all processes start afterwards.
+///
+/// A process's certificate is also reissued if it is unreadable. The authority's is not, because clients and hosts have
+/// copies of it. Certificates are backdated by years, to tolerate a clock that is behind.
 package struct LocalAuthority {
     private static let authorityDays = 3650
     private static let renewalDays = 365
@@ -34,18 +36,38 @@ package struct LocalAuthority {
     /// issuing, because two threads that issue the same identity could leave a mismatched certificate and key.
     private final class Served: Sendable { let identities = Mutex<[String: Identity]>([:]) }
 
-    /// Opens the authority in `directory`, or makes one.
+    /// Opens the authority in `directory`, creating it if there is none and renewing it in its last year.
+    ///
+    /// The key is written first and never replaced, so a crash cannot leave a certificate with the wrong key.
     package init(directory: String, now: @escaping @Sendable () -> Date = { Date() }) throws {
+        let base = "\(directory)/authority"
+        if Self.isMissing(in: directory) { try Self.save(P256.Signing.PrivateKey(), to: base) }
+        // A key without any certificate has never been used.
+        let isUsed = try FileManager.default.contentsOfDirectory(atPath: directory).contains { $0.hasSuffix(".pem") }
+        if try !isUsed || Self.isDue(Self.load(base).certificate, now: now()) {
+            try Self.save(Self.makeAuthority(Self.loadKey(base), now: now()), to: base)
+        }
+        try self.init(existingIn: directory, now: now)
+    }
+
+    /// Opens the authority that the region's other machines trust, without creating or renewing it.
+    package init(existingIn directory: String, now: @escaping @Sendable () -> Date = { Date() }) throws {
+        let found = try Self.load("\(directory)/authority")
+        guard found.certificate.notValidBefore <= now() else {
+            throw RegionError("\(directory)/authority.pem is not valid yet", remedy: "set this machine's clock")
+        }
         self.directory = directory
         self.now = now
-        if let found = Self.load("\(directory)/authority", now: now()) {
-            (certificate, key) = found
-            return
+        certificate = found.certificate
+        key = found.key
+    }
+
+    /// Whether `directory` is known to hold no key and no certificate.
+    static func isMissing(in directory: String) -> Bool {
+        guard let names = try? FileManager.default.contentsOfDirectory(atPath: directory) else {
+            return !FileManager.default.fileExists(atPath: directory)
         }
-        let fresh = P256.Signing.PrivateKey()
-        key = Certificate.PrivateKey(fresh)
-        certificate = try Self.makeAuthority(key, now: now())
-        try Self.save(certificate, fresh, to: "\(directory)/authority")
+        return !names.contains { $0.hasSuffix(".key") || $0.hasSuffix(".pem") }
     }
 
     /// The identity of a process, made or renewed if it has to be.
@@ -72,7 +94,8 @@ package struct LocalAuthority {
             let base = "\(directory)/\(name)"
             if !isIssued(base) {
                 let fresh = P256.Signing.PrivateKey()
-                try Self.save(issue(role: name, hosts: hosts, usages: usages, key: fresh), fresh, to: base)
+                try Self.save(fresh, to: base)
+                try Self.save(issue(role: name, hosts: hosts, usages: usages, key: fresh), to: base)
             }
             let made = Identity(
                 certificate: "\(base).pem", key: "\(base).key", authority: "\(directory)/authority.pem")
@@ -83,8 +106,14 @@ package struct LocalAuthority {
 
     /// Whether there is a usable certificate of this authority.
     private func isIssued(_ base: String) -> Bool {
-        guard let (found, _) = Self.load(base, now: now()) else { return false }
+        guard let found = try? Self.load(base).certificate, found.notValidBefore <= now(),
+            !Self.isDue(found, now: now())
+        else { return false }
         return found.issuer == certificate.subject && key.publicKey.isValidSignature(found.signature, for: found)
+    }
+
+    private static func isDue(_ certificate: Certificate, now: Date) -> Bool {
+        certificate.notValidAfter <= now.addingTimeInterval(Double(renewalDays) * 86400)
     }
 
     /// SHA-1 of the authority's certificate, hexadecimal, as clients compare it.
@@ -145,23 +174,39 @@ package struct LocalAuthority {
 
     // MARK: - Files
 
-    /// Nil unless the certificate and key are usable for another `renewalDays`.
-    private static func load(_ base: String, now: Date) -> (Certificate, Certificate.PrivateKey)? {
-        guard let pem = try? String(contentsOfFile: "\(base).pem", encoding: .utf8),
-            let keyPEM = try? String(contentsOfFile: "\(base).key", encoding: .utf8),
-            let certificate = try? Certificate(pemEncoded: pem),
-            let key = try? P256.Signing.PrivateKey(pemRepresentation: keyPEM)
-        else { return nil }
-        let wrapped = Certificate.PrivateKey(key)
-        let ends = now.addingTimeInterval(Double(renewalDays) * 86400)
-        guard certificate.publicKey == wrapped.publicKey, certificate.notValidBefore <= now,
-            certificate.notValidAfter > ends
-        else { return nil }
-        return (certificate, wrapped)
+    private static func load(_ base: String) throws -> (certificate: Certificate, key: Certificate.PrivateKey) {
+        let certificate = try parse("\(base).pem") { try Certificate(pemEncoded: $0) }
+        let key = try loadKey(base)
+        guard certificate.publicKey == key.publicKey else { throw unusable("\(base).key does not match \(base).pem") }
+        return (certificate, key)
     }
 
-    private static func save(_ certificate: Certificate, _ key: P256.Signing.PrivateKey, to base: String) throws {
+    private static func loadKey(_ base: String) throws -> Certificate.PrivateKey {
+        try parse("\(base).key") { Certificate.PrivateKey(try P256.Signing.PrivateKey(pemRepresentation: $0)) }
+    }
+
+    private static func parse<Value>(_ path: String, _ decode: (String) throws -> Value) throws -> Value {
+        guard let data = try PrivateFile.read(path) else { throw unusable("\(path) is missing") }
+        guard let value = try? decode(String(decoding: data, as: UTF8.self)) else {
+            throw unusable("\(path) is damaged")
+        }
+        return value
+    }
+
+    private static func unusable(_ problem: String) -> RegionError {
+        RegionError(
+            problem,
+            remedy: """
+                restore it from a backup or another machine of the region; or delete the supervisor's tls directory \
+                to create a new certificate authority, which all clients and hosts must then be given
+                """)
+    }
+
+    private static func save(_ key: P256.Signing.PrivateKey, to base: String) throws {
         try PrivateFile.write(Data(key.pemRepresentation.utf8), to: "\(base).key")
+    }
+
+    private static func save(_ certificate: Certificate, to base: String) throws {
         try PrivateFile.write(Data(try certificate.serializeAsPEM().pemString.utf8), to: "\(base).pem", mode: 0o644)
     }
 }
