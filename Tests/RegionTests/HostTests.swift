@@ -25,6 +25,16 @@ import Testing
         #expect(ports.max() == address.firstEnginePort)
     }
 
+    @Test func `a damaged vote is not mistaken for no vote`() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/vote-\(UUID())"
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let allegiance = Allegiance(DataDirectory(path: path))
+        #expect(try allegiance.load() == nil)
+        try "{}".write(toFile: "\(path)/term.json", atomically: false, encoding: .utf8)
+        #expect(throws: RegionError.self) { _ = try allegiance.load() }
+    }
+
     // MARK: - Settings
 
     private static func settings(in directory: DataDirectory) -> String {

@@ -21,9 +21,9 @@ extension HostAgent {
         /// Set once this host has won an election.
         var victory: TakeOver.Victory?
 
-        init(_ invitation: Invitation, in directory: DataDirectory) {
+        init(_ invitation: Invitation, in directory: DataDirectory) throws {
             succession = Succession(
-                zone: invitation.zone, address: "\(invitation.address)", term: Allegiance(directory).term,
+                zone: invitation.zone, address: "\(invitation.address)", term: try Allegiance(directory).load(),
                 word: (try? ConfigurationFile.load(directory.supervisorWord)) ?? SupervisorWord())
         }
 

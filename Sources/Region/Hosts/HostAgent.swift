@@ -84,7 +84,7 @@ package final class HostAgent: Sendable {
         self.logger = logger
         try directory.prepare()
         self.invitation = try Self.accept(invitation, in: directory)
-        standing = Mutex(Standing(self.invitation, in: directory))
+        standing = Mutex(try Standing(self.invitation, in: directory))
         engines = try RegionSetup.installed(options, directory: directory, environment: environment)
         let shim = try ShimLibrary.locate(executable: executable, environment: environment)
         try ShimLibrary.install(from: shim, to: directory.shim)

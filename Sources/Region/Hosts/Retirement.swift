@@ -20,7 +20,8 @@ enum Retirement {
             try ConfigurationFile.save(
                 try Invitation(zone: zone, address: address, authority), to: directory.ownInvitation)
         }
-        if let term, term.number > Allegiance(directory).term?.number ?? 0 { try Allegiance(directory).save(term) }
+        let allegiance = Allegiance(directory)
+        if let term, try term.number > allegiance.load()?.number ?? 0 { try allegiance.save(term) }
         try setAside(directory)
         logger.notice("this machine is now a host of the region", metadata: ["supervisor": "\(term?.holder ?? "-")"])
     }

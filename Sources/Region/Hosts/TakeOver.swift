@@ -101,7 +101,7 @@ struct TakeOver: Sendable {
         let attempt = try TakeOver(in: directory, logger: logger)
         let allegiance = Allegiance(directory)
         let (zone, address) = (attempt.invitation.zone, "\(attempt.invitation.address)")
-        var succession = Succession(zone: zone, address: address, term: allegiance.term)
+        var succession = Succession(zone: zone, address: address, term: try allegiance.load())
         // Hosts refuse to vote for a few seconds after they last heard from the supervisor.
         let end = ContinuousClock.now + .milliseconds(Succession.presenceMilliseconds + 2000)
         while true {

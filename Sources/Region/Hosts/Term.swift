@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Foundation
+
 /// Identifies the region's supervisor. The number rises each time another machine takes over.
 package struct Term: Codable, Hashable, Sendable {
     /// Starts at 1.
@@ -38,12 +40,16 @@ package struct Knowledge: Codable, Hashable, Comparable, Sendable {
 }
 
 /// Persists the term that a host follows, so that its vote survives a restart.
-struct Allegiance {
+package struct Allegiance {
     private let file: String
 
-    init(_ directory: DataDirectory) { file = "\(directory.path)/term.json" }
+    package init(_ directory: DataDirectory) { file = "\(directory.path)/term.json" }
 
-    var term: Term? { try? ConfigurationFile.load(file) }
+    /// Nil if no term was ever saved. An unreadable file throws: a host that forgot its vote could vote twice.
+    package func load() throws -> Term? {
+        guard FileManager.default.fileExists(atPath: file) else { return nil }
+        return try ConfigurationFile.load(file) as Term
+    }
 
     /// Durable when it returns.
     func save(_ term: Term?) throws { if let term { try ConfigurationFile.save(term, to: file) } }
