@@ -13,12 +13,30 @@ import Testing
                 {"id": "demo-4", "pid": null, "url": "", "state": "available", "restarts": 0, "lagMs": 3}],
             "failover": {"number": 3, "from": "demo-2", "to": "demo-1", "reason": "r", "isPlanned": true, "isComplete": true,
                 "milliseconds": 900}, "backupTrouble": "the disk is full"}],
-         "nodes": [{"id": "a1", "az": "a", "pid": null, "state": "up", "scl": null},
+         "nodes": [{"id": "a1", "az": "a", "pid": null, "state": "up", "scl": null,
+                "detail": \(detail("a1", scls: [4096, 100]))},
+            {"id": "a2", "az": "a", "pid": null, "state": "up", "scl": null,
+                "detail": \(detail("a2", scls: [4000]))},
             {"id": "b2", "az": "b", "pid": null, "state": "down", "scl": null}],
          "processes": [], "layout": "compact", "directory": "/d", "uptimeSeconds": 1, "faults": []}
         """
 
-    private static func lines() throws -> [String] {
+    /// The status of a node with one segment per SCL, in groups 0, 1 and so on.
+    private static func detail(_ node: String, scls: [Int]) -> String {
+        let segments = scls.enumerated().map { group, scl in
+            """
+            {"volume": "vol-1", "group": \(group), "scl": \(scl), "vdl": 0, "layered": 0, "layers": 1, "bytes": 500,
+             "promised": 1, "membership": 1, "isMember": true, "sets": []}
+            """
+        }
+        return """
+            {"node": "\(node)", "state": "up", "scl": 0, "damaged": 0, "repaired": 0, "freeBytes": 7000,
+             "segments": [\(segments.joined(separator: ","))]}
+            """
+    }
+
+    private static func lines(status: String = "available") throws -> [String] {
+        let json = Self.json.replacingOccurrences(of: #""status": "available""#, with: #""status": "\#(status)""#)
         let report = try JSONDecoder().decode(StatusReport.self, from: Data(json.utf8))
         return report.metrics.split(separator: "\n").map(String.init)
     }
@@ -46,6 +64,31 @@ import Testing
             #"StorageNodeUp{StorageNode="a1",AvailabilityZone="a"} 1"#,
             #"StorageNodeUp{StorageNode="b2",AvailabilityZone="b"} 0"#,
         ] { #expect(lines.contains(line), "\(line)") }
+    }
+
+    @Test func `storage gauges compare the copies within each protection group`() throws {
+        let lines = try Self.lines(status: "waiting")
+        for line in [
+            #"WriteQuorumLost{DBClusterIdentifier="demo"} 1"#, #"VolumeCopiesUp{DBClusterIdentifier="demo"} 1"#,
+            #"VolumeBytesUsed{DBClusterIdentifier="demo"} 1000"#,
+            #"StorageNodeLagBytes{StorageNode="a1",AvailabilityZone="a"} 0"#,
+            #"StorageNodeLagBytes{StorageNode="a2",AvailabilityZone="a"} 96"#,
+            #"StorageNodeFreeBytes{StorageNode="a1",AvailabilityZone="a"} 7000"#,
+        ] { #expect(lines.contains(line), "\(line)") }
+    }
+
+    @Test func `the example alert rules use only metrics and labels that exist`() throws {
+        func names(in lines: [String]) -> Set<String> {
+            let words = lines.flatMap { $0.components(separatedBy: CharacterSet.letters.inverted) }
+            // Prometheus's own words are lower case.
+            return Set(words.filter { $0.first?.isUppercase == true })
+        }
+        let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().path
+        let rules = try String(contentsOfFile: "\(folder)/../../Examples/prometheus/alerts.yml", encoding: .utf8)
+        let used = names(in: rules.components(separatedBy: "\n").filter { $0.contains("expr:") })
+        let unknown = used.subtracting(names(in: try Self.lines()))
+        #expect(!used.isEmpty)
+        #expect(unknown.isEmpty)
     }
 
     @Test func `each name is announced once, before all of its samples`() throws {

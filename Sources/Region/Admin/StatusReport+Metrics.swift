@@ -10,6 +10,7 @@ extension StatusReport {
     /// An instance whose lag is unknown has no sample, rather than a wrong one.
     package var metrics: String {
         var text = MetricsText()
+        let scls = completeLSNs
         for cluster in clusters {
             let labels = [("DBClusterIdentifier", cluster.id)]
             for reader in cluster.readers {
@@ -33,12 +34,34 @@ extension StatusReport {
             if let last = cluster.failover?.milliseconds { text.add(.gauge, "FailoverMilliseconds", labels, last) }
             text.add(.gauge, "BackupFailed", labels, cluster.backupTrouble == nil ? 0 : 1)
             if let vdl = cluster.vdl { text.add(.counter, "VolumeDurableLSN", labels, Int(vdl)) }
+            if let bytes = volumeBytes(of: cluster) { text.add(.gauge, "VolumeBytesUsed", labels, Int(bytes)) }
+            text.add(.gauge, "WriteQuorumLost", labels, cluster.status == .waiting ? 1 : 0)
+            if cluster.isFilled != false {
+                text.add(.gauge, "VolumeCopiesUp", labels, scls[cluster.volume]?.values.map(\.count).min() ?? 0)
+            }
         }
         for node in nodes {
             let labels = [("StorageNode", node.id), ("AvailabilityZone", node.az)]
             text.add(.gauge, "StorageNodeUp", labels, node.state == .up ? 1 : 0)
+            guard let detail = node.detail else { continue }
+            if let free = detail.freeBytes { text.add(.gauge, "StorageNodeFreeBytes", labels, Int(clamping: free)) }
+            let lags = detail.segments.filter(\.isMember).map { segment -> UInt64 in
+                let newest = scls[segment.volume]?[segment.group]?.max() ?? 0
+                return newest - min(newest, segment.scl)
+            }
+            if let lag = lags.max() { text.add(.gauge, "StorageNodeLagBytes", labels, Int(clamping: lag)) }
         }
         return text.text
+    }
+
+    /// The SCLs of the copies that are up, by volume and protection group. Only those of one group are comparable: an
+    /// idle group stays behind the VDL.
+    private var completeLSNs: [String: [UInt32: [UInt64]]] {
+        var scls: [String: [UInt32: [UInt64]]] = [:]
+        for (_, segment) in nodes.compactMap(\.detail).copies {
+            scls[segment.volume, default: [:]][segment.group, default: []].append(segment.scl)
+        }
+        return scls
     }
 }
 

@@ -284,7 +284,8 @@ package final class RoleProcess: Sendable {
     private func status(isBrief: Bool = false) -> ProcessStatus {
         ProcessStatus(
             role: configuration.role, pid: getpid(), uptimeSeconds: started.duration(to: .now) / .seconds(1),
-            nodes: isBrief ? [] : host?.status() ?? [], instances: instances.map { $0.status(isBrief: isBrief) })
+            nodes: isBrief ? [] : host?.statusWithFreeSpace() ?? [],
+            instances: instances.map { $0.status(isBrief: isBrief) })
     }
 
     private func inject(_ fault: FaultOrder) throws -> String? {

@@ -45,6 +45,8 @@ package struct NodeStatus: Sendable, Codable {
     /// Damage found by scrub or reads since the start, and repaired.
     package var damaged: Int
     package var repaired: Int
+    /// The free space for the node's journal or for its layers, whichever is less. Nil in a `HostInventory`.
+    package var freeBytes: UInt64?
 }
 
 extension [NodeStatus] {
@@ -109,6 +111,16 @@ extension StorageHost {
             node.segments = glances.filter { $0.segment.id.node == node.node }
                 .sorted { $0.segment.id < $1.segment.id }.map(\.status)
             node.scl = node.segments.map(\.scl).max() ?? 0
+            return node
+        }
+    }
+
+    /// Like `status`, but also queries the file systems, which a failover should not wait for.
+    package func statusWithFreeSpace() -> [NodeStatus] {
+        status().map { node in
+            var node = node
+            let paths = [configuration.directory, nodeDirectory(node.node)]
+            node.freeBytes = paths.compactMap { DiskSpace(at: $0)?.free }.min()
             return node
         }
     }
