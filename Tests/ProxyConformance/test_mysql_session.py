@@ -77,6 +77,39 @@ def test_the_initial_query_outlasts_clients(maria):
     assert until(lambda: shown() != 77, 10)
 
 
+@pytest.mark.parametrize("scope", ["SESSION", "GLOBAL"])
+def test_status_flags_stay_true_when_defaults_change(maria, scope):
+    """PyMySQL skips SET autocommit and escapes strings according to the flags."""
+    text = maria.config.read_text()
+    change = f"SET {scope} autocommit = 0, {scope} sql_mode = 'NO_BACKSLASH_ESCAPES,STRICT_ALL_TABLES'"
+
+    def check(c, autocommit):
+        c.ping(reconnect=False)
+        assert c.get_autocommit() == autocommit
+        assert maria.value(c, "SELECT %s", ("it's a \\",)) == "it's a \\"
+        assert one(c, "SELECT @@autocommit") == autocommit
+
+    try:
+        with maria.connect() as early:
+            if scope == "GLOBAL":
+                maria.primary.run(change)
+            # Any new initial query replaces the backends.
+            initial = change if scope == "SESSION" else "DO 1"
+            maria.reconfigure(text.replace("pool: {", f'pool: {{init_query: "{initial}", '))
+            assert until(lambda: "STRICT_ALL_TABLES" in one(early, "SELECT @@sql_mode"), 10)
+            with maria.connect(autocommit=None) as late:
+                for _ in range(2):
+                    check(early, True)
+                    check(late, False)
+        maria.restart_proxy(database=None, autocommit=None)
+        with maria.connect(autocommit=None) as first:
+            check(first, False)
+    finally:
+        maria.primary.run("SET GLOBAL autocommit = 1, GLOBAL sql_mode = DEFAULT")
+        maria.config.write_text(text)
+        maria.restart_proxy()
+
+
 def test_variables_assigned_by_expressions(maria):
     c = maria.connect()
     run(c, "SET sql_select_limit = 1", "SELECT @total := 40 + 2", "SELECT 'ü', 7.25 INTO @s, @d", "SET @big = REPEAT('ab', 100)",

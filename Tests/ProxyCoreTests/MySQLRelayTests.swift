@@ -267,6 +267,15 @@ private enum Server {
         #expect(relay.takeSentText() == "SET SESSION `autocommit`='ON'")
     }
 
+    @Test func `a backend gets the flags that the client was greeted with`() throws {
+        let relay = Relay(backend: MySQLBackendSession(connectionID: 5, status: .noBackslashEscapes, tracks: true))
+        try relay.say(.query, "DO 1")
+        let modes = "REPLACE(@@session.sql_mode,'NO_BACKSLASH_ESCAPES',SPACE(0))"
+        #expect(relay.takeSentText() == "SET SESSION `autocommit`='ON',SESSION `sql_mode`=\(modes)")
+        try relay.answer(Server.packets([Server.ok()]))
+        #expect(relay.takeSentText() == "DO 1")
+    }
+
     @Test func `a prepared statement is prepared again where it is missing, with its types`() throws {
         let registry = MySQLStatementRegistry()
         let first = Relay(registry: registry)

@@ -33,8 +33,10 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     /// The queries that follow the login.
     private enum Setup {
         case session
-        /// Once per group: the list of collations.
-        case collations
+        /// Once per group: the list of collations, and the status flags after the initial query.
+        case greeting
+        /// Undoes that initial query, which is not meant for the monitor.
+        case reset
     }
 
     let owner: any BackendOwner<MySQLBackendConnection>
@@ -85,18 +87,23 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
             if let error = session.internalError { return fail(error) }
             isReadOnly = session.internalRows.first?.first.flatMap { $0 } == "1"
             if group.shared.greeting == nil {
-                setup = .collations
-                send(session.beginStatement(MySQLGreeting.collationQuestion))
+                setup = .greeting
+                run(MySQLGreeting.collationQuestion)
+                if let initQuery = group.configuration.pool.initQuery { run(initQuery) }
             } else {
                 opened()
             }
-        case (.loggingIn, .collations):
+        case (.loggingIn, .greeting):
             if let handshake {
                 group.shared.learn(
                     MySQLGreeting(
-                        version: handshake.serverVersion, status: session.status, collations: session.internalRows))
+                        version: handshake.serverVersion, status: session.variableStatus,
+                        collations: session.internalRows))
             }
-            opened()
+            guard group.configuration.pool.initQuery != nil else { return opened() }
+            setup = .reset
+            send(session.beginReset())
+        case (.loggingIn, .reset): opened()
         case (.open, _): owner.backendQuiet(self)
         case (.closed, _): break
         }
@@ -175,7 +182,9 @@ extension MySQLBackendConnection {
         if session.hasRole { close() } else { send(session.beginReset()) }
     }
 
-    func teach(_ common: MySQLPoolCommon) {}
+    func teach(_ common: MySQLPoolCommon) {
+        if let session, !isReadOnly { group.shared.learn(status: session.variableStatus) }
+    }
 
     static func isLasting(_ error: MySQLServerError) -> Bool {
         [1044, 1045, 1049, 1130, 1251, 1275, 1524, 1698, 1820, 2059, 3118, 4151].contains(error.code)

@@ -19,6 +19,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private(set) var session: MySQLClientSession?
     private var login: MySQLClientLogin?
     private var challenge: [UInt8] = []
+    /// The flags that this client was greeted with. The group's may have changed since.
+    private var greetedStatus = MySQLStatus()
     /// The client's capabilities at login; `flags` are the ones that matter to a backend.
     private var capabilities = MySQLCapabilities()
     private var flags = MySQLCapabilities()
@@ -73,6 +75,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             return
         }
         stage = .loggingIn
+        greetedStatus = greeting.status
         if let bytes = login?.start(version: greeting.version, connectionID: number, status: greeting.status) {
             write(bytes, flush: true)
         }
@@ -191,7 +194,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         self.pool = pool
         pool.clients += 1
         let session = MySQLClientSession(
-            settings: settings, defaultStatus: greeting.status, registry: pool.common.registry)
+            settings: settings, defaultStatus: greetedStatus, registry: pool.common.registry)
         // Only MariaDB reports the log position after a write to its clients.
         session.splitsReads = listener.splitsReads && greeting.version.contains("MariaDB")
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
@@ -213,7 +216,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     }
 
     private func sendWelcome() {
-        guard let status = group.shared.greeting?.status, let bytes = login?.ok(status: status) else { return }
+        guard let bytes = login?.ok(status: greetedStatus) else { return }
         login = nil
         write(bytes, flush: true)
         if !isChangingUser { endpoint.metrics.clientConnectionsSetupSucceeded += 1 }

@@ -6,7 +6,7 @@ import ProxyCore
 /// The greeting that MySQL clients get before authentication, learned from the first server that answers.
 struct MySQLGreeting: Sendable {
     var version: String
-    /// Status flags of a fresh session, which include autocommit.
+    /// Status flags of a fresh session after the initial query. Each new backend on the writer updates them.
     var status: MySQLStatus
     /// The SET NAMES clause for each collation ID that a client may send at login.
     private var names: [UInt8: String] = [:]

@@ -60,6 +60,8 @@ final class GroupShared: Sendable {
 
     func learn(_ greeting: MySQLGreeting) { knownGreeting.withLock { $0 = greeting } }
 
+    func learn(status: MySQLStatus) { knownGreeting.withLock { $0?.status = status } }
+
     func keyPair() -> PasswordEncryption.KeyPair? {
         knownKeyPair.withLock { known in
             if known == nil { known = try? PasswordEncryption.KeyPair() }

@@ -118,6 +118,8 @@ public final class MySQLBackendSession {
 
     public var isQuiet: Bool { queue.isEmpty && carry.isEmpty }
     public var isInTransaction: Bool { status.contains(.inTransaction) }
+    /// The status flags that reflect system variables rather than the last statement.
+    public var variableStatus: MySQLStatus { status.intersection([.autocommit, .noBackslashEscapes, .ansiQuotes]) }
     var takesFile: Bool { if case .file = phase { true } else { false } }
 
     // MARK: Commands

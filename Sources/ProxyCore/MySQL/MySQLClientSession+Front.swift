@@ -301,7 +301,6 @@ extension MySQLClientSession {
         switch shortcut {
         case .commit, .rollback: return true
         case .autocommit(let on):
-            // Recorded even if it matches `defaultStatus`: an initial query or SET GLOBAL may change the default.
             settings = settings.changed { $0.variables["autocommit"] = on ? "'ON'" : "'OFF'" }
             return true
         case .names:

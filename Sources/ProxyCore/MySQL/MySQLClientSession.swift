@@ -87,6 +87,7 @@ public final class MySQLClientSession {
     public internal(set) var settings: MySQLSettings
     /// What COM_RESET_CONNECTION returns to.
     public internal(set) var base: MySQLSettings
+    /// The flags of the greeting that this client got. They hold until the client changes them.
     let defaultStatus: MySQLStatus
     var mode = MySQLScanner.Mode()
     let registry: MySQLStatementRegistry
@@ -172,6 +173,7 @@ public final class MySQLClientSession {
         base = settings
         self.defaultStatus = defaultStatus
         self.registry = registry
+        mode.noBackslashEscapes = defaultStatus.contains(.noBackslashEscapes)
     }
 
     public var isPinned: Bool { !pins.isEmpty }
@@ -212,13 +214,41 @@ public final class MySQLClientSession {
     // MARK: Linking
 
     public func link(_ backend: MySQLBackendSession) -> Step {
+        let wanted = isLinked ? settings : settingsKeepingStatus(on: backend)
         self.backend = backend
         backend.client = self
         visited = nil
-        let steps = settings.steps(from: backend.settings)
+        let steps = wanted.steps(from: backend.settings)
         if steps.isEmpty { return linked(backend) }
         phase = .synchronising
         return .sendInternal(backend.begin(steps + backend.readOnlyGuard))
+    }
+
+    /// `settings`, and the assignments that make `defaultStatus` true of a backend whose defaults differ. Drivers rely
+    /// on the flags to skip SET autocommit and to escape strings.
+    ///
+    /// The assignments need no record, because the backend's status shows them to the next client.
+    private func settingsKeepingStatus(on backend: MySQLBackendSession) -> MySQLSettings {
+        let differing = backend.status.symmetricDifference(defaultStatus)
+        if differing.isDisjoint(with: [.autocommit, .noBackslashEscapes]), backend.settings == settings {
+            return settings
+        }
+        // The previous client's variables would go back to the global values, whose flags are unknown.
+        let applied = backend.settings.content.variables
+        return settings.changed { content in
+            if content.variables["autocommit"] == nil, differing.contains(.autocommit) || applied["autocommit"] != nil {
+                content.variables["autocommit"] = defaultStatus.contains(.autocommit) ? "'ON'" : "'OFF'"
+            }
+            if content.variables["sql_mode"] == nil,
+                differing.contains(.noBackslashEscapes) || applied["sql_mode"] != nil
+            {
+                let modes = applied["sql_mode"] == nil ? "@@session.sql_mode" : "@@global.sql_mode"
+                // An empty literal would be NULL under EMPTY_STRING_IS_NULL.
+                content.variables["sql_mode"] =
+                    defaultStatus.contains(.noBackslashEscapes)
+                    ? "CONCAT(\(modes),',NO_BACKSLASH_ESCAPES')" : "REPLACE(\(modes),'NO_BACKSLASH_ESCAPES',SPACE(0))"
+            }
+        }
     }
 
     /// The backend has the client's settings.
@@ -247,6 +277,7 @@ public final class MySQLClientSession {
         lastInsertID = 0
         insertHome = nil
         mode = .init()
+        mode.noBackslashEscapes = defaultStatus.contains(.noBackslashEscapes)
         forgetHolds()
     }
 
