@@ -63,6 +63,38 @@ def test_the_initial_query_outlasts_clients(cluster):
     assert until(lambda: shown() == "4MB", 10)
 
 
+@pytest.mark.parametrize("source", ["init_query", "database"])
+def test_a_former_default_is_a_setting_like_any_other(cluster, source):
+    text = cluster.config.read_text()
+    new = "Pacific/Fiji"
+
+    def zone(c):
+        shown = c.execute("SHOW timezone").fetchone()[0]
+        assert c.info.parameter_status("TimeZone") == shown
+        return shown
+
+    with contextlib.ExitStack() as stack:
+        plain, early, late = (stack.enter_context(cluster.connect()) for _ in range(3))
+        old = zone(plain)
+        startup = stack.enter_context(cluster.connect(options=f"-c timezone={old}"))
+        early.execute(f"SET TIME ZONE '{old}'")
+        change = f"SET timezone = '{new}'"
+        try:
+            if source == "database":
+                plain.execute(f"ALTER DATABASE app {change}")
+            # Any new initial query replaces the backends.
+            initial = change if source == "init_query" else "SELECT 1"
+            cluster.reconfigure(text.replace("pool: {", f'pool: {{init_query: "{initial}", '))
+            assert until(lambda: zone(plain) == new, 10)
+            late.execute(f"SET TIME ZONE '{old}'")
+            for c in startup, early, late:
+                assert (zone(plain), zone(c)) == (new, old)
+        finally:
+            plain.execute("ALTER DATABASE app RESET timezone")
+            cluster.reconfigure(text)
+        assert until(lambda: zone(plain) == old, 10)
+
+
 def test_rolled_back_settings_are_gone(cluster):
     c = cluster.connect(autocommit=False)
     c.execute("SET work_mem = '9MB'")

@@ -111,7 +111,9 @@ extension PostgresBackendConnection {
     }
 
     func teach(_ common: PostgresPoolCommon) {
-        if common.defaults == nil { common.defaults = session?.reported }
+        guard let reported = session?.reported, reported != common.defaults else { return }
+        common.defaults = reported
+        common.welcomes = [:]
     }
 
     static func isLasting(_ error: ServerError) -> Bool {

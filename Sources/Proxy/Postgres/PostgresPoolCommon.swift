@@ -11,7 +11,7 @@ final class PostgresPoolCommon: Initialisable {
     }
 
     let registry = StatementRegistry()
-    /// Parameters that a fresh connection reports; nil until the first connection opens.
+    /// Parameters that the newest connection reported when fresh; nil until the first connection opens.
     var defaults: [String: String]?
     var welcomes: [String: Welcome] = [:]
     private var interned: [SessionSettings] = []

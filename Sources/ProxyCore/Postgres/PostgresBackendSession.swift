@@ -29,7 +29,11 @@ public final class PostgresBackendSession {
     public internal(set) var queue = CircularBuffer<Expectation>(initialCapacity: 8)
     public internal(set) var status = TransactionStatus.idle
     public internal(set) var settings = SessionSettings.none
-    public internal(set) var reported: [String: String]
+    public internal(set) var reported: [String: String] {
+        didSet { reportedDigest = reported.hashValue }
+    }
+    /// Spares each transaction a comparison of the client's and the backend's `reported`.
+    private(set) var reportedDigest: Int
     public internal(set) var fatal: ServerError?
     public let processID: UInt32
     public let secret: [UInt8]
@@ -61,6 +65,7 @@ public final class PostgresBackendSession {
 
     public init(reported: [String: String], processID: UInt32, secret: [UInt8]) {
         self.reported = reported
+        reportedDigest = reported.hashValue
         self.processID = processID
         self.secret = secret
     }
@@ -376,9 +381,9 @@ public final class PostgresBackendSession {
         guard let (name, next) = input.postgresString(at: index + 5, limit: limit),
             let (value, _) = input.postgresString(at: next, limit: limit)
         else { throw .malformed(kind: header.kind) }
-        reported[name] = value
+        let previous = reported.updateValue(value, forKey: name) ?? ""
         guard let client, !(queue.first?.swallowed ?? false) else { return false }
-        client.serverReported(name, value)
+        client.serverReported(name, value, previous: previous)
         return true
     }
 

@@ -137,6 +137,7 @@ extension PostgresClientSession {
     /// The reader has answered in full.
     func readEnded(_ out: inout RelayOutput) -> Step {
         if detour?.failed == true, detour?.isShown == false { return reroute() }
+        if let backend, !observed.isEmpty { applyChanges(backend) }
         endDetour(&out)
         unlink()
         return .release

@@ -21,7 +21,7 @@ extension PostgresClientSession {
             if !uncommitted.isEmpty || isPinned { needsAudit = true }
         case .set(let name, let assignment):
             if assignment.isLossy { pin(.processState, by: "SET \(name)") }
-            if !isReported(name, backend) { uncommitted.assign(name, .text(assignment)) }
+            uncommitted.assign(name, .text(assignment))
         case .reset(let name):
             uncommitted.assign(name, nil)
             backend.isInitialQueryUndone = true
@@ -93,25 +93,14 @@ extension PostgresClientSession {
 
     // MARK: Settings
 
-    /// Whether the server reports the parameter (`name` is in lower case), so that its SET need not be recorded.
-    private func isReported(_ name: String, _ backend: PostgresBackendSession) -> Bool {
-        switch name {
-        // Reported since PostgreSQL 14 and 18, respectively.
-        case "default_transaction_read_only", "search_path": backend.reported[name] != nil
-        // Setting it also resets `role`, which is not reported.
-        case "session_authorization": false
-        default: PostgresClientSession.isSettable(name)
-        }
-    }
-
     /// The settings under which statements sent now are parsed.
     var parsingKey: ParsingKey {
         isChangingParsing ? .transaction(transactions) : .settings(settings.parsingKey)
     }
 
-    func serverReported(_ name: String, _ value: String) {
+    func serverReported(_ name: String, _ value: String, previous: String) {
         reported[name] = value
-        observed[name] = value
+        if observed[name] == nil { observed[name] = previous }
         if SessionSettings.affectsParsing(name) { isChangingParsing = true }
     }
 
@@ -130,13 +119,17 @@ extension PostgresClientSession {
             values[name] = assignment ?? base.values[name]
             if assignment == nil, base.values[name] != nil { lost.insert(name) } else { lost.remove(name) }
         }
-        for (name, value) in observed where PostgresClientSession.isSettable(name) {
+        for (name, value) in backend.reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
-            let isDefault = defaults[name] == value
-            // That is how the server reports the RESET.
-            if isDefault, lost.contains(key) { continue }
-            lost.remove(key)
-            values[key] = isDefault && base.values[key] == nil ? nil : .value(value)
+            let last = committed.assignments.last(where: { $0.name == key })
+            if last?.assignment != nil {
+                values[key] = .value(value)
+            } else if last != nil || (committed.resetsAll && key != "session_authorization") {
+                // Either the default has changed, or a function has set the parameter after the RESET.
+                if observed[name] != nil, defaults[name] != value { needsAudit = true }
+            } else if let previous = observed[name], previous != value {
+                values[key] = .value(value)
+            }
         }
         committed = SettingChanges()
         observed = [:]
@@ -160,7 +153,7 @@ extension PostgresClientSession {
         var values = settings.values
         for (name, value) in reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
-            if values[key] != nil { values[key] = defaults[name] == value ? nil : .value(value) }
+            if values[key] != nil { values[key] = .value(value) }
         }
         settings = SessionSettings(values)
         base = settings
@@ -195,12 +188,6 @@ extension PostgresClientSession {
         }
         if let authorization = settings.values["session_authorization"] {
             values["session_authorization"] = authorization
-        }
-        for (name, value) in backend.reported where PostgresClientSession.isSettable(name) {
-            let key = name.lowercased()
-            if values[key] != nil {
-                values[key] = defaults[name] == value && base.values[key] == nil ? nil : .value(value)
-            }
         }
         let known = backend.settings.values
         backend.settings = SessionSettings(values)

@@ -66,8 +66,13 @@ public final class PostgresClientSession {
     public internal(set) var settings: SessionSettings
     /// What RESET returns to: the client's startup parameters.
     public internal(set) var base: SessionSettings
-    public internal(set) var reported: [String: String]
-    /// Pool-wide values of parameters that the server reports and a fresh connection has.
+    public internal(set) var reported: [String: String] {
+        didSet { reportedDigest = reported.hashValue }
+    }
+    /// Spares each transaction a comparison of the client's and the backend's `reported`.
+    private(set) var reportedDigest: Int
+    /// What the pool's newest connection had reported when this client logged in. Other backends may have other
+    /// defaults, so `settings` keeps a value even if it equals the one here.
     public var defaults: [String: String]
     /// Parameters that this session may have set and that no catalog lists.
     var customNames: Set<String> = []
@@ -93,7 +98,7 @@ public final class PostgresClientSession {
     var uncommitted = SettingChanges()
     /// Changes of transactions that have committed, not yet in `settings`.
     var committed = SettingChanges()
-    /// Parameters the server itself reported as changed.
+    /// Parameters the server itself reported as changed, with the values they had before.
     var observed: [String: String] = [:]
     /// A statement that may affect parsing has been sent since the last transaction ended.
     var isChangingParsing = false
@@ -151,6 +156,7 @@ public final class PostgresClientSession {
         self.settings = settings
         base = settings
         self.reported = reported
+        reportedDigest = reported.hashValue
         self.defaults = defaults
         self.registry = registry
         self.classifier = classifier
@@ -179,7 +185,9 @@ public final class PostgresClientSession {
     public func link(_ backend: PostgresBackendSession) -> Step {
         self.backend = backend
         backend.client = self
-        return backend.settings == settings ? linked(backend) : synchronise(backend)
+        // A backend may have other defaults than the client was told. Synchronising reports them.
+        let isAsReported = detour != nil || backend.reportedDigest == reportedDigest
+        return backend.settings == settings && isAsReported ? linked(backend) : synchronise(backend)
     }
 
     private func synchronise(_ backend: PostgresBackendSession) -> Step {

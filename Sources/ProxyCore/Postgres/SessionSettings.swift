@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Session parameters that differ from what a fresh backend connection has; an immutable value, shared by identity.
+/// Session parameters that a client has set; an immutable value, shared by identity.
 ///
 /// A backend records the settings it has, and a client those it wants. If they differ, `script(from:)` is the SQL that
 /// converts one into the other (<https://www.postgresql.org/docs/current/sql-set.html>).
