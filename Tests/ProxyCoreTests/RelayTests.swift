@@ -359,6 +359,25 @@ import Testing
                 == SessionSettings(["timezone": .value("Asia/Tokyo"), "datestyle": .value("German, DMY")]))
     }
 
+    @Test(arguments: [("RESET ALL", "CZ"), ("DISCARD ALL", "SSCZ")])
+    func `DISCARD ALL reports the original user and RESET ALL does not`(text: String, expected: String) throws {
+        let harness = Harness()
+        let defaults = ["session_authorization": "postgres", "is_superuser": "on"]
+        let client = PostgresClientSession(
+            settings: .none, reported: defaults, defaults: defaults, registry: harness.registry)
+        let backend = PostgresBackendSession(reported: defaults, processID: 1, secret: [1])
+        var answer = ByteBuffer()
+        answer.writePostgresParameterStatus("session_authorization", "app")
+        answer.writePostgresParameterStatus("is_superuser", "off")
+        answer.writeImmutableBuffer(commands("SET"))
+        _ = try run(query("SET SESSION AUTHORIZATION app"), of: client, on: backend, answer, harness)
+        var out = RelayOutput()
+        client.append(query(text))
+        _ = try client.need(&out)
+        let sent = out.take() ?? ByteBuffer()
+        #expect(harness.types(sent) == expected)
+    }
+
     @Test func `a backend stays pinned after a failed audit until one succeeds`() throws {
         let harness = Harness()
         let (client, backend) = (harness.client(), harness.backend())

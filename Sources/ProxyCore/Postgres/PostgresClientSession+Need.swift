@@ -154,7 +154,7 @@ extension PostgresClientSession {
         case .resetAll:
             let kept = settings.values.filter { $0.key == "role" || $0.key == "session_authorization" }
             settings = kept.isEmpty ? base : SessionSettings(base.values.merging(kept) { $1 })
-            reportBase(&out)
+            reportBase(&out, except: ["session_authorization", "is_superuser"])
             complete("RESET", &out)
         case .deallocateAll:
             statements.removeAll()
@@ -178,8 +178,8 @@ extension PostgresClientSession {
     }
 
     /// Tells the client about parameters that went back to their starting values.
-    private func reportBase(_ out: inout RelayOutput) {
-        for (name, value) in reported.sorted(by: { $0.key < $1.key }) {
+    private func reportBase(_ out: inout RelayOutput, except kept: [String] = []) {
+        for (name, value) in reported.sorted(by: { $0.key < $1.key }) where !kept.contains(name) {
             var initial = defaults[name] ?? value
             if case .value(let own)? = base.values[name.lowercased()] { initial = own }
             guard initial != value else { continue }
