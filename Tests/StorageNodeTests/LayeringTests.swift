@@ -4,6 +4,7 @@ import Foundation
 import LayerStore
 import StorageNode
 import StorageWire
+import Synchronization
 import Testing
 import VolumeModel
 
@@ -126,6 +127,27 @@ private typealias F = HostFixture
             }
             try long.wait { long.segment(of: F.a1)?.layers ?? 0 > 0 }
             #expect(short.allSatisfy { $0.segment(of: F.a1)?.layers == 0 })
+        }
+    }
+
+    @Test func `under memory pressure the nodes write their layers at the same time`() throws {
+        let writers = Atomic(0)
+        let haveMet = Latch()
+        @Sendable func meet(_ step: StoreStep) {
+            guard step == .layerCreated, F.isOnThread("layers") else { return }
+            if writers.add(1, ordering: .relaxed).newValue == F.both.count { haveMet.open() }
+            // A node that learns the VDL first may cut alone.
+            _ = haveMet.wait(.milliseconds(200))
+            writers.subtract(1, ordering: .relaxed)
+        }
+        try F.run(tailBytesMax: 1, onLayerStep: meet) { fixture in
+            for node in F.both { fixture.install(F.both, on: node) }
+            var end = LSN.zero
+            try fixture.wait {
+                end = try fixture.append(1, after: end, to: F.both)
+                return haveMet.wait(.zero)
+            }
+            try fixture.wait { F.both.allSatisfy { fixture.segment(of: $0)?.layered == end.value } }
         }
     }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Dispatch
 internal import LayerCore
 internal import LayerStore
 internal import Locks
@@ -27,9 +28,6 @@ extension StorageHost {
             // Cutting competes with commits for the device and a CPU. Under load, let a burst of up to two layers
             // finish before the first cut.
             let due = configuration.layerBytes * (isBusy(&pace) ? 2 : 1)
-            // Many groups can fill the memory together while none of them has a layer's worth: appenders wait for us
-            // then.
-            let isCrowded = { [self] in noteBytesHeld() > configuration.tailBytesMax / 4 * 3 }
             let wasCrowded = isCrowded()
             // A layer costs each node four syncs, however little is in it.
             let large = cutSome(of: longestTails()) { $0 >= due || isCrowded() }
@@ -46,6 +44,9 @@ extension StorageHost {
         }
     }
 
+    /// Whether appenders will soon wait for layers. Many groups can fill the memory while none has a layer's worth.
+    private func isCrowded() -> Bool { noteBytesHeld() > configuration.tailBytesMax / 4 * 3 }
+
     /// Cuts a layer of each group in turn, until one is not due.
     /// - Parameter isDue: given the weight of a group's tail
     /// - Returns: the number of groups that advanced
@@ -54,7 +55,7 @@ extension StorageHost {
         for key in keys where cuts < Self.cutsInARow {
             guard isDue(state.withLock { $0.tails[key]?.bytes ?? 0 }) else { break }
             awaitMerging(of: key)
-            guard cutLayers(key) else { continue }
+            guard cutLayers(key, inParallel: isCrowded()) else { continue }
             cuts += 1
             noteBytesHeld()
             layered.signal()
@@ -113,36 +114,49 @@ extension StorageHost {
     }
 
     /// Cuts one layer for each node's segment of the group. Returns false if none advanced.
+    /// - Parameter inParallel: all nodes write at once, which is faster but leaves commits less of the device
     @discardableResult
-    func cutLayers(_ key: GroupKey) -> Bool {
-        var worked = false
-        var draft: LayerDraft?
+    func cutLayers(_ key: GroupKey, inParallel: Bool = false) -> Bool {
+        let advanced = Atomic(false)
+        let writers = DispatchGroup()
+        var latest: LayerDraft?
         for node in nodes {
             let id = SegmentID(volume: key.volume, group: key.group, node: node)
-            guard let segment = settledSegment(id) else { continue }
-            do { if try cutLayer(id, segment, &draft) { worked = true } } catch {
-                logger.error("cannot cut a layer", metadata: ["segment": "\(id)", "error": "\(error)"])
-                noteTrouble(id, segment.layers, error)
+            guard let segment = settledSegment(id),
+                let draft = attemptCut(of: segment, { try draftLayer(id, segment, reusing: latest) })
+            else { continue }
+            latest = draft
+            writers.enter()
+            let write: @Sendable () -> Void = { [self] in
+                if inParallel { bx_thread_is_background() }
+                if attemptCut(of: segment, { try cutLayer(id, segment, draft) }) == true {
+                    advanced.store(true, ordering: .relaxed)
+                }
+                writers.leave()
             }
+            if inParallel { startThread("layers", write) } else { write() }
         }
+        writers.wait()
         settle()
         dropTail(key)
-        if worked {
-            hasNewLayers.store(true, ordering: .relaxed)
-            state.withLock { _ = $0.uncompacted.insert(key) }
-            merging.signal()
-        }
-        return worked
+        guard advanced.load(ordering: .relaxed) else { return false }
+        hasNewLayers.store(true, ordering: .relaxed)
+        state.withLock { _ = $0.uncompacted.insert(key) }
+        merging.signal()
+        return true
     }
 
-    /// - Parameter draft: the previous node's draft; rebuilt unless this node can use it
-    func cutLayer(_ id: SegmentID, _ segment: HostedSegment, _ draft: inout LayerDraft?) throws -> Bool {
-        let complete = state.withLock { _ in segment.machine.complete }
-        if draft.map({ $0.end > complete || !segment.layers.takes($0) }) ?? true {
-            guard let made = try draftLayer(id, segment) else { return false }
-            draft = made
+    /// Runs one step of a cut. A failure affects only the segment's node.
+    private func attemptCut<Result>(of segment: HostedSegment, _ step: () throws -> Result?) -> Result? {
+        do { return try step() } catch {
+            logger.error("cannot cut a layer", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
+            noteTrouble(segment.id, segment.layers, error)
+            return nil
         }
-        guard let draft else { return false }
+    }
+
+    /// Makes a draft durable in the segment's layers. Returns whether the segment advanced.
+    func cutLayer(_ id: SegmentID, _ segment: HostedSegment, _ draft: LayerDraft) throws -> Bool {
         // A backup or clone may cut concurrently with the background thread. The loser has nothing left to do.
         do { try segment.layers.cut(draft) } catch LayerStoreError.brokenChain { return false }
         return state.withLock { state in
@@ -153,7 +167,11 @@ extension StorageHost {
     }
 
     /// The next layer's worth of the segment's history; nil if there is none.
-    private func draftLayer(_ id: SegmentID, _ segment: HostedSegment) throws -> LayerDraft? {
+    /// - Parameter other: another node's draft, which is returned if it fits this segment
+    func draftLayer(_ id: SegmentID, _ segment: HostedSegment, reusing other: LayerDraft? = nil) throws -> LayerDraft? {
+        if let other, other.end <= state.withLock({ _ in segment.machine.complete }), segment.layers.takes(other) {
+            return other
+        }
         let (history, upTo) = state.withLock { state -> ([BatchHeader], LSN) in
             let complete = segment.machine.complete
             let all = segment.machine.history(after: segment.machine.floor.lsn, upTo: complete)

@@ -122,11 +122,9 @@ extension StorageHost {
                 return segment.isCopying
             }
             guard isBehind, !isStopping.load(ordering: .acquiring) else { return }
-            var draft: LayerDraft?
-            if try !cutLayer(id, segment, &draft) {
-                patience -= 1
-                usleep(100_000)
-            }
+            if let draft = try draftLayer(id, segment), try cutLayer(id, segment, draft) { continue }
+            patience -= 1
+            usleep(100_000)
         }
     }
 
