@@ -344,7 +344,7 @@ public final class PostgresBackendSession {
         client?.failed()
         if front.kind == .query || front.kind == .functionCall {
             if let detail = front.detail { client?.failed(detail) }
-            return replaced(front.detail, input, index, &out, &run)
+            return error.code != "42P05" || replaced(front.detail, input, index, &out, &run)
         }
         // Extended protocol: everything up to the next Sync is answered by this error.
         let skipped = Array(queue.prefix { $0.kind != .sync })
@@ -361,7 +361,7 @@ public final class PostgresBackendSession {
         // create a new statement.
         if error.code == "0A000", front.kind == .bind || front.kind == .describe { client?.registry.schemaChanged() }
         if queue.isEmpty { skipsUntilSync = true }
-        return replaced(front.detail, input, index, &out, &run)
+        return error.code != "42P05" || replaced(front.detail, input, index, &out, &run)
     }
 
     /// Substitutes the proxy's wording for an error that would expose a server-side statement name.

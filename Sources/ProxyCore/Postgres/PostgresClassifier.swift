@@ -189,6 +189,10 @@ public struct PostgresClassifier {
             if scanner.spells(verb, "load") { return finish(&scanner, .plain, pins: .processState) }
         case UInt8(ascii: "u"):
             if scanner.spells(verb, "unlisten") { return finish(&scanner, .plain, needsAudit: true) }
+            var table = scanner
+            if scanner.spells(verb, "update"), table.next() == .word, Self.isKeyword("pg_settings", table) {
+                return body(&scanner, StatementEffect(.plain, needsAudit: true, changesParsing: true))
+            }
         case UInt8(ascii: "p"):
             if scanner.spells(verb, "prepare") { return prepare(&scanner) }
         default: break
@@ -219,6 +223,9 @@ public struct PostgresClassifier {
                 if PostgresClassifier.interesting(first) {
                     bodyWord(scanner, scanner.tokenStart..<scanner.index, &effect)
                 }
+            case .quotedName where scanner.byte(scanner.index) == UInt8(ascii: "("):
+                // Query builders quote function names too.
+                bodyWord(scanner, (scanner.tokenStart + 1)..<(scanner.index - 1), &effect)
             case .quotedName, .string, .number, .symbol: continue
             }
         }
@@ -252,8 +259,6 @@ public struct PostgresClassifier {
             // An audit cannot find a custom parameter without its name.
             if name == nil, PostgresClassifier.mayOutlastTransaction(scanner) { effect.pins.insert(.unknownSetting) }
             if name.map(SessionSettings.affectsParsing) ?? true { effect.changesParsing = true }
-        case 14... where scanner.spells(word, "dblink_connect"):
-            effect.pins.insert(.processState)
         case 14... where scanner.begins(word, "dblink_connect"):
             effect.pins.insert(.processState)
         case 16...:
@@ -271,30 +276,24 @@ public struct PostgresClassifier {
 
     private func set(_ scanner: inout PostgresScanner) -> StatementEffect {
         var token = scanner.next()
-        var word = scanner.tokenStart..<scanner.index
-        if token == .word, scanner.spells(word, "local") { return setLocal(&scanner) }
-        if token == .word, scanner.spells(word, "session") {
-            token = scanner.next()
-            word = scanner.tokenStart..<scanner.index
-            if token == .word, scanner.spells(word, "characteristics") {
-                return finish(&scanner, .plain, needsAudit: true)
-            }
-        }
+        if Self.isKeyword("local", scanner) { return setLocal(&scanner) }
+        while Self.isKeyword("session", scanner) { token = scanner.next() }
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
-        if scanner.spells(word, "transaction") || scanner.spells(word, "constraints") {
-            return finish(&scanner, .plain)
-        }
-        let start = word.lowerBound
-        var name = scanner.name(word)
+        let start = scanner.tokenStart
+        let name = parameter(&scanner)
+        if name == "characteristics" { return finish(&scanner, .plain, needsAudit: true) }
+        if Self.isTransient(name) { return finish(&scanner, .plain) }
         if name == "authorization" {
             return assignment(&scanner, from: start, name: "session_authorization", prefix: "SESSION ")
         }
-        if name == "time" { name = "timezone" }
-        if name == "names" { name = "client_encoding" }
-        if name == "schema" { name = "search_path" }
-        if name == "role" { return assignment(&scanner, from: start, name: "role") }
-        token = complete(&name, &scanner)
+        token = scanner.next()
         if token == .end || token == .symbol(UInt8(ascii: ";")) { return StatementEffect(.plain) }
+        if Self.isKeyword("from", scanner) {
+            // FROM CURRENT would mean another value on another backend.
+            var effect = finish(&scanner, .plain, needsAudit: true)
+            if name.contains(".") { effect.customNames = [name] }
+            return effect
+        }
         // SET x TO DEFAULT is RESET x.
         let afterFirst = scanner.tokenStart..<scanner.index
         var probe = scanner
@@ -314,13 +313,38 @@ public struct PostgresClassifier {
         return assignment(&scanner, from: start, name: name)
     }
 
-    /// Appends the remaining dot-separated parts of a parameter name. Returns the token after the name.
-    private func complete(_ name: inout String, _ scanner: inout PostgresScanner) -> PostgresScanner.Token {
-        while true {
-            let token = scanner.next()
-            guard token == .symbol(UInt8(ascii: ".")) else { return token }
-            _ = scanner.next()
-            name += "." + scanner.name(scanner.tokenStart..<scanner.index)
+    /// Whether the current token is this keyword, and not the prefix of a custom parameter such as `session.user_id`.
+    private static func isKeyword(_ word: StaticString, _ scanner: PostgresScanner) -> Bool {
+        var probe = scanner
+        return scanner.spells(scanner.tokenStart..<scanner.index, word) && probe.next() != .symbol(UInt8(ascii: "."))
+    }
+
+    /// Reads the parameter name that starts with the current token, in lower case. The first words of special forms,
+    /// such as TIME ZONE, stand for their parameters.
+    private func parameter(_ scanner: inout PostgresScanner) -> String {
+        var name = scanner.name(scanner.tokenStart..<scanner.index)
+        var probe = scanner
+        while probe.next() == .symbol(UInt8(ascii: ".")), [.word, .quotedName].contains(probe.next()) {
+            name += "." + probe.name(probe.tokenStart..<probe.index)
+            scanner = probe
+        }
+        return switch name {
+        case "time": "timezone"
+        case "names": "client_encoding"
+        case "schema": "search_path"
+        case "session": "session_authorization"
+        case "xml": "xmloption"
+        default: name.lowercased()
+        }
+    }
+
+    /// Whether a SET must not be replayed: it ends with its transaction, or would repeat random numbers.
+    private static func isTransient(_ name: String) -> Bool {
+        switch name {
+        case "constraints", "seed", "transaction", "transaction_deferrable", "transaction_isolation",
+            "transaction_read_only":
+            true
+        default: false
         }
     }
 
@@ -328,11 +352,9 @@ public struct PostgresClassifier {
     private func setLocal(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
-        let name = scanner.name(scanner.tokenStart..<scanner.index)
-        var probe = scanner
-        let hasDot = probe.next() == .symbol(UInt8(ascii: "."))
+        let name = parameter(&scanner)
         var effect = finish(&scanner, .plain)
-        effect.changesParsing = !hasDot && SessionSettings.affectsParsing(name)
+        effect.changesParsing = SessionSettings.affectsParsing(name)
         return effect
     }
 
@@ -356,14 +378,8 @@ public struct PostgresClassifier {
     private func reset(_ scanner: inout PostgresScanner) -> StatementEffect {
         let token = scanner.next()
         guard token == .word || token == .quotedName else { return ended(token, &scanner) }
-        var name = scanner.name(scanner.tokenStart..<scanner.index)
-        if name == "all" { return finish(&scanner, .resetAll) }
-        if name == "time" { name = "timezone" }
-        if name == "session" { name = "session_authorization" }
-        if name == "transaction" { return finish(&scanner, .plain) }
-        let next = complete(&name, &scanner)
-        if next == .end || next == .symbol(UInt8(ascii: ";")) { return StatementEffect(.reset(name: name)) }
-        return finish(&scanner, .reset(name: name))
+        let name = parameter(&scanner)
+        return finish(&scanner, name == "all" ? .resetAll : Self.isTransient(name) ? .plain : .reset(name: name))
     }
 
     // MARK: Other statements with a grammar of interest
@@ -462,15 +478,10 @@ public struct PostgresClassifier {
             if token == .word { bodyWord(scanner, word, &effect) }
             token = scanner.next()
             guard scanner.spells(word, "set") else { continue }
-            if scanner.spells(scanner.tokenStart..<scanner.index, "session"),
-                scanner.byte(scanner.index) != UInt8(ascii: ".")
-            {
-                token = scanner.next()
-            }
+            if Self.isKeyword("session", scanner) { token = scanner.next() }
             guard token == .word || token == .quotedName else { continue }
-            var name = scanner.name(scanner.tokenStart..<scanner.index)
-            token = complete(&name, &scanner)
-            if name.contains(".") { effect.customNames.append(name.lowercased()) }
+            let name = parameter(&scanner)
+            if name.contains(".") { effect.customNames.append(name) }
         }
     }
 

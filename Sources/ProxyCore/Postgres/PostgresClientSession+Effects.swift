@@ -21,6 +21,8 @@ extension PostgresClientSession {
             if !uncommitted.isEmpty || isPinned { needsAudit = true }
         case .set(let name, let assignment):
             if assignment.isLossy { pin(.processState, by: "SET \(name)") }
+            // The text would be replayed under the previous client's encoding and standard_conforming_strings.
+            if !assignment.isASCII || assignment.contains("\\") { needsAudit = true }
             uncommitted.assign(name, .text(assignment))
         case .reset(let name):
             uncommitted.assign(name, nil)
@@ -33,6 +35,8 @@ extension PostgresClientSession {
             uncommitted.resetAll()
             uncommitted.assign("role", nil)
             uncommitted.assign("session_authorization", nil)
+            // The server commits this at once, even in the middle of a batch.
+            commit()
             statements.removeAll()
             backend.forgetPrepared()
             backend.unnamedSerial = nil
@@ -182,9 +186,10 @@ extension PostgresClientSession {
         isChangingParsing = false
         let finding = Audit.read(backend.internalRows)
         var values: [String: SessionSettings.Assignment] = [:]
+        let isUTF8 = backend.reported["client_encoding"] == "UTF8"
         for (name, value) in finding.settings {
             values[name] = .value(value)
-            if value.isLossy { pin(.processState, by: "SET \(name)") }
+            if value.isLossy || (!value.isASCII && !isUTF8) { pin(.processState, by: "SET \(name)") }
         }
         if let authorization = settings.values["session_authorization"] {
             values["session_authorization"] = authorization

@@ -253,6 +253,7 @@ extension PostgresClientSession {
         guard case .statements(let list) = effects else { return nil }
         let detail = ExpectationDetail()
         detail.effects = list
+        if case .prepare? = list.first?.kind { detail.clientName = unnamedPreparation.take() }
         return detail
     }
 

@@ -14,10 +14,17 @@ extension PostgresClientSession {
         _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool
     ) -> [UInt8]? {
         var replacements: [(range: Range<Int>, name: String)] = []
+        // What earlier statements of this text deallocate; `statements` changes only when they complete.
+        var deallocated: Set<String> = []
+        var isAllDeallocated = false
+        func find(_ name: String) -> SharedStatement? {
+            isAllDeallocated || deallocated.contains(name) ? nil : statements.find(name)
+        }
         for (offset, effect) in effects.enumerated() {
             switch effect.kind {
             case .execute(let name, let range), .deallocate(let name, let range):
-                guard let known = statements.find(name) else { continue }
+                guard let known = find(name) else { continue }
+                if case .deallocate = effect.kind { deallocated.insert(name) }
                 let statement = current(known, Array(name.utf8))
                 ensure(statement, &turn, backend, inBatch: inBatch)
                 replacements.append((range, statement.serverName))
@@ -26,16 +33,7 @@ extension PostgresClientSession {
                     if body.changesParsing { isChangingParsing = true }
                 }
             case .prepare(let name, let range):
-                guard effects.count == 1 else {
-                    // One of several statements: leave it as it is, and stay on this backend.
-                    detail.effects[offset].pins.insert(.processState)
-                    detail.effects[offset].fingerprint = input.withUnsafeReadableBytes {
-                        let from = start - input.readerIndex
-                        return Fingerprint.of(UnsafeRawBufferPointer(rebasing: $0[from..<(from + end - start)]))
-                    }
-                    continue
-                }
-                if let known = statements.find(name) {
+                if let known = find(name) {
                     var error = ByteBuffer()
                     ServerError(code: "42P05", message: "prepared statement \"\(name)\" already exists").write(
                         to: &error)
@@ -43,6 +41,15 @@ extension PostgresClientSession {
                     let statement = current(known, Array(name.utf8))
                     ensure(statement, &turn, backend, inBatch: inBatch)
                     replacements.append((range, statement.serverName))
+                    continue
+                }
+                guard effects.count == 1, !pins.contains(.processState) else {
+                    // Leave it as it is, and stay on this backend. From then on only the server knows all names.
+                    detail.effects[offset].pins.insert(.processState)
+                    detail.effects[offset].fingerprint = input.withUnsafeReadableBytes {
+                        let from = start - input.readerIndex
+                        return Fingerprint.of(UnsafeRawBufferPointer(rebasing: $0[from..<(from + end - start)]))
+                    }
                     continue
                 }
                 if statements.isFull {
@@ -58,8 +65,9 @@ extension PostgresClientSession {
                 detail.statement = statement
                 backend.remember(statement)
                 replacements.append((range, statement.serverName))
+            case .deallocateAll: isAllDeallocated = true
             case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
-                .discardAll, .discardOther, .deallocateAll, .definition:
+                .discardAll, .discardOther, .definition:
                 continue
             }
         }
@@ -253,6 +261,7 @@ extension PostgresClientSession {
         replaceUnnamed()
         let effects = classify(turn.input, from: textStart, to: textEnd)
         unnamedEffects = effects
+        unnamedPreparation = nil
         unnamedSerial = registry.takeUnnamedSerial()
         // Set last, because a statement that the text names may first have to be prepared by a simple query.
         defer { backend.unnamedSerial = unnamedSerial }
@@ -271,7 +280,9 @@ extension PostgresClientSession {
                 unnamedParse = message
                 turn.cut(to: limit)
                 turn.out.append(message)
-                backend.expect(Expectation(.parse))
+                unnamedPreparation = detail.clientName
+                detail.effects = []
+                backend.expect(Expectation(.parse, detail: detail))
                 return
             }
         }

@@ -82,6 +82,8 @@ public final class PostgresClientSession {
     /// A Parse message for the unnamed statement, to be repeated where the server does not have it.
     var unnamedParse: ByteBuffer?
     var unnamedEffects = ScriptEffects.plain
+    /// The name that the unnamed statement will PREPARE. It is already in `statements`, and goes if that fails.
+    var unnamedPreparation: [UInt8]?
     var unnamedSerial: UInt64 = 0
 
     // MARK: State that holds the backend outside a transaction

@@ -86,7 +86,7 @@ public final class SessionSettings: Sendable, Equatable {
             case .text(let text): statements.append("SET \(text)")
             case .value(let value):
                 statements.append(
-                    "SELECT pg_catalog.set_config(\(SQLText.literal(name)),\(SQLText.literal(value)),false)")
+                    "SELECT pg_catalog.set_config(\(SQLText.literal(name)),\(SQLText.expression(value)),false)")
             }
         }
         return statements.joined(separator: ";")
@@ -133,6 +133,12 @@ public enum SQLText {
             quoted.unicodeScalars.append(character)
         }
         return (escapes ? " E'" : "'") + quoted + "'"
+    }
+
+    /// An expression for a string that means the same under any `client_encoding`.
+    static func expression(_ text: String) -> String {
+        if text.isASCII { return literal(text) }
+        return "pg_catalog.convert_from(pg_catalog.decode('\(text.hexUTF8)','hex'),'UTF8')"
     }
 
     public static func identifier(_ name: String) -> String {

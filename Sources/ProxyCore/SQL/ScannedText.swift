@@ -109,4 +109,9 @@ extension ScannedText {
 extension String {
     /// Whether decoding as UTF-8 may have replaced some of the client's bytes, so that the text must not be replayed.
     var isLossy: Bool { unicodeScalars.contains("\u{FFFD}") }
+
+    var isASCII: Bool { utf8.allSatisfy { $0 < 0x80 } }
+
+    /// The UTF-8 bytes in hexadecimal.
+    package var hexUTF8: String { utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }.joined() }
 }
