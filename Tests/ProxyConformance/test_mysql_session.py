@@ -429,3 +429,39 @@ def test_set_transaction_applies_to_the_next_transaction(maria):
             run(c, "BEGIN", "INSERT INTO written VALUES (2)")
         run(c, "ROLLBACK", "DROP TABLE written")
         assert maria.no_pins()
+
+
+def test_variables_that_the_server_does_not_report_follow_the_client_without_a_pin(maria):
+    with maria.connect() as a, maria.connect() as b:
+        run(a, "SET @@foreign_key_checks = 0, max_join_size = 100000")
+        assert one(b, "SELECT @@foreign_key_checks + @@sql_big_selects") == 2
+        churn(maria)
+        assert one(a, "SELECT @@foreign_key_checks + @@sql_big_selects") == 0
+        assert maria.no_pins()
+
+
+def test_a_failed_procedure_pins_only_if_it_has_changed_a_variable(maria):
+    with maria.connect() as a, maria.connect() as b:
+        run(a, "SET time_zone = '+05:00', max_statement_time = 7.5", """CREATE OR REPLACE PROCEDURE give_up(checks INT)
+            BEGIN SET foreign_key_checks = checks; SIGNAL SQLSTATE '45000'; END""")
+        for checks in 1, 0:
+            with pytest.raises(pymysql.OperationalError, match="1644"):
+                run(a, f"CALL give_up({checks})")
+            assert [one(c, "SELECT @@foreign_key_checks") for c in (a, b)] == [checks, 1]
+            assert maria.no_pins() if checks else maria.pins()
+
+
+def test_a_savepoint_may_be_the_first_statement_of_a_transaction(maria):
+    """As in Django's nested atomic blocks."""
+    with maria.connect(autocommit=False) as a:
+        run(a, "SAVEPOINT first")
+        churn(maria)
+        run(a, "RELEASE SAVEPOINT first", "COMMIT")
+        assert maria.no_pins()
+
+
+def test_a_renamed_temporary_table_keeps_its_pin(maria):
+    with maria.connect() as a:
+        run(a, "CREATE TEMPORARY TABLE old (n INT)", "ALTER TABLE old RENAME new", "DROP TABLE IF EXISTS old")
+        churn(maria)
+        assert one(a, "SELECT COUNT(*) FROM new") == 0 and maria.pins()

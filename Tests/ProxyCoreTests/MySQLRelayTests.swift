@@ -480,7 +480,7 @@ private enum Server {
         try relay.say(.closeStatement) { $0.writeBytes([1, 0, 0, 0]) }
         #expect(!relay.client.isIdlyLinked)
         try relay.answer(Server.packets([Server.ok()]))
-        let row = ["v", MySQLText.hex("a".utf8), MySQLText.hex("5".utf8), "INT", "latin1"]
+        let row = ["v", "a".hexUTF8, "5".hexUTF8, "INT", "latin1"]
         try relay.answer(Server.rows([Server.row(row)]))
         #expect(relay.client.settings.content.variables == ["@a": "5"])
         #expect(!relay.client.isLinked)
@@ -528,7 +528,7 @@ private enum Server {
         _ = relay.takeSent()
         try relay.answer(Server.packets([Server.ok()]))
         #expect(relay.takeSentText().contains("information_schema.USER_VARIABLES"))
-        let row = ["v", MySQLText.hex("tenant".utf8), MySQLText.hex("5".utf8), "INT", "latin1"]
+        let row = ["v", "tenant".hexUTF8, "5".hexUTF8, "INT", "latin1"]
         try relay.answer(Server.rows([Server.row(row)]))
         #expect(relay.client.settings.content.variables == ["@tenant": "5"])
         #expect(relay.releases == 1)
@@ -539,8 +539,8 @@ private enum Server {
         let relay = Relay()
         try relay.say(.query, "SELECT REPEAT('x', 5000) INTO @a")
         try relay.answer(Server.packets([Server.ok()]))
-        let value = MySQLText.hex([UInt8](repeating: UInt8(ascii: "x"), count: length))
-        try relay.answer(Server.rows([Server.row(["v", MySQLText.hex("a".utf8), value, "VARCHAR", "utf8mb4"])]))
+        let value = String(repeating: "x", count: length).hexUTF8
+        try relay.answer(Server.rows([Server.row(["v", "a".hexUTF8, value, "VARCHAR", "utf8mb4"])]))
         #expect(relay.client.pins == (pins ? .userVariable : []))
         #expect(relay.releases == (pins ? 0 : 1))
     }
@@ -566,7 +566,7 @@ private enum Server {
         #expect(relay.takeSentText().hasSuffix("CALL p(1, @sum)"))
         try relay.answer(Server.packets([Server.ok()]))
         #expect(relay.takeSentText().contains("information_schema.USER_VARIABLES"))
-        let row = ["v", MySQLText.hex("sum".utf8), MySQLText.hex("7".utf8), "INT", "latin1"]
+        let row = ["v", "sum".hexUTF8, "7".hexUTF8, "INT", "latin1"]
         try relay.answer(Server.rows([Server.row(row)]))
         #expect(relay.client.settings.content.variables == ["@sum": "7"])
     }

@@ -14,7 +14,8 @@ public struct MySQLClassifier: Sendable {
         var effects = MySQLEffects()
         if truncated { effects.flags.formUnion([.truncated, .changesInsertID]) }
         var scanner = MySQLScanner(text, mode: mode)
-        if statements(&scanner, &effects) != 1 || truncated { effects.shortcut = nil }
+        effects.isScript = statements(&scanner, &effects) > 1
+        if effects.isScript || truncated { effects.shortcut = nil }
         return effects
     }
 
@@ -38,6 +39,8 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("select") { return body(&scanner, &effects) }
             if scanner.isWord("set") { return set(&scanner, &effects) }
             if scanner.isWord("show") { return show(&scanner, &effects) }
+            // With autocommit off, the status flags show no transaction until a table is used.
+            if scanner.isWord("savepoint") { effects.flags.insert(.setsTransaction) }
         case UInt8(ascii: "c"):
             if scanner.isWord("commit") { return transactionEnd(.commit, &scanner, &effects) }
             if scanner.isWord("create") { return create(&scanner, &effects) }
@@ -49,12 +52,12 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("execute") { return execute(&scanner, &effects) }
         case UInt8(ascii: "r"):
             if scanner.isWord("rollback") { return transactionEnd(.rollback, &scanner, &effects) }
-            if scanner.isWord("rename") { effects.flags.insert(.definition) }
+            if scanner.isWord("rename") { effects.flags.formUnion([.definition, .renames]) }
         case UInt8(ascii: "d"):
             if scanner.isWord("drop") { return drop(&scanner, &effects) }
             if scanner.isWord("deallocate") { return deallocate(&scanner, &effects) }
         case UInt8(ascii: "a"):
-            if scanner.isWord("alter") { effects.flags.insert(.definition) }
+            if scanner.isWord("alter") { alter(scanner, &effects) }
         case UInt8(ascii: "l"):
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
             returns = scanner.isWord("load")
@@ -66,6 +69,7 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("handler") { effects.pins.insert(.processState) }
         case UInt8(ascii: "b"):
             if scanner.isWord("backup") { effects.lockTables() }
+            if scanner.isWord("begin") { return begin(&scanner, &effects) }
         case UInt8(ascii: "x"):
             if scanner.isWord("xa") { return xa(&scanner, &effects) }
         case UInt8(ascii: "k"):
@@ -145,6 +149,14 @@ public struct MySQLClassifier: Sendable {
         if probe.next() == .symbol(UInt8(ascii: ",")) { effects.changes.append(.lock(name)) }
     }
 
+    /// BEGIN NOT ATOMIC runs a block like a procedure. The statements in it are classified next.
+    private func begin(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
+        var probe = scanner
+        guard probe.next() == .word, probe.isWord("not"), probe.next() == .word else { return body(&scanner, &effects) }
+        effects.flags.formUnion([.changesInsertID, .calls, .returnsVariables])
+        scanner = probe
+    }
+
     private func transactionEnd(
         _ shortcut: MySQLEffects.Shortcut, _ scanner: inout MySQLScanner, _ effects: inout MySQLEffects
     ) {
@@ -190,6 +202,14 @@ public struct MySQLClassifier: Sendable {
         guard routine else { return body(&scanner, &effects) }
         // A routine's body is not executed now, and its semicolons do not separate statements.
         while scanner.next() != .end {}
+    }
+
+    private func alter(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
+        effects.flags.insert(.definition)
+        var probe = scanner
+        while ![.end, MySQLClassifier.semicolon].contains(probe.next()) {
+            if probe.isWord("rename") { effects.flags.insert(.renames) }
+        }
     }
 
     /// The table name after IF [NOT] EXISTS, without its database.
@@ -298,7 +318,9 @@ public struct MySQLClassifier: Sendable {
             if text.isLossy { effects.pins.insert(.processState) }
         }
         // EXECUTE does not show what the statement does, so its lasting effects count from now.
-        if !prepared.pins.isEmpty { effects.pins.insert(.processState) }
+        if !prepared.pins.isEmpty || prepared.changes.contains(where: \.needsCertainty) {
+            effects.pins.insert(.processState)
+        }
         effects.flags.formUnion(prepared.flags.intersection([.setsRole, .changesTracking]))
         body(&scanner, &effects)
     }
@@ -347,6 +369,8 @@ extension MySQLClassifier {
     /// One assignment of a SET statement.
     private struct Assignment {
         var isGlobal = false
+        /// Written as `@@name`. MariaDB's session tracking misses these, unlike `name` and `@@session.name`.
+        var isUnscoped = false
         var name = ""
         var isUserVariable = false
         /// The value, if it is one token or a signed number and can therefore be replayed.
@@ -406,6 +430,7 @@ extension MySQLClassifier {
             if token == .systemVariable {
                 let text = scanner.string(scanner.token).lowercased()
                 assignment.isGlobal = text.hasPrefix("@@global.") || text.hasPrefix("@@persist")
+                assignment.isUnscoped = !text.contains(".")
             } else if token == .word || token == .quotedName {
                 qualified(&scanner, &assignment)
             }
@@ -475,15 +500,22 @@ extension MySQLClassifier {
         }
         if assignment.isGlobal { return }
         effects.flags.insert(.setsSystemVariable)
-        switch assignment.name {
-        case "timestamp":
-            let constant = assignment.constant?.lowercased()
-            if constant == "default" || constant == "0" { effects.changes.append(.forget("timestamp")) }
+        let name = assignment.name
+        switch name {
+        case "timestamp" where ["default", "0"].contains(assignment.constant?.lowercased()):
+            effects.changes.append(.forget(name))
         case "last_insert_id", "identity": effects.flags.insert(.changesInsertID)
         case "insert_id", "rand_seed1", "rand_seed2", "gtid_seq_no": effects.flags.insert(.oneShot)
-        case "character_set_client", "character_set_results", "character_set_connection", "collation_connection": break
+        case "tx_isolation", "tx_read_only", "transaction_isolation", "transaction_read_only":
+            // Without a scope, these apply to the next transaction only.
+            if assignment.isUnscoped { effects.flags.insert(.setsTransaction) }
+        case _ where name.hasPrefix("session_track"): effects.flags.insert(.changesTracking)
         default:
-            if assignment.name.hasPrefix("session_track") { effects.flags.insert(.changesTracking) }
+            if name == "timestamp" { effects.changes.removeAll { $0 == .forget(name) } }
+            if assignment.isUnscoped || (MySQLSettings.isCoveredByNames(name) && effects.setsNames) {
+                effects.changes.append(.unreported(name))
+            }
+            if let dependent = MySQLSettings.dependents[name] { effects.changes.append(.unreported(dependent)) }
         }
     }
 
@@ -508,6 +540,8 @@ extension MySQLClassifier {
     private func names(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) -> Bool {
         let start = scanner.tokenStart
         var end = scanner.index
+        // CHARACTER SET takes the collation of the default database, which may be another when it is replayed.
+        if !scanner.isWord("names") { effects.changes.append(.unreported("collation_connection")) }
         while true {
             let token = scanner.next()
             let more = token == .symbol(UInt8(ascii: ","))

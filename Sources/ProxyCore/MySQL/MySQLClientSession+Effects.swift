@@ -14,9 +14,10 @@ extension MySQLClientSession {
         if effects.flags.contains(.setsSystemVariable), !backend.tracks { pin(.unknownSetting) }
         if effects.flags.contains(.truncated), report.track.stateChanged { pin(.largeStatement) }
         if effects.flags.contains(.definition) { registry.forgetAll() }
+        if effects.flags.contains(.renames), pins.contains(.temporaryObject) { unknownTemporary = true }
         if effects.flags.contains(.dropsDatabase) { droppedDatabase = true }
-        if effects.flags.contains(.oneShot), succeeded { oneShot = true }
-        if effects.flags.contains(.setsTransaction), succeeded { pin(.nextTransaction) }
+        if effects.flags.contains(.oneShot), succeeded || effects.isScript { oneShot = true }
+        if effects.flags.contains(.setsTransaction), succeeded || effects.isScript { pin(.nextTransaction) }
         if effects.flags.contains(.setsRole) {
             backend.hasRole = true
             // Always pins, regardless of `excusedPins`: the next client would inherit the role's privileges.
@@ -25,8 +26,7 @@ extension MySQLClientSession {
         if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables, .releasesLock]) { needsAudit = true }
         if effects.flags.contains(.changesInsertID) { needsInsertID = true }
         let before = settings
-        let hasNames = effects.changes.contains { if case .names = $0 { true } else { false } }
-        noteTrack(backend, ignoringNames: succeeded && hasNames)
+        noteTrack(backend, ignoringNames: succeeded && effects.setsNames)
         if succeeded {
             settings = settings.changed { content in
                 if let database = current.database, report.track.schema == nil { content.database = database }
@@ -36,11 +36,7 @@ extension MySQLClientSession {
             if effects.flags.contains(.unlocksTables) { pins.remove(.tableLock) }
             if effects.flags.contains(.endsXA) { pins.remove(.distributedTransaction) }
         } else {
-            // Statements before the one that failed have been carried out: the audit finds what they left.
-            for change in effects.changes {
-                if case .userVariable = change { needsAudit = true }
-                if case .lock = change { note(change) }
-            }
+            noteFailure(of: effects)
         }
         noteNamelessPins(effects)
         // On another backend, the prepared statements would be replayed in the new database.
@@ -64,6 +60,19 @@ extension MySQLClientSession {
         if effects.pins.contains(.advisoryLock) { needsAudit = true }
     }
 
+    /// Statements before the one that failed have been carried out. The audit finds their variables and locks.
+    private func noteFailure(of effects: MySQLEffects) {
+        if effects.flags.contains(.calls) { hasCallFailed = true }
+        for change in effects.changes {
+            if case .userVariable = change { needsAudit = true }
+            if case .lock = change { note(change) }
+            if case .createTemporary = change { note(change) }
+            // A PREPARE deallocates the previous statement of that name even if it fails.
+            if case .prepare(let name, _) = change { settings = settings.changed { $0.prepared[name] = nil } }
+            if effects.isScript, change.needsCertainty { pin(.processState) }
+        }
+    }
+
     private func record(_ change: MySQLEffects.Change, in content: inout MySQLSettings.Content) {
         switch change {
         case .names(let text):
@@ -74,7 +83,7 @@ extension MySQLClientSession {
         case .forget(let name): content.variables[name] = nil
         case .prepare(let name, let text): content.prepared[name] = text
         case .deallocate(let name): content.prepared[name] = nil
-        case .lock, .unlockAll, .createTemporary, .drop: break
+        case .unreported, .lock, .unlockAll, .createTemporary, .drop: break
         }
     }
 
@@ -94,7 +103,11 @@ extension MySQLClientSession {
         case .drop(let name):
             temporaryTables.remove(name)
             if temporaryTables.isEmpty, !unknownTemporary { pins.remove(.temporaryObject) }
-        case .names, .userVariable, .forget, .prepare, .deallocate: break
+        case .unreported(let name):
+            unreported.insert(name)
+            needsAudit = true
+        case .forget(let name): unreported.remove(name)
+        case .names, .userVariable, .prepare, .deallocate: break
         }
     }
 
@@ -149,7 +162,7 @@ extension MySQLClientSession {
 
     // MARK: Audit
 
-    /// User variables with their types, and which of the named locks this connection holds.
+    /// User variables with their types, `unreported` system variables, and which named locks this connection holds.
     var auditText: String {
         var text = """
             SELECT 'v',HEX(VARIABLE_NAME),HEX(VARIABLE_VALUE),VARIABLE_TYPE,CHARACTER_SET_NAME \
@@ -158,18 +171,39 @@ extension MySQLClientSession {
         for name in lockNames.sorted() {
             text += " UNION ALL SELECT 'l',HEX(\(name)),IS_USED_LOCK(\(name))<=>CONNECTION_ID(),'',''"
         }
+        if !unreported.isEmpty {
+            text += """
+                 UNION ALL SELECT 's',HEX(VARIABLE_NAME),HEX(VARIABLE_VALUE),'','' \
+                FROM information_schema.SESSION_VARIABLES WHERE VARIABLE_NAME IN (\(Self.list(unreported)))
+                """
+        }
         if hasCalled {
             text += """
                  UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
                 WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0
                 """
         }
+        if hasCallFailed {
+            let known = Self.list(settings.content.variables.keys.filter { !$0.hasPrefix("@") })
+            text += """
+                 UNION ALL SELECT 'c',HEX(VARIABLE_NAME),HEX(SESSION_VALUE),'','' \
+                FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE='SESSION' \
+                AND VARIABLE_NAME NOT RLIKE '^(CHARACTER_SET|COLLATION|SESSION_TRACK)_' \
+                AND (SESSION_VALUE<>GLOBAL_VALUE OR VARIABLE_NAME IN (\(known)))
+                """
+        }
         // Otherwise the client's sql_select_limit would apply.
         return text + " LIMIT \(MySQLBackendSession.capturedRowsMost)"
     }
 
+    /// Variable names for IN, whose list must not be empty.
+    private static func list(_ names: some Sequence<String>) -> String {
+        names.sorted().map { MySQLText.value($0, of: $0) + "," }.joined() + "NULL"
+    }
+
     func readAudit(_ backend: MySQLBackendSession) {
-        hasCalled = false
+        (hasCalled, hasCallFailed) = (false, false)
+        unreported = []
         guard backend.internalError == nil else {
             // MySQL has no such table.
             pin(suspicious ? .processState : .userVariable)
@@ -179,16 +213,19 @@ extension MySQLClientSession {
         var variables: [String: String] = [:]
         var held = false
         for row in backend.internalRows where row.count == 5 {
-            if row[0] == "l" {
-                held = held || row[2] == "1"
-            } else if row[0] == "t" {
-                pin(.processState)
-            } else if let name = row[1].flatMap(MySQLText.unhex), let value = row[2] {
-                if let literal = MySQLText.literal(hex: value, type: row[3] ?? "", characterSet: row[4] ?? "") {
-                    variables["@" + name.lowercased()] = literal
-                } else {
-                    pin(.userVariable)
-                }
+            let name = row[1].flatMap(MySQLText.unhex)?.lowercased() ?? ""
+            var setting: String { MySQLText.value(row[2].flatMap(MySQLText.unhex) ?? "", of: name) }
+            switch row[0] {
+            case "l": held = held || row[2] == "1"
+            case "t": pin(.processState)
+            case "s": variables[name] = setting
+            case "c":
+                // Not replayed: the client may lack the privilege to set it.
+                if setting != variables[name] ?? settings.content.variables[name] { pin(.unknownSetting) }
+            default:
+                guard let value = row[2] else { continue }
+                let literal = MySQLText.literal(hex: value, type: row[3] ?? "", characterSet: row[4] ?? "")
+                if let literal { variables["@" + name] = literal } else { pin(.userVariable) }
             }
         }
         if pins.contains(.advisoryLock), !unknownLock, !held {

@@ -299,7 +299,7 @@ extension MySQLClientSession {
     /// Handles statements that need no server: there is no transaction to end, and settings are applied on linking.
     private func takeShortcut(_ shortcut: MySQLEffects.Shortcut, _ effects: MySQLEffects) -> Bool {
         switch shortcut {
-        case .commit, .rollback: return true
+        case .commit, .rollback: return settings.content.variables["completion_type"] == nil
         case .autocommit(let on):
             settings = settings.changed { $0.variables["autocommit"] = on ? "'ON'" : "'OFF'" }
             return true

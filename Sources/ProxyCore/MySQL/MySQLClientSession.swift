@@ -119,10 +119,14 @@ public final class MySQLClientSession {
     var unknownTemporary = false
     /// The server is to be asked for variables and locks.
     var needsAudit = false
+    /// System variables that the audit must read back.
+    var unreported: Set<String> = []
     /// The session changed in a way that no statement text explains. This pins unless the audit finds a variable.
     var suspicious = false
     /// A procedure may have made a temporary table: the audit asks whether any was made on this connection.
     var hasCalled = false
+    /// A procedure failed, which discards the report of its system variables: the audit compares them with `settings`.
+    var hasCallFailed = false
     /// The linked backend's last insert id may differ from `lastInsertID`.
     var needsInsertID = false
 
@@ -293,8 +297,9 @@ public final class MySQLClientSession {
         temporaryTables = []
         unknownTemporary = false
         needsAudit = false
+        unreported = []
         suspicious = false
-        hasCalled = false
+        (hasCalled, hasCallFailed) = (false, false)
         needsInsertID = false
     }
 

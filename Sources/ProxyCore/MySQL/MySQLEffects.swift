@@ -10,6 +10,8 @@ public struct MySQLEffects: Sendable, Equatable {
         case userVariable(String, String)
         /// A system variable goes back to what a fresh connection has.
         case forget(String)
+        /// A system variable changes in a way that session tracking does not show, and must be read back.
+        case unreported(String)
         /// `PREPARE name FROM 'text'`: the name and the whole statement.
         case prepare(String, String)
         case deallocate(String)
@@ -18,6 +20,14 @@ public struct MySQLEffects: Sendable, Equatable {
         case unlockAll
         case createTemporary(String)
         case drop(String)
+
+        /// Whether the session's record would stay wrong if it were unknown whether this happened.
+        var needsCertainty: Bool {
+            switch self {
+            case .names, .forget, .unreported, .prepare, .deallocate: true
+            case .userVariable, .lock, .unlockAll, .createTemporary, .drop: false
+            }
+        }
     }
 
     public struct Flags: OptionSet, Sendable, Hashable {
@@ -51,6 +61,7 @@ public struct MySQLEffects: Sendable, Equatable {
         public static let setsTransaction = Flags(rawValue: 32768)
         public static let setsRole = Flags(rawValue: 65536)
         public static let calls = Flags(rawValue: 131_072)
+        public static let renames = Flags(rawValue: 262_144)
     }
 
     /// A text that is one statement the proxy can answer or carry out itself.
@@ -66,6 +77,8 @@ public struct MySQLEffects: Sendable, Equatable {
     public var pins: PinReasons = []
     public var changes: [Change] = []
     public var shortcut: Shortcut?
+    /// The text has several statements, so an error does not show which of `changes` happened.
+    var isScript = false
 
     public init() {}
 
@@ -74,6 +87,8 @@ public struct MySQLEffects: Sendable, Equatable {
         pins.insert(.tableLock)
         flags.remove(.unlocksTables)
     }
+
+    var setsNames: Bool { changes.contains { if case .names = $0 { true } else { false } } }
 
     /// There is nothing to record or query after the statement.
     public var isPlain: Bool { flags.isEmpty && pins.isEmpty && changes.isEmpty }

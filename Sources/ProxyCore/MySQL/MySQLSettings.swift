@@ -86,9 +86,11 @@ public final class MySQLSettings: Sendable, Equatable {
             if MySQLSettings.isCoveredByNames(name) { continue }
             parts.append("\(MySQLSettings.target(name))=\(name.hasPrefix("@") ? "NULL" : "DEFAULT")")
         }
+        let overwritten = MySQLSettings.dependents.filter { old.variables[$0.key] != new.variables[$0.key] }.values
         for name in new.variables.keys.sorted() {
             guard let value = new.variables[name] else { continue }
-            if value == old.variables[name], !(renamed && MySQLSettings.isCoveredByNames(name)) { continue }
+            let isOverwritten = overwritten.contains(name) || (renamed && MySQLSettings.isCoveredByNames(name))
+            if value == old.variables[name], !isOverwritten { continue }
             parts.append("\(MySQLSettings.target(name))=\(value)")
         }
         // A SET is parsed before it takes effect, and a string gets the character set it is parsed under.
@@ -106,6 +108,12 @@ public final class MySQLSettings: Sendable, Equatable {
         }
         return steps
     }
+
+    /// Setting a key's variable also sets its value's. Each key sorts first, so a replay sets it first.
+    static let dependents = [
+        "character_set_connection": "collation_connection", "character_set_server": "collation_server",
+        "max_join_size": "sql_big_selects",
+    ]
 
     public static func isCoveredByNames(_ name: String) -> Bool {
         switch name {
@@ -135,16 +143,6 @@ public enum MySQLText {
             return reported
         }
         let plain = reported.utf8.allSatisfy { $0 >= 0x20 && $0 != UInt8(ascii: "'") && $0 != UInt8(ascii: "\\") }
-        return plain ? "'\(reported)'" : "x'\(hex(reported.utf8))'"
-    }
-
-    public static func hex(_ bytes: some Sequence<UInt8>) -> String {
-        let digits = Array("0123456789ABCDEF".unicodeScalars)
-        var text = String.UnicodeScalarView()
-        for byte in bytes {
-            text.append(digits[Int(byte >> 4)])
-            text.append(digits[Int(byte & 15)])
-        }
-        return String(text)
+        return plain ? "'\(reported)'" : "x'\(reported.hexUTF8)'"
     }
 }
