@@ -49,6 +49,7 @@ test-long: setup build
 	Tests/Integration/run --long
 	Tests/Integration/run mariadb --long
 	Tests/ControlPlane/run-api .
+	BOREALIS_DIFFERENTIAL_SEEDS=1000 Tests/ProxyConformance/run-conformance test_differential.py
 
 ## Only the unit tests and a short simulator run: make unit ARGS="--filter SnapshotTests"
 unit: build-tests
