@@ -13,7 +13,7 @@ internal import VolumeDriver
 internal import VolumeModel
 
 /// The source volume and the state of it to restore into a new volume.
-package struct RestoreOrder: Codable, Hashable, Sendable {
+package struct RestoreSource: Codable, Hashable, Sendable {
     /// The object store's address.
     package var store: String
     package var volume: String
@@ -41,7 +41,7 @@ package struct RestoreOrder: Codable, Hashable, Sendable {
 package struct VolumeRestore {
     private static let readBlocks: UInt64 = 128
 
-    private let order: RestoreOrder
+    private let source: RestoreSource
     private let volume: VolumeID
     private let catalog: BackupCatalog
     private let dataKey: DataKey
@@ -49,15 +49,16 @@ package struct VolumeRestore {
     private let cache = ChunkCache(bytesMax: 64 << 20)
 
     /// - Parameter staging: a directory for the layers; created here and removed afterwards
-    package init(_ order: RestoreOrder, keys: any KeyProvider, environment: [String: String], staging: String) throws {
-        guard let volume = VolumeID(text: order.volume) else {
-            throw ObjectStoreError("there is no volume `\(order.volume)`", remedy: "see `borealis backup list`")
+    package init(_ source: RestoreSource, keys: any KeyProvider, environment: [String: String], staging: String) throws
+    {
+        guard let volume = VolumeID(text: source.volume) else {
+            throw ObjectStoreError("there is no volume `\(source.volume)`", remedy: "see `borealis backup list`")
         }
-        self.order = order
+        self.source = source
         self.volume = volume
         self.staging = staging
-        catalog = BackupCatalog(try openObjectStore(order.store, environment: environment))
-        dataKey = try keys.unwrap(order.dataKey, context: VolumeKeys.context(volume))
+        catalog = BackupCatalog(try openObjectStore(source.store, environment: environment))
+        dataKey = try keys.unwrap(source.dataKey, context: VolumeKeys.context(volume))
     }
 
     /// - Parameters:
@@ -67,7 +68,7 @@ package struct VolumeRestore {
     ///   - progress: called periodically with a status message
     package func run(into root: String, owner: (uid: Int32, gid: Int32), progress: (String) -> Void) throws {
         defer { try? FileManager.default.removeItem(atPath: staging) }
-        guard let point = try catalog.point(order.point, of: volume) else {
+        guard let point = try catalog.point(source.point, of: volume) else {
             throw ObjectStoreError("the restore point no longer exists", remedy: "choose another time or snapshot")
         }
         let stores = try fetch(point, progress)
@@ -75,7 +76,7 @@ package struct VolumeRestore {
             throw ObjectStoreError("the restore point has no files", remedy: "choose another time or snapshot")
         }
         let timeline = try first.timeline(tail: TailIndex())
-        let lsn = order.time.map { point.place(of: $0, in: timeline) } ?? LSN(point.lsn)
+        let lsn = source.time.map { point.place(of: $0, in: timeline) } ?? LSN(point.lsn)
         let namespace = try first.namespace(at: lsn, tail: TailIndex())
         progress("writing the files as of \(lsn)")
         try write(namespace, at: lsn, stores, into: root, as: owner, progress)
@@ -166,7 +167,7 @@ package struct VolumeRestore {
         guard let file = namespace.file(id), file.size > 0 else { return 0 }
         guard ftruncate(fd, off_t(file.size)) == 0 else { throw failure("write", path) }
         var written: UInt64 = 0
-        let chunkBlocks = order.chunkBytes / UInt64(BX_BLOCK)
+        let chunkBlocks = source.chunkBytes / UInt64(BX_BLOCK)
         let end = (file.size + UInt64(BX_BLOCK) - 1) / UInt64(BX_BLOCK)
         var block: UInt64 = 0
         while block < end {

@@ -84,9 +84,9 @@ package final class LocalKeyring: KeyProvider {
     /// Performs a key operation.
     ///
     /// - Throws: `KeyRefusal` for errors that the requester can correct
-    package func answer(_ order: KeyOrder) throws -> KeyAnswer {
-        guard order.isChange else { return try keys.withLock { try $0.answer(order, now: Self.now) } }
-        return try change { try $0.answer(order, now: Self.now) }
+    package func answer(_ command: KeyCommand) throws -> KeyAnswer {
+        guard command.isChange else { return try keys.withLock { try $0.answer(command, now: Self.now) } }
+        return try change { try $0.answer(command, now: Self.now) }
     }
 
     /// Why nothing may be sealed or started under a master key, or nil if the key is usable.

@@ -56,8 +56,8 @@ package struct MasterKeys: Sendable {
     // MARK: - Orders
 
     /// - Throws: `KeyRefusal` for errors that the requester can correct
-    package mutating func answer(_ order: KeyOrder, now: Date) throws -> KeyAnswer {
-        switch order {
+    package mutating func answer(_ command: KeyCommand, now: Date) throws -> KeyAnswer {
+        switch command {
         case .describe(let name):
             guard let name else { return KeyAnswer(keys: [KeyFacts(own, nil)] + customers.map(\.facts)) }
             return KeyAnswer(keys: [try facts(of: name)])

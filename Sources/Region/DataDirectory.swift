@@ -90,7 +90,7 @@ package struct DataDirectory: Sendable {
     /// Whether a region was ever started here.
     package var exists: Bool { FileManager.default.fileExists(atPath: "\(path)/format") }
 
-    /// Whether this machine takes orders from the supervisor of another one.
+    /// Whether this machine takes commands from the supervisor of another one.
     package var isOfHost: Bool { FileManager.default.fileExists(atPath: ownInvitation) }
 
     /// Whether the metadata file exists. An empty file does not count, because `sqlite3` creates one when pointed at a

@@ -197,9 +197,9 @@ package final class VolumeDriver: Sendable {
             case .fenced(let epoch):
                 fail("fenced: another writer has taken \(configuration.volume) with epoch \(epoch)")
             case .install(let group, let node, let tenure):
-                transport.send([SegmentOrder(id: id(group, node), message: .install(tenure))])
+                transport.send([SegmentCommand(id: id(group, node), message: .install(tenure))])
             case .create(let group, let node, let tenure):
-                transport.send([SegmentOrder(id: id(group, node), message: .install(tenure), create: true)])
+                transport.send([SegmentCommand(id: id(group, node), message: .install(tenure), create: true)])
             case .resend(let group, let node): resend(group, node)
             case .opened(let group):
                 logger.notice("protection group opened", metadata: ["group": "\(group)"])
@@ -223,7 +223,7 @@ package final class VolumeDriver: Sendable {
 
     private func resend(_ group: GroupID, _ node: NodeID) {
         guard !transport.isCongested(node) else { return }
-        let orders = core.withLock { core -> [SegmentOrder] in
+        let commands = core.withLock { core -> [SegmentCommand] in
             guard let writer = core.writer, let membership = writer.membership(of: group) else { return [] }
             let wanted = Set(writer.undurable(group: group, node: node).map(\.end))
             var bytes = 0
@@ -235,14 +235,14 @@ package final class VolumeDriver: Sendable {
             }
             let (segment, vdl) = (id(group, node), core.vdl)
             return parts.map { part in
-                SegmentOrder(
+                SegmentCommand(
                     id: segment, message: .append(part.header, vdl: vdl, membership: membership.epoch),
                     payload: part.payload)
             }
         }
         // Not `append`: with in-process nodes it waits for layers, and this may be the thread that writes them, which
         // also flushes the journal and delivers replies to drivers.
-        transport.send(orders)
+        transport.send(commands)
     }
 
     private func connection(_ nodes: [NodeID], _ isUp: Bool) {

@@ -35,9 +35,9 @@ struct Backtrack: ParsableCommand {
 
     func run() throws {
         let cluster = try target.find().id
-        var order = ClusterOrder(.backtrack, cluster: cluster)
-        order.backtrack = BacktrackWish(id: UUID().uuidString.lowercased(), time: to?.date.timeIntervalSince1970)
-        let found = try target.send(order, timeoutSeconds: 3600).required(\.backtrack, "backtrack")
+        var command = ClusterCommand(.backtrack, cluster: cluster)
+        command.backtrack = BacktrackRequest(id: UUID().uuidString.lowercased(), time: to?.date.timeIntervalSince1970)
+        let found = try target.send(command, timeoutSeconds: 3600).required(\.backtrack, "backtrack")
         let now = try target.follow(cluster) { () throws -> (StatusReport.Cluster?, String) in
             guard let now = try target.region.status().clusters.first(where: { $0.id == cluster }) else {
                 throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")

@@ -88,9 +88,9 @@ struct BackupCommand: ParsableCommand {
             guard known.map({ $0.state == .creating && $0.cluster == cluster.id }) ?? true else {
                 throw RegionError("snapshot \(name) already exists", remedy: "choose another name")
             }
-            var order = ClusterOrder(.ensureSnapshot, cluster: cluster.id)
-            order.snapshot = name
-            _ = try target.send(order)
+            var command = ClusterCommand(.ensureSnapshot, cluster: cluster.id)
+            command.snapshot = name
+            _ = try target.send(command)
             let made = try target.follow("the snapshot \(name)") { () throws -> (BackupReport.Snapshot?, String) in
                 let report = try BackupCommand.report(target.region, isFresh: false)
                 guard let found = report.snapshots.first(where: { $0.name == name }) else {
@@ -123,7 +123,7 @@ struct BackupCommand: ParsableCommand {
                 throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`")
             }
             var request = AdminRequest(.cluster)
-            request.cluster = ClusterOrder(.removeSnapshot)
+            request.cluster = ClusterCommand(.removeSnapshot)
             request.cluster?.snapshot = name
             _ = try region.client.send(request, timeoutSeconds: 300)
             json ? try ["deleted": name].printJSON() : print("\(name) was deleted")
@@ -161,8 +161,8 @@ struct BackupCommand: ParsableCommand {
         func run() throws {
             try new.checkIsNew(target)
             let data =
-                try snapshot.map { RestoreWish(snapshot: $0) }
-                ?? RestoreWish(source: target.cluster ?? target.find().id, time: time?.date.timeIntervalSince1970)
+                try snapshot.map { RestoreRequest(snapshot: $0) }
+                ?? RestoreRequest(source: target.cluster ?? target.find().id, time: time?.date.timeIntervalSince1970)
             let isThere = Latch()
             if let source = data.source, !target.json {
                 Self.tellOfBackup(of: source, target.region.client, until: isThere)

@@ -19,7 +19,7 @@ struct Clone: ParsableCommand {
 
     func run() throws {
         try new.checkIsNew(target)
-        try new.make(of: RestoreWish(cloneOf: target.find().id), target)
+        try new.make(of: RestoreRequest(cloneOf: target.find().id), target)
         try new.start(target, action: "cloned")
     }
 }

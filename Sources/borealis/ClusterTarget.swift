@@ -12,9 +12,9 @@ struct ClusterTarget: ParsableArguments {
     var timeout = 120
     @Flag(help: "Print JSON.") var json = false
 
-    func send(_ order: ClusterOrder, timeoutSeconds: Int = 60) throws -> AdminReply {
+    func send(_ command: ClusterCommand, timeoutSeconds: Int = 60) throws -> AdminReply {
         var request = AdminRequest(.cluster)
-        request.cluster = order
+        request.cluster = command
         return try region.client.send(request, timeoutSeconds: timeoutSeconds) { part in
             if let progress = part.progress, !json { Terminal.note(progress) }
         }

@@ -16,7 +16,7 @@ struct Fault: ParsableCommand {
 /// What all faults share: the region, and how the answer is printed.
 private protocol FaultCommand: ParsableCommand {
     var target: FaultTarget { get }
-    var order: FaultOrder { get }
+    var command: FaultCommand { get }
 }
 
 struct FaultWriter: ParsableArguments {
@@ -31,8 +31,9 @@ struct FaultTarget: ParsableArguments {
 
 extension FaultCommand {
     func run() throws {
-        let note = try target.region.client.send(AdminRequest(.fault, fault: order), timeoutSeconds: 60).note ?? "done"
-        if target.json { return try ["fault": order.text, "note": note].printJSON() }
+        let note =
+            try target.region.client.send(AdminRequest(.fault, fault: command), timeoutSeconds: 60).note ?? "done"
+        if target.json { return try ["fault": command.text, "note": note].printJSON() }
         print(note)
     }
 }
@@ -44,7 +45,7 @@ extension Fault {
             discussion: "Kills the zone's storage nodes and instances. A cluster's only instance is spared.")
         @Argument(help: "The zone: a, b or c.") var zone: String
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.killAZ, zone: zone) }
+        var command: FaultCommand { FaultCommand(.killAZ, zone: zone) }
     }
 
     struct KillNode: FaultCommand {
@@ -53,7 +54,7 @@ extension Fault {
             abstract: "Take down a storage node until `fault heal` or `fault start-node`.")
         @Argument(help: "A node, such as b2.") var node: String
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.killNode, node: node) }
+        var command: FaultCommand { FaultCommand(.killNode, node: node) }
     }
 
     struct StartNode: FaultCommand {
@@ -61,7 +62,7 @@ extension Fault {
             commandName: "start-node", abstract: "Start a storage node that was killed.")
         @Argument(help: "A node, such as b2.") var node: String
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.startNode, node: node) }
+        var command: FaultCommand { FaultCommand(.startNode, node: node) }
     }
 
     struct SlowDisk: FaultCommand {
@@ -70,7 +71,7 @@ extension Fault {
         @Argument(help: "The zone: a, b or c.") var zone: String
         @Option(name: .customLong("ms"), help: "The delay in milliseconds; 0 removes it.") var milliseconds: Int
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.slowDisk, zone: zone, milliseconds: milliseconds) }
+        var command: FaultCommand { FaultCommand(.slowDisk, zone: zone, milliseconds: milliseconds) }
     }
 
     struct Corrupt: FaultCommand {
@@ -79,7 +80,7 @@ extension Fault {
         @Argument(help: "A node, such as a1.") var node: String
         @Option(help: "The number of blocks to corrupt.") var blocks = 1
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.corrupt, node: node, blocks: blocks) }
+        var command: FaultCommand { FaultCommand(.corrupt, node: node, blocks: blocks) }
     }
 
     struct Partition: FaultCommand {
@@ -88,7 +89,7 @@ extension Fault {
             abstract: "Disconnect a zone from the network until `fault heal`.")
         @Argument(help: "The zone: a, b or c.") var zone: String
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.partition, zone: zone) }
+        var command: FaultCommand { FaultCommand(.partition, zone: zone) }
     }
 
     struct CrashWriter: FaultCommand {
@@ -96,7 +97,7 @@ extension Fault {
             commandName: "crash-writer", abstract: "SIGKILL all of the writer's engine processes.")
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.crashWriter, cluster: writer.cluster) }
+        var command: FaultCommand { FaultCommand(.crashWriter, cluster: writer.cluster) }
     }
 
     struct FreezeWriter: FaultCommand {
@@ -106,7 +107,7 @@ extension Fault {
         )
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.freezeWriter, cluster: writer.cluster) }
+        var command: FaultCommand { FaultCommand(.freezeWriter, cluster: writer.cluster) }
     }
 
     struct PartitionWriter: FaultCommand {
@@ -115,12 +116,12 @@ extension Fault {
             abstract: "Disconnect the writer from all storage nodes until `fault heal`. Clients can still reach it.")
         @OptionGroup var writer: FaultWriter
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.partitionWriter, cluster: writer.cluster) }
+        var command: FaultCommand { FaultCommand(.partitionWriter, cluster: writer.cluster) }
     }
 
     struct Heal: FaultCommand {
         static let configuration = CommandConfiguration(commandName: "heal", abstract: "Undo every fault.")
         @OptionGroup var target: FaultTarget
-        var order: FaultOrder { FaultOrder(.heal) }
+        var command: FaultCommand { FaultCommand(.heal) }
     }
 }

@@ -34,7 +34,7 @@ extension Instance {
             name: .customLong("class"),
             help: ArgumentHelp(
                 """
-                The DB instance class, such as db.r6g.large. It determines memory settings and the promotion order \
+                The DB instance class, such as db.r6g.large. It determines memory settings and the promotion command \
                 within a tier. Default: the cluster's settings.
                 """,
                 valueName: "name"))
@@ -58,24 +58,24 @@ extension Instance {
             guard cluster.instances?.contains(name) != true else {
                 throw RegionError("\(cluster.id) already has an instance \(name)", remedy: "choose another name")
             }
-            var order = ClusterOrder(.ensureInstance, cluster: cluster.id, instance: name)
-            order.zone = az
-            order.tier = tier
+            var command = ClusterCommand(.ensureInstance, cluster: cluster.id, instance: name)
+            command.zone = az
+            command.tier = tier
             let named = try Dictionary(
                 settings.map { text in
                     let (name, value) = try cluster.parseSetting(text)
                     return (name, value)
                 }, uniquingKeysWith: { $1 })
             let ofClass = instanceClass.flatMap(InstanceClass.named)
-            order.instanceClass = instanceClass
-            order.memoryBytes = ofClass?.memoryBytes
-            order.settings = (EngineKind(rawValue: cluster.engine).flatMap { ofClass?.settings(for: $0) } ?? [:])
+            command.instanceClass = instanceClass
+            command.memoryBytes = ofClass?.memoryBytes
+            command.settings = (EngineKind(rawValue: cluster.engine).flatMap { ofClass?.settings(for: $0) } ?? [:])
                 .merging(named) { $1 }
             if cluster.engine == "mariadb", cluster.instances?.count == 1, !target.json {
                 Terminal.note("the writer restarts for a second or two if its binlog is off: readers need it")
             }
             let began = ContinuousClock.now
-            _ = try target.send(order)
+            _ = try target.send(command)
             let found = try target.wait(for: name, in: cluster.id) { cluster in
                 cluster.members.first { $0.id == name && $0.state == .available }
             }
@@ -123,10 +123,10 @@ extension Instance {
                     "\(id) is the only instance of \(cluster.id)",
                     remedy: "add another one first; `aws rds delete-db-instance` and `delete-db-cluster` remove both")
             }
-            // Removal takes several steps. Repeat the order until the last one is done.
+            // Removal takes several steps. Repeat the command until the last one is done.
             let end = ContinuousClock.now + .seconds(max(target.timeout, 1))
             repeat {
-                _ = try target.send(ClusterOrder(.removeInstance, instance: id))
+                _ = try target.send(ClusterCommand(.removeInstance, instance: id))
                 if try !target.region.status().clusters.contains(where: hasIt) {
                     return target.json ? try ["removed": id].printJSON() : print("\(id) was removed")
                 }
@@ -161,10 +161,10 @@ struct Failover: ParsableCommand {
         var common = self.common
         common.cluster = named ?? common.cluster
         let found = try common.find()
-        var order = ClusterOrder(.failover, cluster: found.id, instance: target)
-        order.reason = "requested by the operator"
+        var command = ClusterCommand(.failover, cluster: found.id, instance: target)
+        command.reason = "requested by the operator"
         let began = ContinuousClock.now
-        let new = try common.send(order).required(\.instance, "writer")
+        let new = try common.send(command).required(\.instance, "writer")
         let url = try common.wait(for: new, in: found.id) { cluster in
             cluster.writer?.id == new && cluster.status == .available ? cluster.shownURL : nil
         }

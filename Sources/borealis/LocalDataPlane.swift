@@ -58,9 +58,9 @@ struct LocalDataPlane: DataPlane {
 
     func metrics() async throws -> String { try await status().metrics }
 
-    func answer(_ order: KeyOrder) async throws -> KeyAnswer {
+    func answer(_ command: KeyCommand) async throws -> KeyAnswer {
         var request = AdminRequest(.keys)
-        request.keys = order
+        request.keys = command
         let reply = try await send(request)
         if let refusal = reply.refusal { throw refusal }
         return try reply.required(\.keys, "keys")
@@ -105,99 +105,99 @@ struct LocalDataPlane: DataPlane {
         return observed
     }
 
-    func ensureCluster(_ wish: ClusterWish) async throws -> String {
-        var order = ClusterOrder(.ensureCluster, cluster: wish.id)
-        order.engine = wish.engine
-        order.port = wish.port
-        order.superuser = wish.masterUsername
-        order.password = wish.password
-        order.backupDays = wish.backupDays
-        order.allowed = wish.allowed
-        order.masterKey = wish.masterKey
-        order.restore = wish.origin.map(Self.restoreWish)
+    func ensureCluster(_ spec: ClusterSpec) async throws -> String {
+        var command = ClusterCommand(.ensureCluster, cluster: spec.id)
+        command.engine = spec.engine
+        command.port = spec.port
+        command.superuser = spec.masterUsername
+        command.password = spec.password
+        command.backupDays = spec.backupDays
+        command.allowed = spec.allowed
+        command.masterKey = spec.masterKey
+        command.restore = spec.origin.map(Self.restoreRequest)
         return try await host(
-            order, timeoutSeconds: wish.origin == nil ? Self.timeoutSeconds : Self.backupTimeoutSeconds)
+            command, timeoutSeconds: spec.origin == nil ? Self.timeoutSeconds : Self.backupTimeoutSeconds)
     }
 
-    private static func restoreWish(_ origin: ClusterOrigin) -> RestoreWish {
+    private static func restoreRequest(_ origin: ClusterOrigin) -> RestoreRequest {
         switch origin {
-        case .snapshot(let name): RestoreWish(snapshot: name)
-        case .backups(let source, let moment): RestoreWish(source: source, time: moment?.timeIntervalSince1970)
-        case .clone(let source): RestoreWish(cloneOf: source)
+        case .snapshot(let name): RestoreRequest(snapshot: name)
+        case .backups(let source, let moment): RestoreRequest(source: source, time: moment?.timeIntervalSince1970)
+        case .clone(let source): RestoreRequest(cloneOf: source)
         }
     }
 
     func retainBackups(of cluster: String) async throws -> RestoreWindow? {
-        try await perform(ClusterOrder(.retainBackups, cluster: cluster))
+        try await perform(ClusterCommand(.retainBackups, cluster: cluster))
         return try await backups().windows[cluster]
     }
 
     func removeCluster(_ id: String, keepsBackups: Bool) async throws {
-        var order = ClusterOrder(.removeCluster, cluster: id)
-        order.keepsBackups = keepsBackups
-        try await perform(order)
+        var command = ClusterCommand(.removeCluster, cluster: id)
+        command.keepsBackups = keepsBackups
+        try await perform(command)
     }
 
     func removeBackups(of volume: String) async throws {
-        var order = ClusterOrder(.removeBackups)
-        order.volume = volume
-        try await perform(order)
+        var command = ClusterCommand(.removeBackups)
+        command.volume = volume
+        try await perform(command)
     }
 
     func setBackupDays(_ days: Int, of cluster: String) async throws {
-        var order = ClusterOrder(.setBackupDays, cluster: cluster)
-        order.backupDays = days
-        try await perform(order)
+        var command = ClusterCommand(.setBackupDays, cluster: cluster)
+        command.backupDays = days
+        try await perform(command)
     }
 
     func setAllowed(_ allowed: [AddressRange]?, of cluster: String) async throws {
-        var order = ClusterOrder(.setAllowed, cluster: cluster)
-        order.allowed = allowed
-        try await perform(order)
+        var command = ClusterCommand(.setAllowed, cluster: cluster)
+        command.allowed = allowed
+        try await perform(command)
     }
 
     func setLogins(_ logins: TokenLogins?, of cluster: String) async throws {
-        var order = ClusterOrder(.setLogins, cluster: cluster)
-        order.logins = logins
-        try await perform(order)
+        var command = ClusterCommand(.setLogins, cluster: cluster)
+        command.logins = logins
+        try await perform(command)
     }
 
     func setPause(after seconds: Int, of cluster: String) async throws {
-        var order = ClusterOrder(.setPause, cluster: cluster)
-        order.pauseSeconds = seconds
-        try await perform(order)
+        var command = ClusterCommand(.setPause, cluster: cluster)
+        command.pauseSeconds = seconds
+        try await perform(command)
     }
 
     func setBacktrack(window seconds: Int, of cluster: String) async throws {
-        var order = ClusterOrder(.setBacktrack, cluster: cluster)
-        order.backtrackSeconds = seconds
-        try await perform(order)
+        var command = ClusterCommand(.setBacktrack, cluster: cluster)
+        command.backtrackSeconds = seconds
+        try await perform(command)
     }
 
     func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String {
-        var order = ClusterOrder(.backtrack, cluster: cluster)
-        order.backtrack = BacktrackWish(id: id, time: moment.timeIntervalSince1970)
+        var command = ClusterCommand(.backtrack, cluster: cluster)
+        command.backtrack = BacktrackRequest(id: id, time: moment.timeIntervalSince1970)
         do {
-            return try await perform(order, timeoutSeconds: Self.backupTimeoutSeconds)
+            return try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
                 .required(\.backtrack, "backtrack").volume
         } catch let error as RemoteError { throw BacktrackRefusal("\(error)") }
     }
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {
-        var order = ClusterOrder(.setGlobalPart, cluster: cluster)
-        order.global = part
-        try await perform(order)
+        var command = ClusterCommand(.setGlobalPart, cluster: cluster)
+        command.global = part
+        try await perform(command)
     }
 
     func globalSource(of cluster: String) async throws -> GlobalSource {
-        try await perform(ClusterOrder(.describeSource, cluster: cluster)).required(\.source, "source")
+        try await perform(ClusterCommand(.describeSource, cluster: cluster)).required(\.source, "source")
     }
 
     func volume(of cluster: String) async throws -> AsyncThrowingStream<[UInt8], any Error> {
         let export = try await Blocking.run { [client] in
-            var order = VolumeOrder(nil, cluster: cluster)
-            order.isForReplica = true
-            return try VolumeExport(order, from: client)
+            var command = VolumeCommand(nil, cluster: cluster)
+            command.isForReplica = true
+            return try VolumeExport(command, from: client)
         }
         return AsyncThrowingStream { try await Blocking.run { try export.next() } }
     }
@@ -230,35 +230,35 @@ struct LocalDataPlane: DataPlane {
     }
 
     func ensureSnapshot(_ name: String, of cluster: String) async throws {
-        var order = ClusterOrder(.ensureSnapshot, cluster: cluster)
-        order.snapshot = name
-        try await perform(order)
+        var command = ClusterCommand(.ensureSnapshot, cluster: cluster)
+        command.snapshot = name
+        try await perform(command)
     }
 
     func copySnapshot(_ origin: ClusterOrigin, to name: String, under masterKey: String?) async throws {
-        var order = ClusterOrder(.copySnapshot)
-        order.masterKey = masterKey
-        order.restore = Self.restoreWish(origin)
-        order.snapshot = name
-        try await perform(order, timeoutSeconds: Self.storeTimeoutSeconds)
+        var command = ClusterCommand(.copySnapshot)
+        command.masterKey = masterKey
+        command.restore = Self.restoreRequest(origin)
+        command.snapshot = name
+        try await perform(command, timeoutSeconds: Self.storeTimeoutSeconds)
     }
 
     func removeSnapshot(_ name: String) async throws {
-        var order = ClusterOrder(.removeSnapshot)
-        order.snapshot = name
-        try await perform(order, timeoutSeconds: Self.storeTimeoutSeconds)
+        var command = ClusterCommand(.removeSnapshot)
+        command.snapshot = name
+        try await perform(command, timeoutSeconds: Self.storeTimeoutSeconds)
     }
 
-    func ensureInstance(_ wish: InstanceWish) async throws {
-        var order = ClusterOrder(.ensureInstance, cluster: wish.cluster, instance: wish.id)
-        order.isRunning = wish.isRunning
-        order.generation = wish.generation
-        order.settings = wish.settings
-        order.zone = wish.zone
-        order.tier = wish.promotionTier
-        order.memoryBytes = wish.instanceClass == nil ? nil : wish.memoryBytes
-        order.instanceClass = wish.instanceClass
-        try await perform(order)
+    func ensureInstance(_ spec: InstanceSpec) async throws {
+        var command = ClusterCommand(.ensureInstance, cluster: spec.cluster, instance: spec.id)
+        command.isRunning = spec.isRunning
+        command.generation = spec.generation
+        command.settings = spec.settings
+        command.zone = spec.zone
+        command.tier = spec.promotionTier
+        command.memoryBytes = spec.instanceClass == nil ? nil : spec.memoryBytes
+        command.instanceClass = spec.instanceClass
+        try await perform(command)
     }
 
     func activity(of instance: String, without done: [String]) async throws -> [ActivityBatch] {
@@ -278,97 +278,97 @@ struct LocalDataPlane: DataPlane {
         }
     }
 
-    func retireInstance(_ id: String) async throws { try await perform(ClusterOrder(.retireInstance, instance: id)) }
+    func retireInstance(_ id: String) async throws { try await perform(ClusterCommand(.retireInstance, instance: id)) }
 
-    func removeInstance(_ id: String) async throws { try await perform(ClusterOrder(.removeInstance, instance: id)) }
+    func removeInstance(_ id: String) async throws { try await perform(ClusterCommand(.removeInstance, instance: id)) }
 
     func configureInstance(_ id: String, settings: [String: String]) async throws {
-        var order = ClusterOrder(.configureInstance, instance: id)
-        order.settings = settings
-        try await perform(order)
+        var command = ClusterCommand(.configureInstance, instance: id)
+        command.settings = settings
+        try await perform(command)
     }
 
-    func ensureEndpoint(_ wish: EndpointWish) async throws -> String {
-        var order = ClusterOrder(.ensureEndpoint)
+    func ensureEndpoint(_ spec: EndpointSpec) async throws -> String {
+        var command = ClusterCommand(.ensureEndpoint)
         let kind: EndpointTopology.Kind =
-            switch wish.kind {
+            switch spec.kind {
             case .reader: .customReader
             case .writer: .customWriter
             case .any: .customAny
             }
-        order.endpoint = EndpointOrder(
-            name: wish.id, cluster: wish.cluster, kind: kind, members: wish.members, excluded: wish.excluded)
-        return try await host(order)
+        command.endpoint = EndpointCommand(
+            name: spec.id, cluster: spec.cluster, kind: kind, members: spec.members, excluded: spec.excluded)
+        return try await host(command)
     }
 
     func removeEndpoint(_ id: String) async throws {
-        var order = ClusterOrder(.removeEndpoint)
-        order.endpoint = EndpointOrder(name: id, cluster: "", kind: .customAny)
-        try await perform(order)
+        var command = ClusterCommand(.removeEndpoint)
+        command.endpoint = EndpointCommand(name: id, cluster: "", kind: .customAny)
+        try await perform(command)
     }
 
     func proxyHost(_ id: String, port: Int) async throws -> String {
-        var order = ClusterOrder(.proxyHost)
-        order.proxy = ProxyOrder(name: id)
-        order.port = port
-        return try await host(order)
+        var command = ClusterCommand(.proxyHost)
+        command.proxy = ProxyCommand(name: id)
+        command.port = port
+        return try await host(command)
     }
 
     func networkHost(ofProxy id: String, port: Int) async throws -> String? {
-        var order = ClusterOrder(.networkHost)
-        order.proxy = ProxyOrder(name: id)
-        order.port = port
-        return try await perform(order).host
+        var command = ClusterCommand(.networkHost)
+        command.proxy = ProxyCommand(name: id)
+        command.port = port
+        return try await perform(command).host
     }
 
     func releaseNetworkHost(ofProxy id: String) async throws {
-        var order = ClusterOrder(.releaseNetworkHost)
-        order.proxy = ProxyOrder(name: id)
-        try await perform(order)
+        var command = ClusterCommand(.releaseNetworkHost)
+        command.proxy = ProxyCommand(name: id)
+        try await perform(command)
     }
 
-    func ensureProxy(_ wish: ProxyWish) async throws -> Bool {
-        var order = ClusterOrder(.ensureProxy)
-        var proxy = ProxyOrder(name: wish.id)
-        proxy.configuration = wish.configuration
-        proxy.hosts = wish.hosts
-        proxy.targets = wish.targets.map { ProxyOrder.Target(host: $0.host, port: $0.port) }
-        order.proxy = proxy
-        return try await perform(order).host != nil
+    func ensureProxy(_ spec: ProxySpec) async throws -> Bool {
+        var command = ClusterCommand(.ensureProxy)
+        var proxy = ProxyCommand(name: spec.id)
+        proxy.configuration = spec.configuration
+        proxy.hosts = spec.hosts
+        proxy.targets = spec.targets.map { ProxyCommand.Target(host: $0.host, port: $0.port) }
+        command.proxy = proxy
+        return try await perform(command).host != nil
     }
 
     func removeProxy(_ id: String) async throws {
-        var order = ClusterOrder(.removeProxy)
-        order.proxy = ProxyOrder(name: id)
-        try await perform(order)
+        var command = ClusterCommand(.removeProxy)
+        command.proxy = ProxyCommand(name: id)
+        try await perform(command)
     }
 
     func setPassword(_ password: String, of cluster: String) async throws {
-        var order = ClusterOrder(.setPassword, cluster: cluster)
-        order.password = password
-        try await perform(order)
+        var command = ClusterCommand(.setPassword, cluster: cluster)
+        command.password = password
+        try await perform(command)
     }
 
     func failover(cluster: String, to target: String?, reason: String) async throws {
-        var order = ClusterOrder(.failover, cluster: cluster, instance: target)
-        order.reason = reason
-        try await perform(order)
+        var command = ClusterCommand(.failover, cluster: cluster, instance: target)
+        command.reason = reason
+        try await perform(command)
     }
 
     @discardableResult
     private func perform(
-        _ order: ClusterOrder, timeoutSeconds: Int = LocalDataPlane.timeoutSeconds
+        _ command: ClusterCommand, timeoutSeconds: Int = LocalDataPlane.timeoutSeconds
     ) async throws -> AdminReply {
         var request = AdminRequest(.cluster)
-        request.cluster = order
+        request.cluster = command
         return try await send(request, timeoutSeconds: timeoutSeconds)
     }
 
-    /// Performs an order that is answered with an address.
+    /// Performs a command that is answered with an address.
     private func host(
-        _ order: ClusterOrder, timeoutSeconds: Int = LocalDataPlane.timeoutSeconds
+        _ command: ClusterCommand, timeoutSeconds: Int = LocalDataPlane.timeoutSeconds
     ) async throws -> String {
-        try await perform(order, timeoutSeconds: timeoutSeconds).required(\.host, "address")
+        try await perform(command, timeoutSeconds: timeoutSeconds).required(\.host, "address")
     }
 
     private func send(

@@ -25,11 +25,11 @@ struct NewCluster: ParsableArguments {
     }
 
     /// Creates the cluster, without an instance.
-    func make(of data: RestoreWish, _ target: ClusterTarget) throws {
-        var order = ClusterOrder(.ensureCluster, cluster: name)
-        order.port = port
-        order.restore = data
-        _ = try target.send(order, timeoutSeconds: 3600)
+    func make(of data: RestoreRequest, _ target: ClusterTarget) throws {
+        var command = ClusterCommand(.ensureCluster, cluster: name)
+        command.port = port
+        command.restore = data
+        _ = try target.send(command, timeoutSeconds: 3600)
     }
 
     func checkIsNew(_ target: ClusterTarget) throws {
@@ -47,7 +47,7 @@ struct NewCluster: ParsableArguments {
     ///
     /// - Parameter action: the verb for the status message, such as "restored"
     func start(_ target: ClusterTarget, action: String) throws {
-        _ = try target.send(ClusterOrder(.ensureInstance, cluster: name, instance: firstInstance))
+        _ = try target.send(ClusterCommand(.ensureInstance, cluster: name, instance: firstInstance))
         let made = try target.follow(name) { () throws -> (StatusReport.Cluster?, String) in
             let cluster = try target.region.status().clusters.first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }

@@ -32,9 +32,9 @@ extension Volume {
         }
 
         func run() throws {
-            var order = VolumeOrder(nil, cluster: target.cluster)
-            order.at = at?.value
-            let export = try VolumeExport(order, from: target.region.client)
+            var command = VolumeCommand(nil, cluster: target.cluster)
+            command.at = at?.value
+            let export = try VolumeExport(command, from: target.region.client)
             let bytes = file == "-" ? try write(export, to: .standardOutput) : try save(export)
             guard !target.json else { return try Report(file: file, lsn: export.lsn, bytes: bytes).printJSON() }
             Terminal.note("wrote \(bytes >> 20) MB, as of \(export.lsn)")

@@ -22,11 +22,11 @@ struct VolumeTarget: ParsableArguments {
     var cluster: String?
     @Flag(help: "Print JSON.") var json = false
 
-    /// Sends the order and prints what comes back, line by line.
-    func perform(_ order: VolumeOrder) throws {
-        var order = order
-        order.json = json
-        let reply = try region.client.send(AdminRequest(.volume, volume: order), timeoutSeconds: 3600) { part in
+    /// Sends the command and prints what comes back, line by line.
+    func perform(_ command: VolumeCommand) throws {
+        var command = command
+        command.json = json
+        let reply = try region.client.send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) { part in
             if let line = part.line { print(line) }
             if let progress = part.progress { Terminal.note(progress) }
         }
@@ -49,11 +49,11 @@ extension Volume {
         @Option(help: ArgumentHelp("The maximum number of records to print.", valueName: "count")) var limit: Int?
 
         func run() throws {
-            var order = VolumeOrder(.dump, cluster: target.cluster)
-            order.fromLSN = from?.value
-            order.toLSN = to?.value
-            order.limit = limit
-            try target.perform(order)
+            var command = VolumeCommand(.dump, cluster: target.cluster)
+            command.fromLSN = from?.value
+            command.toLSN = to?.value
+            command.limit = limit
+            try target.perform(command)
         }
     }
 
@@ -62,7 +62,7 @@ extension Volume {
             commandName: "stat",
             abstract: "Show a volume's size, protection groups, layers and copies.")
         @OptionGroup var target: VolumeTarget
-        func run() throws { try target.perform(VolumeOrder(.stat, cluster: target.cluster)) }
+        func run() throws { try target.perform(VolumeCommand(.stat, cluster: target.cluster)) }
     }
 
     struct Verify: ParsableCommand {
@@ -75,7 +75,7 @@ extension Volume {
                 stays available during the check.
                 """)
         @OptionGroup var target: VolumeTarget
-        func run() throws { try target.perform(VolumeOrder(.verify, cluster: target.cluster)) }
+        func run() throws { try target.perform(VolumeCommand(.verify, cluster: target.cluster)) }
     }
 
     struct DetachCache: ParsableCommand {
@@ -86,8 +86,8 @@ extension Volume {
 
         func run() throws {
             let cluster = try target.find()
-            let order = VolumeOrder(.detachCache, cluster: cluster.id)
-            let note = try target.region.client.send(AdminRequest(.volume, volume: order)).note ?? "done"
+            let command = VolumeCommand(.detachCache, cluster: cluster.id)
+            let note = try target.region.client.send(AdminRequest(.volume, volume: command)).note ?? "done"
             // Until the epoch changes, "available" refers to the old engine.
             let epoch = cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in
@@ -126,10 +126,11 @@ extension Volume {
         }
 
         func run() throws {
-            var order = NodeOrder(node: node)
-            order.directory = directory.map(DataDirectory.resolve)
-            order.undo = undo
-            let reply = try region.client.send(AdminRequest(.replaceNode, node: order), timeoutSeconds: 3600) { part in
+            var command = NodeCommand(node: node)
+            command.directory = directory.map(DataDirectory.resolve)
+            command.undo = undo
+            let reply = try region.client.send(AdminRequest(.replaceNode, node: command), timeoutSeconds: 3600) {
+                part in
                 if let progress = part.progress, !json { Terminal.note(progress) }
             }
             let new = try reply.required(\.node, "node")
@@ -173,12 +174,12 @@ extension Volume {
         }
 
         func run() throws {
-            var order = VolumeOrder(nil, cluster: target.cluster)
-            order.at = at?.value
-            order.port = port
+            var command = VolumeCommand(nil, cluster: target.cluster)
+            command.at = at?.value
+            command.port = port
             let own = target.region.directory.instance("mount-\(ProcessInfo.processInfo.processIdentifier)")
-            order.directory = directory.map(DataDirectory.resolve) ?? own
-            let configuration = try target.region.client.send(AdminRequest(.mount, volume: order))
+            command.directory = directory.map(DataDirectory.resolve) ?? own
+            let configuration = try target.region.client.send(AdminRequest(.mount, volume: command))
                 .required(\.path, "configuration")
             let json = target.json
             try Mount.run(configuration, in: target.region.directory) { text in

@@ -49,8 +49,8 @@ import Testing
         async throws
     {
         try await make("plain", ["p"])
-        let wish: AWSValue = ["EnableIAMDatabaseAuthentication": true]
-        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(wish.structure ?? [:]))
+        let spec: AWSValue = ["EnableIAMDatabaseAuthentication": true]
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(spec.structure ?? [:]))
         _ = try await fixture.perform("CreateDBInstance", ServiceFixture.instance("i", "c"))
         try await settle("c")
         while await plane.logins["c"] == nil { try await fixture.reconcile(plane, for: .milliseconds(50)) }

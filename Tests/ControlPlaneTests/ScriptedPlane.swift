@@ -10,8 +10,8 @@ import NetworkModel
 actor ScriptedPlane: DataPlane {
     private struct Refusal: Error {}
 
-    private var clusters: [String: ClusterWish] = [:]
-    private var instances: [InstanceWish] = []
+    private var clusters: [String: ClusterSpec] = [:]
+    private var instances: [InstanceSpec] = []
     private var failovers: [String: ObservedCluster.Failover] = [:]
     private var refusesFailovers = false
     /// The number of refused failovers.
@@ -20,7 +20,7 @@ actor ScriptedPlane: DataPlane {
     private var isLocked = false
     private var sessions: [ActiveSession] = []
     /// The custom endpoints it was given, by name.
-    private(set) var endpoints: [String: EndpointWish] = [:]
+    private(set) var endpoints: [String: EndpointSpec] = [:]
     /// Proxies' endpoints that have an address for other machines.
     private(set) var networkOwners: Set<String> = []
     /// The latest configuration given to a proxy.
@@ -98,14 +98,14 @@ actor ScriptedPlane: DataPlane {
         looks += 1
         return clusters.values.map { cluster in
             let members = instances.filter { $0.cluster == cluster.id }
-            var seen = members.map { wish in
-                let serves = wish.isRunning && obstacle == nil && !isPaused
+            var seen = members.map { spec in
+                let serves = spec.isRunning && obstacle == nil && !isPaused
                 var instance = ObservedCluster.Instance(
-                    id: wish.id, generation: wish.generation, isAvailable: serves,
+                    id: spec.id, generation: spec.generation, isAvailable: serves,
                     url: "postgresql://app:\(passwords[cluster.id] ?? "")@127.0.0.1:1/postgres", reason: obstacle)
-                instance.role = wish.id == members.first?.id ? .writer : .reader
-                instance.phase = !wish.isRunning ? "stopped" : isPaused ? "paused" : "available"
-                instance.promotionTier = wish.promotionTier
+                instance.role = spec.id == members.first?.id ? .writer : .reader
+                instance.phase = !spec.isRunning ? "stopped" : isPaused ? "paused" : "available"
+                instance.promotionTier = spec.promotionTier
                 instance.host = "127.0.0.4"
                 return instance
             }
@@ -129,17 +129,17 @@ actor ScriptedPlane: DataPlane {
 
     func metrics() async throws -> String { "" }
     func measure() async throws -> [MetricReading] { [] }
-    func answer(_ order: KeyOrder) async throws -> KeyAnswer { throw Refusal() }
+    func answer(_ order: KeyCommand) async throws -> KeyAnswer { throw Refusal() }
 
-    func ensureCluster(_ wish: ClusterWish) async throws -> String {
-        while wish.origin != nil && isStoreSlow { try await Task.sleep(for: .milliseconds(5)) }
-        if wish.origin != nil && isStoreBroken { throw Refusal() }
-        clusters[wish.id] = wish
-        passwords[wish.id] = wish.password
-        origins[wish.id] = wish.origin
-        masterKeys[wish.id] = wish.masterKey
-        backupDays[wish.id] = wish.backupDays
-        allowed[wish.id] = wish.allowed
+    func ensureCluster(_ spec: ClusterSpec) async throws -> String {
+        while spec.origin != nil && isStoreSlow { try await Task.sleep(for: .milliseconds(5)) }
+        if spec.origin != nil && isStoreBroken { throw Refusal() }
+        clusters[spec.id] = spec
+        passwords[spec.id] = spec.password
+        origins[spec.id] = spec.origin
+        masterKeys[spec.id] = spec.masterKey
+        backupDays[spec.id] = spec.backupDays
+        allowed[spec.id] = spec.allowed
         return "127.0.0.1"
     }
 
@@ -195,10 +195,10 @@ actor ScriptedPlane: DataPlane {
     }
 
     func ensureSnapshot(_ name: String, of cluster: String) async throws {
-        guard snapshots[name] == nil, let wish = clusters[cluster] else { return }
+        guard snapshots[name] == nil, let spec = clusters[cluster] else { return }
         snapshots[name] = ObservedBackups.Snapshot(
-            name: name, cluster: cluster, volume: "vol-\(cluster)", engine: wish.engine, port: wish.port,
-            masterUsername: wish.masterUsername, isAvailable: !isStoreSlow, time: .now, reason: nil)
+            name: name, cluster: cluster, volume: "vol-\(cluster)", engine: spec.engine, port: spec.port,
+            masterUsername: spec.masterUsername, isAvailable: !isStoreSlow, time: .now, reason: nil)
     }
 
     func copySnapshot(_ origin: ClusterOrigin, to name: String, under masterKey: String?) async throws {
@@ -215,13 +215,13 @@ actor ScriptedPlane: DataPlane {
 
     func removeSnapshot(_ name: String) async throws { snapshots[name] = nil }
 
-    func ensureInstance(_ wish: InstanceWish) async throws {
-        filled.insert(wish.cluster)
-        if wish.isRunning { isPaused = false }
-        if let index = instances.firstIndex(where: { $0.id == wish.id }) {
-            instances[index] = wish
+    func ensureInstance(_ spec: InstanceSpec) async throws {
+        filled.insert(spec.cluster)
+        if spec.isRunning { isPaused = false }
+        if let index = instances.firstIndex(where: { $0.id == spec.id }) {
+            instances[index] = spec
         } else {
-            instances.append(wish)
+            instances.append(spec)
         }
     }
 
@@ -241,8 +241,8 @@ actor ScriptedPlane: DataPlane {
         throw Refusal()
     }
 
-    func ensureEndpoint(_ wish: EndpointWish) async throws -> String {
-        endpoints[wish.id] = wish
+    func ensureEndpoint(_ spec: EndpointSpec) async throws -> String {
+        endpoints[spec.id] = spec
         return "127.0.0.2"
     }
 
@@ -256,8 +256,8 @@ actor ScriptedPlane: DataPlane {
 
     func releaseNetworkHost(ofProxy id: String) async throws { networkOwners.remove(id) }
 
-    func ensureProxy(_ wish: ProxyWish) async throws -> Bool {
-        proxyConfiguration = wish.configuration
+    func ensureProxy(_ spec: ProxySpec) async throws -> Bool {
+        proxyConfiguration = spec.configuration
         return true
     }
 

@@ -37,7 +37,7 @@ struct ServiceFixture {
     actor MemoryKeys: KeyPlane {
         private var keys = MasterKeys(now: .now)
 
-        func answer(_ order: KeyOrder) async throws -> KeyAnswer {
+        func answer(_ order: KeyCommand) async throws -> KeyAnswer {
             var next = keys
             let answer = try next.answer(order, now: .now)
             keys = next

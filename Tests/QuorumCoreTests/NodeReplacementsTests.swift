@@ -10,12 +10,12 @@ import VolumeModel
 
     @Test func `a replacement applies to every group, and the reverse request cancels it`() {
         var machine: WriterMachine? = writer(groups: 2)
-        var wishes = NodeReplacements()
-        let begun = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
+        var requests = NodeReplacements()
+        let begun = requests.replace([sixNodes[0]], by: spareNode, in: &machine) + requests.pursue(in: &machine)
         #expect(begun.count == 2, "a segment is created for each group")
-        let again = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
+        let again = requests.replace([sixNodes[0]], by: spareNode, in: &machine) + requests.pursue(in: &machine)
         #expect(again == [])
-        let turned = wishes.replace([spareNode], by: sixNodes[0], in: &machine) + wishes.pursue(in: &machine)
+        let turned = requests.replace([spareNode], by: sixNodes[0], in: &machine) + requests.pursue(in: &machine)
         #expect(turned == [])
         machine?.acknowledge(0, 0, sixNodes)
         _ = machine?.install(0, [spareNode])
@@ -24,23 +24,23 @@ import VolumeModel
 
     @Test func `sixteen groups change at once, and the next starts when one drops its old set`() throws {
         var machine: WriterMachine? = writer(groups: 40)
-        var wishes = NodeReplacements()
-        _ = wishes.replace([sixNodes[0]], by: spareNode, in: &machine)
-        let begun = wishes.pursue(in: &machine)
+        var requests = NodeReplacements()
+        _ = requests.replace([sixNodes[0]], by: spareNode, in: &machine)
+        let begun = requests.pursue(in: &machine)
         #expect(begun.count == 16, "a segment is created for each group")
-        #expect(wishes.pursue(in: &machine) == [])
+        #expect(requests.pursue(in: &machine) == [])
         machine?.acknowledge(0, 0, sixNodes)
         _ = machine?.install(0, [spareNode])
         _ = machine?.install(0, sixNodes + [spareNode])
         #expect(machine?.membership(of: .namespace)?.sets == [Self.next])
         let tenure = try #require(machine?.tenure(of: GroupID(16)))
-        #expect(wishes.pursue(in: &machine) == [.create(GroupID(16), spareNode, tenure)])
+        #expect(requests.pursue(in: &machine) == [.create(GroupID(16), spareNode, tenure)])
     }
 
     @Test func `a third node replaces whichever of the two earlier nodes a group has`() {
         var machine: WriterMachine? = writer(groups: 2)
-        var wishes = NodeReplacements()
-        _ = wishes.replace([sixNodes[0]], by: spareNode, in: &machine) + wishes.pursue(in: &machine)
+        var requests = NodeReplacements()
+        _ = requests.replace([sixNodes[0]], by: spareNode, in: &machine) + requests.pursue(in: &machine)
         for group: UInt32 in 0...1 { machine?.acknowledge(group, 0, sixNodes) }
         _ = machine?.install(0, [spareNode])
         _ = machine?.install(1, [spareNode])
@@ -50,9 +50,9 @@ import VolumeModel
 
         let third = NodeID(spareNode.value + 1)
         let survivors = Array(sixNodes.dropFirst())
-        _ = wishes.replace([sixNodes[0], spareNode], by: third, in: &machine)
+        _ = requests.replace([sixNodes[0], spareNode], by: third, in: &machine)
         for _ in 0..<8 {
-            _ = wishes.pursue(in: &machine)
+            _ = requests.pursue(in: &machine)
             for group: UInt32 in 0...1 { _ = machine?.install(group, survivors + [third]) }
         }
         for group in [GroupID(0), GroupID(1)] {
@@ -69,10 +69,10 @@ import VolumeModel
                 volume: VolumeID(1), epoch: VolumeEpoch(3), vdl: LSN(10), start: LSN(100),
                 groups: [.init(group: .namespace, tenure: tenure, end: LSN(10))]), lal: 100)
         machine?.acknowledge(0, 10, sixNodes)
-        var wishes = NodeReplacements()
-        _ = wishes.replace([spareNode], by: sixNodes[0], in: &machine)
+        var requests = NodeReplacements()
+        _ = requests.replace([spareNode], by: sixNodes[0], in: &machine)
         #expect(machine?.membership(of: .namespace)?.sets == [sixNodes, Self.next])
-        _ = wishes.pursue(in: &machine)
+        _ = requests.pursue(in: &machine)
         #expect(machine?.membership(of: .namespace)?.sets == [sixNodes])
     }
 }

@@ -31,7 +31,7 @@ import VolumeModel
 
     private func exchange(_ cluster: ClusterRecord, with volume: UInt64) -> VolumeExchange {
         VolumeExchange(
-            cluster: cluster, volume: Self.volume(volume), origin: nil, id: "wish-\(volume)", moment: cluster.since)
+            cluster: cluster, volume: Self.volume(volume), origin: nil, id: "request-\(volume)", moment: cluster.since)
     }
 
     @Test func `a volume exchange requires a paused cluster and an up-to-date record`() throws {
@@ -62,7 +62,7 @@ import VolumeModel
             #expect(history.map(\.volume) == [1, 2, 3].map { VolumeID($0) })
             let times = history.flatMap { [$0.since, $0.until ?? .max] }
             #expect(times == times.sorted())
-            #expect(try metadata.backtracks(of: "c").map(\.id) == ["wish-2", "wish-3"])
+            #expect(try metadata.backtracks(of: "c").map(\.id) == ["request-2", "request-3"])
         }
     }
 

@@ -29,10 +29,10 @@ import Testing
         let path = FileManager.default.temporaryDirectory.path + "/vote-\(UUID())"
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
-        let allegiance = Allegiance(DataDirectory(path: path))
-        #expect(try allegiance.load() == nil)
+        let termStore = TermStore(DataDirectory(path: path))
+        #expect(try termStore.load() == nil)
         try "{}".write(toFile: "\(path)/term.json", atomically: false, encoding: .utf8)
-        #expect(throws: RegionError.self) { _ = try allegiance.load() }
+        #expect(throws: RegionError.self) { _ = try termStore.load() }
     }
 
     // MARK: - Settings

@@ -18,12 +18,12 @@ import Testing
         id = try ring.keys.answer(.create(description: "shop", tags: [:], policy: nil), now: Self.start).keys[0].id
     }
 
-    private func perform(_ order: KeyOrder, day: Int = 0) throws -> KeyAnswer {
+    private func perform(_ order: KeyCommand, day: Int = 0) throws -> KeyAnswer {
         try ring.keys.answer(order, now: Self.day(day))
     }
 
     /// The reason an order is refused. Leaves the keys unchanged.
-    private func refusal(_ order: KeyOrder) -> KeyRefusal.Kind? {
+    private func refusal(_ order: KeyCommand) -> KeyRefusal.Kind? {
         var copy = ring.keys
         do { _ = try copy.answer(order, now: Self.start) } catch { return (error as? KeyRefusal)?.kind }
         return nil
@@ -35,7 +35,7 @@ import Testing
     private func expired(day: Int) -> Set<String> { ring.keys.expired(now: Self.day(day)) }
     private func remove(day: Int) { ring.keys.remove([id], now: Self.day(day)) }
 
-    private var sealing: KeyOrder { .seal(Data("x".utf8), under: id, context: [:]) }
+    private var sealing: KeyCommand { .seal(Data("x".utf8), under: id, context: [:]) }
 
     @Test func `a disabled key seals nothing and opens nothing`() throws {
         let sealed = try #require(try perform(sealing).data)
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test func `ciphertext opens after a rotation, but only with the right context and key`() throws {
-        let order = KeyOrder.seal(Data("x".utf8), under: id, context: ["a": "1", "b": "2"])
+        let order = KeyCommand.seal(Data("x".utf8), under: id, context: ["a": "1", "b": "2"])
         let sealed = try #require(try perform(order).data)
         #expect(try perform(.rotate(id)).keys[0].rotations.map(\.isOnDemand) == [true])
         let other = try perform(.create(description: "", tags: [:], policy: nil)).keys[0].id
@@ -114,7 +114,7 @@ import Testing
         for order in [
             .change(own.id, .disable), .change("alias/aws/rds", .delete(afterDays: 7)), .rotate(own.id),
             .setAlias("alias/a", of: own.id, isNew: true), .seal(Data("x".utf8), under: own.id, context: [:]),
-        ] as [KeyOrder] {
+        ] as [KeyCommand] {
             #expect(refusal(order) == .denied)
         }
     }

@@ -69,7 +69,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
 
         /// What a restored directory holds: the text of each file, and where links lead.
         func restore(_ point: RestorePoint, time: UInt64? = nil) throws -> [String: String] {
-            let order = RestoreOrder(
+            let order = RestoreSource(
                 store: catalog.store.address, volume: "\(volume)", point: point.lsn, time: time, note: note)
             let root = "\(scratch)/restored-\(UUID())"
             try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)

@@ -145,7 +145,7 @@ package actor GlobalReconciler {
             throw ControlError("the primary region has not reported its cluster's address", remedy: "retrying")
         }
         let host = try await plane.ensureCluster(
-            ClusterWish(
+            ClusterSpec(
                 id: cluster.planeID, engine: cluster.engine, port: cluster.port, masterUsername: source.superuser,
                 password: source.password, backupDays: cluster.backupRetentionDays,
                 allowed: keeper.state.allowedClients(of: cluster.securityGroups, at: cluster.port),

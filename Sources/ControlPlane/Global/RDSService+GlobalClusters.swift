@@ -164,15 +164,15 @@ extension RDSService {
     // MARK: - Change
 
     /// Executes the request in the deciding region, which may be this one.
-    func decide(_ wish: GlobalWish, about global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
+    func decide(_ request: GlobalRequest, about global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
         do {
-            if let regions, global.decider != account.region { return try await regions.ask(wish, of: global) }
+            if let regions, global.decider != account.region { return try await regions.ask(request, of: global) }
             return try await update { state in
                 var current = state.globalClusters[global.id] ?? global
                 guard current.decider == account.region else {
                     throw GlobalRefusal.state("The primary cluster of \(global.name) has changed: try again.")
                 }
-                try current.perform(wish)
+                try current.perform(request)
                 state.globalClusters[current.id] = current
                 return current
             }
@@ -181,8 +181,8 @@ extension RDSService {
         }
     }
 
-    private func answer(_ wish: GlobalWish, about global: GlobalClusterRecord) async throws -> AWSValue {
-        let changed = try await decide(wish, about: global)
+    private func answer(_ request: GlobalRequest, about global: GlobalClusterRecord) async throws -> AWSValue {
+        let changed = try await decide(request, about: global)
         return ["GlobalCluster": describe(changed, in: state)]
     }
 

@@ -74,7 +74,7 @@ package struct GlobalClusterRecord: StateRecord {
 }
 
 /// A request to the deciding region.
-package enum GlobalWish: Codable, Sendable {
+package enum GlobalRequest: Codable, Sendable {
     case join(region: String, cluster: String)
     case leave(region: String)
     case change(name: String?, isDeletionProtected: Bool?)
@@ -94,14 +94,14 @@ package struct GlobalRefusal: Error, Codable {
 }
 
 extension GlobalClusterRecord {
-    package mutating func perform(_ wish: GlobalWish) throws(GlobalRefusal) {
+    package mutating func perform(_ request: GlobalRequest) throws(GlobalRefusal) {
         guard !isDeleted else {
             throw GlobalRefusal(shape: "GlobalClusterNotFoundFault", message: "Global cluster \(name) not found.")
         }
         if let transition {
             throw .state("Global cluster \(name) is changing its primary cluster to the one in \(transition.to).")
         }
-        switch wish {
+        switch request {
         case .join(let region, let cluster): try join(region, cluster)
         case .leave(let region): try leave(region)
         case .change(let name, let isProtected):

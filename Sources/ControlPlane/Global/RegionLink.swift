@@ -107,13 +107,13 @@ package actor RegionLink {
     }
 
     /// Forwards a request about a global cluster to its deciding region.
-    func ask(_ wish: GlobalWish, of global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
+    func ask(_ request: GlobalRequest, of global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
         guard let peer = known.current.peers.first(where: { $0.region == global.decider }) else {
             throw GlobalRefusal.state(
                 "The region \(global.decider), which manages global cluster \(global.name), is not a known peer.")
         }
         let answer: RegionAnswer
-        do { answer = try await send(RegionMessage.Question(global: global.id, wish: wish), to: peer) } catch {
+        do { answer = try await send(RegionMessage.Question(global: global.id, request: request), to: peer) } catch {
             logger.warning(
                 "another region does not answer", metadata: ["region": "\(peer.region)", "error": "\(error)"])
             throw GlobalRefusal.state(

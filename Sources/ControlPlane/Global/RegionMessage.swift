@@ -19,7 +19,7 @@ struct RegionMessage: Codable, Sendable {
     /// What the receiver is asked to decide.
     struct Question: Codable, Sendable {
         var global: String
-        var wish: GlobalWish
+        var wish: GlobalRequest
     }
 
     var region: String

@@ -45,12 +45,12 @@ extension KMSService {
         return .structure(fields)
     }
 
-    private func sealing(_ plain: [UInt8], _ input: Input) throws -> KeyOrder {
+    private func sealing(_ plain: [UInt8], _ input: Input) throws -> KeyCommand {
         .seal(Data(plain), under: try name(input, mayBeAlias: true), context: input.texts("EncryptionContext"))
     }
 
     /// Performs a cryptographic operation and returns the key's ARN and the result.
-    private func use(_ input: Input, _ order: KeyOrder) async throws -> (key: AWSValue, data: AWSValue) {
+    private func use(_ input: Input, _ command: KeyCommand) async throws -> (key: AWSValue, data: AWSValue) {
         guard (input.strings("GrantTokens") ?? []).isEmpty else {
             throw fault("InvalidGrantTokenException", "This region does not support grants.")
         }
@@ -58,7 +58,7 @@ extension KMSService {
             throw fault("InvalidKeyUsageException", "This region supports only the algorithm \(Self.symmetric).")
         }
         guard !input.has("Recipient") else { throw AWSError.notImplemented("This region does not support enclaves.") }
-        let answer = try await keys.answer(order)
+        let answer = try await keys.answer(command)
         guard input.boolean("DryRun") != true else {
             throw fault("DryRunOperationException", "The request would have succeeded, but the DryRun option is set.")
         }

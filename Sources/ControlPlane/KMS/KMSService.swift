@@ -43,8 +43,8 @@ struct KMSService: HandlerService {
     }
 
     /// Performs an operation on a single key.
-    func key(_ order: KeyOrder) async throws -> KeyFacts {
-        guard let key = try await keys.answer(order).keys.first else { throw AWSError.internalFailure }
+    func key(_ command: KeyCommand) async throws -> KeyFacts {
+        guard let key = try await keys.answer(command).keys.first else { throw AWSError.internalFailure }
         return key
     }
 

@@ -5,7 +5,7 @@ package import Keyring
 /// Access to the region's master keys.
 package protocol KeyPlane: Sendable {
     /// - Throws: `KeyRefusal` for errors that the caller can correct
-    func answer(_ order: KeyOrder) async throws -> KeyAnswer
+    func answer(_ command: KeyCommand) async throws -> KeyAnswer
 }
 
 extension KeyPlane {

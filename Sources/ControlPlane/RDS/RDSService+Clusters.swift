@@ -531,7 +531,7 @@ extension RDSService {
                     "Cluster \(record.id) cannot be failed over, it has no available Aurora Replica.")
             }
             record.status = .failingOver
-            record.failoverWish = ClusterRecord.FailoverWish(
+            record.failoverWish = ClusterRecord.FailoverRequest(
                 target: target?.planeID, after: record.failover?.number ?? 0, asked: .now)
             state.clusters[record.id] = record
             return ["DBCluster": describe(record, state)]

@@ -164,7 +164,9 @@ extension RDSService {
             var record = try proxy(name, in: state)
             try checkGroup(input, record)
             try check(record, is: .available, for: "modified")
-            if let wish = input.structure("ConnectionPoolConfig") { try change(&record.pool, wish, record.family) }
+            if let request = input.structure("ConnectionPoolConfig") {
+                try change(&record.pool, request, record.family)
+            }
             record.pool.updated = .now
             record.status = .modifying
             state.proxies[record.id] = record
@@ -172,21 +174,22 @@ extension RDSService {
         }
     }
 
-    private func change(_ pool: inout ProxyRecord.Pool, _ wish: Input, _ family: ProxyRecord.Family) throws(AWSError) {
-        let most = try wish.integer("MaxConnectionsPercent", in: 1...100) ?? pool.connectionsPercent
-        let idle = try wish.integer("MaxIdleConnectionsPercent", in: 0...100)
-        guard (idle ?? pool.idlePercent) <= most || (idle == nil && wish.has("MaxConnectionsPercent")) else {
+    private func change(_ pool: inout ProxyRecord.Pool, _ request: Input, _ family: ProxyRecord.Family) throws(AWSError)
+    {
+        let most = try request.integer("MaxConnectionsPercent", in: 1...100) ?? pool.connectionsPercent
+        let idle = try request.integer("MaxIdleConnectionsPercent", in: 0...100)
+        guard (idle ?? pool.idlePercent) <= most || (idle == nil && request.has("MaxConnectionsPercent")) else {
             throw .invalidCombination("MaxIdleConnectionsPercent cannot be above MaxConnectionsPercent.")
         }
         pool.connectionsPercent = most
         pool.idlePercent = idle ?? min(pool.idlePercent, most)
-        pool.borrowSeconds = try wish.integer("ConnectionBorrowTimeout", in: 0...300) ?? pool.borrowSeconds
-        if let filters = wish.strings("SessionPinningFilters") {
+        pool.borrowSeconds = try request.integer("ConnectionBorrowTimeout", in: 0...300) ?? pool.borrowSeconds
+        if let filters = request.strings("SessionPinningFilters") {
             guard filters.isEmpty || (family == .mysql && filters == ["EXCLUDE_VARIABLE_SETS"]) else {
                 throw .invalidValue("SessionPinningFilters accepts only EXCLUDE_VARIABLE_SETS, and only for MYSQL.")
             }
             pool.pinningFilters = filters
         }
-        if wish.has("InitQuery") { pool.initQuery = wish.string("InitQuery").flatMap { $0.isEmpty ? nil : $0 } }
+        if request.has("InitQuery") { pool.initQuery = request.string("InitQuery").flatMap { $0.isEmpty ? nil : $0 } }
     }
 }

@@ -18,7 +18,7 @@ package protocol DataPlane: KeyPlane {
     ///
     /// With an origin this can be slow: it waits for a backup that has the requested data or, for a clone, for all
     /// storage nodes to be up.
-    func ensureCluster(_ wish: ClusterWish) async throws -> String
+    func ensureCluster(_ spec: ClusterSpec) async throws -> String
     /// Requests a complete backup of a cluster that has no instances. Throws until the backup exists.
     ///
     /// - Returns: the restorable window, or nil if unknown
@@ -66,7 +66,7 @@ package protocol DataPlane: KeyPlane {
     func copySnapshot(_ origin: ClusterOrigin, to name: String, under masterKey: String?) async throws
     func removeSnapshot(_ name: String) async throws
     /// Resumes a paused cluster if the instance should be running.
-    func ensureInstance(_ wish: InstanceWish) async throws
+    func ensureInstance(_ spec: InstanceSpec) async throws
     /// An instance's client activity, oldest first; empty if there is nothing new.
     ///
     /// - Parameter done: the names of batches that have been delivered and can be deleted
@@ -86,7 +86,7 @@ package protocol DataPlane: KeyPlane {
     /// The data plane fails over automatically when the writer is lost, even if the control plane is down.
     func failover(cluster: String, to target: String?, reason: String) async throws
     /// Creates or updates a custom endpoint and returns its address.
-    func ensureEndpoint(_ wish: EndpointWish) async throws -> String
+    func ensureEndpoint(_ spec: EndpointSpec) async throws -> String
     func removeEndpoint(_ id: String) async throws
     /// Allocates a unique address for a proxy endpoint.
     func proxyHost(_ id: String, port: Int) async throws -> String
@@ -96,12 +96,12 @@ package protocol DataPlane: KeyPlane {
     /// Frees the address of a deleted proxy endpoint for reuse.
     func releaseNetworkHost(ofProxy id: String) async throws
     /// Runs a proxy as specified and returns whether it is listening. Changing its targets does not restart it.
-    func ensureProxy(_ wish: ProxyWish) async throws -> Bool
+    func ensureProxy(_ spec: ProxySpec) async throws -> Bool
     func removeProxy(_ id: String) async throws
 }
 
 /// A custom endpoint.
-package struct EndpointWish: Sendable {
+package struct EndpointSpec: Sendable {
     package var id: String
     package var cluster: String
     package var kind: ClusterEndpointRecord.Kind
@@ -110,7 +110,7 @@ package struct EndpointWish: Sendable {
     package var excluded: [String]
 }
 
-package struct ClusterWish: Sendable {
+package struct ClusterSpec: Sendable {
     package var id: String
     package var engine: EngineKind
     package var port: Int
@@ -136,7 +136,7 @@ package enum ClusterOrigin: Codable, Equatable, Sendable {
     case clone(of: String)
 }
 
-package struct InstanceWish: Sendable {
+package struct InstanceSpec: Sendable {
     package var id: String
     package var cluster: String
     package var isRunning: Bool
@@ -259,7 +259,7 @@ package struct ObservedCluster: Sendable {
     package struct Endpoint: Sendable {
         package enum Role: Sendable, Equatable {
             case writer, reader
-            /// An endpoint created from an `EndpointWish`.
+            /// An endpoint created from an `EndpointSpec`.
             case custom(String)
         }
 

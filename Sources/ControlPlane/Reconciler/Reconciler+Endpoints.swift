@@ -8,18 +8,18 @@ extension Reconciler {
         }
         switch endpoint.status {
         case .creating, .modifying:
-            let wish = EndpointWish(
+            let spec = EndpointSpec(
                 id: endpoint.resourceID, cluster: cluster.planeID, kind: endpoint.type,
                 members: endpoint.members.isEmpty ? nil : planeIDs(endpoint.members),
                 excluded: planeIDs(endpoint.excluded))
-            let host = try await plane.ensureEndpoint(wish)
+            let host = try await plane.ensureEndpoint(spec)
             crash.pass("endpoint-known")
             let found = observed.first { $0.id == cluster.planeID }?.endpoint(.custom(endpoint.resourceID))
             // The endpoint does not listen while the cluster has no instances.
             let isIdle = keeper.state.members(of: cluster.id).isEmpty
             guard found?.isListening == true || endpoint.status == .modifying || isIdle else { return }
             // A listed instance may have been created or deleted in the meantime.
-            guard planeIDs(endpoint.members + endpoint.excluded) == (wish.members ?? []) + wish.excluded else { return }
+            guard planeIDs(endpoint.members + endpoint.excluded) == (spec.members ?? []) + spec.excluded else { return }
             try await settle(endpoint, .available) { $0.host = host }
         case .deleting:
             try await plane.removeEndpoint(endpoint.resourceID)

@@ -53,14 +53,14 @@ extension Reconciler {
 
     /// Hands a failover that was asked for to the data plane, once.
     func failOver(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
-        guard let wish = cluster.failoverWish, let found else { return }
+        guard let request = cluster.failoverWish, let found else { return }
         // Once the new failover number is observed, `follow` does the rest.
-        guard (found.failover?.number ?? 0) <= wish.after else { return }
+        guard (found.failover?.number ?? 0) <= request.after else { return }
         do {
-            try await plane.failover(cluster: cluster.planeID, to: wish.target, reason: "requested")
+            try await plane.failover(cluster: cluster.planeID, to: request.target, reason: "requested")
             crash.pass("failover-asked")
         } catch {
-            guard Timestamp.now.seconds - wish.asked.seconds > Self.beginSecondsMax else { throw error }
+            guard Timestamp.now.seconds - request.asked.seconds > Self.beginSecondsMax else { throw error }
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         }
     }

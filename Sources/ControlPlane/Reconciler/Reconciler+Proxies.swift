@@ -15,12 +15,12 @@ extension Reconciler {
         guard proxy.status != .deleting else { return try await remove(proxy) }
         let host = try await address(of: proxy)
         let endpoints = try await addresses(of: proxy)
-        guard let wish = try wish(proxy, host: host, endpoints: endpoints, observed) else {
+        guard let spec = try spec(proxy, host: host, endpoints: endpoints, observed) else {
             // With no target or no credentials yet, the desired state is to run no process.
             try await plane.removeProxy(proxy.resourceID)
             return try await settle(proxy, endpoints, isRunning: true)
         }
-        let isRunning = try await plane.ensureProxy(wish)
+        let isRunning = try await plane.ensureProxy(spec)
         crash.pass("proxy-known")
         try await settle(proxy, endpoints, isRunning: isRunning)
     }
@@ -78,10 +78,10 @@ extension Reconciler {
 
     // MARK: - Configuration
 
-    private func wish(
+    private func spec(
         _ proxy: ProxyRecord, host: String, endpoints: [(endpoint: ProxyEndpointRecord, host: String)],
         _ observed: [ObservedCluster]
-    ) throws -> ProxyWish? {
+    ) throws -> ProxySpec? {
         let state = keeper.state
         guard let cluster = state.cluster(of: proxy), let found = observed.first(where: { $0.id == cluster.planeID }),
             let user = found.instances.lazy.compactMap({ URLComponents(string: $0.url) }).first(where: {
@@ -93,7 +93,7 @@ extension Reconciler {
         let targets = members.compactMap { member in
             found.instance(member.planeID).flatMap { instance in
                 instance.host.isEmpty
-                    ? nil : ProxyWish.Target(host: instance.host, port: instance.port ?? cluster.port)
+                    ? nil : ProxySpec.Target(host: instance.host, port: instance.port ?? cluster.port)
             }
         }
         guard !targets.isEmpty else { return nil }
@@ -118,7 +118,7 @@ extension Reconciler {
                     iam: proxy.defaultsToIAM || proxy.logins.contains(where: \.isIAM)
                         ? iam(proxy, listeners, logins) : nil)
             ])
-        return ProxyWish(
+        return ProxySpec(
             id: proxy.resourceID, configuration: try settings.json(), hosts: listeners.map(\.host), targets: targets)
     }
 

@@ -296,12 +296,12 @@ package actor Reconciler {
         guard password != nil || cluster.origin != nil else {
             throw ControlError("the record of \(cluster.id) lacks a password", remedy: "delete the cluster")
         }
-        let wish = ClusterWish(
+        let spec = ClusterSpec(
             id: cluster.planeID, engine: cluster.engine, port: cluster.port, masterUsername: cluster.masterUsername,
             password: password, backupDays: cluster.backupRetentionDays,
             allowed: keeper.state.allowedClients(of: cluster.securityGroups, at: cluster.port),
             masterKey: cluster.masterKey, origin: cluster.origin)
-        let host = try await plane.ensureCluster(wish)
+        let host = try await plane.ensureCluster(spec)
         crash.pass("cluster-known")
         try await settle(cluster, .available, .clusterCreated) {
             $0.host = host
@@ -400,7 +400,7 @@ package actor Reconciler {
         guard let session = session(cluster, observed) else {
             let found = observed.first { $0.id == cluster.planeID }
             guard found?.writer?.isPaused == true else { return }
-            return try await plane.ensureInstance(wish(writer, cluster, isRunning: true))
+            return try await plane.ensureInstance(spec(writer, cluster, isRunning: true))
         }
         try await givePassword(of: cluster, session)
         try await settle(cluster, .available, event) { $0.password = nil }
@@ -455,7 +455,7 @@ package actor Reconciler {
             guard !isWriter(instance, cluster) || others(of: instance).allSatisfy({ $0.status == .stopped }) else {
                 return
             }
-            try await plane.ensureInstance(wish(instance, cluster, isRunning: false))
+            try await plane.ensureInstance(spec(instance, cluster, isRunning: false))
             crash.pass("instance-stopped")
             guard let found, found.instance(instance.planeID).map({ $0.phase == "stopped" }) ?? true else { return }
             try await settle(instance, .stopped, .instanceStopped) { _ in }
@@ -480,10 +480,10 @@ package actor Reconciler {
         keeper.state.members(of: instance.cluster).filter { $0.id != instance.id }
     }
 
-    private func wish(
+    private func spec(
         _ instance: InstanceRecord, _ cluster: ClusterRecord, isRunning: Bool, settings: [String: String]? = nil
-    ) -> InstanceWish {
-        InstanceWish(
+    ) -> InstanceSpec {
+        InstanceSpec(
             id: instance.planeID, cluster: cluster.planeID, isRunning: isRunning, generation: instance.generation,
             settings: settings, zone: account.letter(ofZone: instance.zone), promotionTier: instance.promotionTier,
             memoryBytes: InstanceClass.of(instance, in: cluster)?.memoryBytes ?? 0,
@@ -540,8 +540,9 @@ package actor Reconciler {
             let heir = heirs.filter({ found.serves($0.planeID) })
                 .min(by: { $0.isPromoted(before: $1, in: cluster) })
         else { return }
-        let wish = ClusterRecord.FailoverWish(target: heir.planeID, after: found.failover?.number ?? 0, asked: .now)
-        try await settle(cluster, .failingOver, nil) { $0.failoverWish = wish }
+        let request = ClusterRecord.FailoverRequest(
+            target: heir.planeID, after: found.failover?.number ?? 0, asked: .now)
+        try await settle(cluster, .failingOver, nil) { $0.failoverWish = request }
     }
 
     private func bringUp(_ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
@@ -549,7 +550,7 @@ package actor Reconciler {
         // adopted engine keeps them until a request changes the instance.
         let isAsked = instance.applied?.generation != instance.generation && instance.generation > 0
         let given = isAsked ? try await settings(forStartOf: instance, cluster) : nil
-        try await plane.ensureInstance(wish(instance, cluster, isRunning: true, settings: given?.settings))
+        try await plane.ensureInstance(spec(instance, cluster, isRunning: true, settings: given?.settings))
         crash.pass("instance-wanted")
         guard let running = serving(instance, found) else {
             return try await judgeFailure(of: instance, found?.instance(instance.planeID))
@@ -633,7 +634,7 @@ package actor Reconciler {
         guard let running = found?.instance(instance.planeID), let session = session(cluster, running) else { return }
         try await learnCatalog(cluster, session)
         if running.promotionTier != instance.promotionTier {
-            try await plane.ensureInstance(wish(instance, cluster, isRunning: true))
+            try await plane.ensureInstance(spec(instance, cluster, isRunning: true))
         }
         let settings = InstanceSettings(instance, cluster, keeper.state)
         guard !settings.changesNow.isEmpty, let applied = instance.applied else { return }

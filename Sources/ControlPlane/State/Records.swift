@@ -43,7 +43,7 @@ package struct ClusterRecord: StateRecord {
         package var isComplete: Bool
     }
 
-    package struct FailoverWish: Codable, Equatable, Sendable {
+    package struct FailoverRequest: Codable, Equatable, Sendable {
         /// The target instance's data plane name; nil lets the data plane choose.
         package var target: String?
         /// The failover has begun once the data plane's failover number exceeds this.
@@ -71,7 +71,7 @@ package struct ClusterRecord: StateRecord {
     /// The latest failover whose start has been recorded as an event.
     package var failover: FailoverNote?
     /// A failover that was asked for and has not begun.
-    package var failoverWish: FailoverWish?
+    package var failoverWish: FailoverRequest?
     package var masterUsername: String
     /// The sealed master password, kept until the data plane has it.
     package var password: Data?

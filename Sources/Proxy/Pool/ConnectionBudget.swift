@@ -19,18 +19,18 @@ final class ConnectionBudget: Sendable {
         var partHas: Int
     }
 
-    private struct Wish {
+    private struct Request {
         var since: Int64
         var said: Int64
     }
 
     private struct Target {
         var connections: [String: Int] = [:]
-        var wishes: [String: Wish] = [:]
+        var requests: [String: Request] = [:]
         var most = Int.max
 
         var used: Int { connections.values.reduce(0, +) }
-        var contenders: Int { Set(connections.keys).union(wishes.keys).count }
+        var contenders: Int { Set(connections.keys).union(requests.keys).count }
         var share: Int { max(1, most / max(1, contenders)) }
 
         func has(_ pool: String) -> Int { connections[pool, default: 0] }
@@ -38,11 +38,11 @@ final class ConnectionBudget: Sendable {
         /// Whether another pool with less than its share has waited since before `moment`.
         func owes(_ pool: String, before moment: Int64) -> Bool {
             let share = share
-            return wishes.contains { $0.key != pool && $0.value.since < moment && has($0.key) < share }
+            return requests.contains { $0.key != pool && $0.value.since < moment && has($0.key) < share }
         }
 
-        mutating func forgetOldWishes(_ now: Int64) {
-            wishes = wishes.filter { now - $0.value.said < ConnectionBudget.wishNanoseconds }
+        mutating func forgetOldRequests(_ now: Int64) {
+            requests = requests.filter { now - $0.value.said < ConnectionBudget.requestNanoseconds }
         }
     }
 
@@ -55,14 +55,14 @@ final class ConnectionBudget: Sendable {
 
         /// The lowest connection count among the pool's other parts that want more.
         func poorest(beside place: Place, _ now: Int64) -> Int? {
-            cramped[place.pool]?.filter { $0.key != place.part && now - $0.value.said < wishNanoseconds }.map(
+            cramped[place.pool]?.filter { $0.key != place.part && now - $0.value.said < requestNanoseconds }.map(
                 \.value.has
             ).min()
         }
     }
 
     /// A request expires unless it is repeated within this time; pools tick more often.
-    private static let wishNanoseconds: Int64 = 300_000_000
+    private static let requestNanoseconds: Int64 = 300_000_000
 
     private let state = Mutex(State())
     private let starves = Atomic(false)
@@ -82,16 +82,16 @@ final class ConnectionBudget: Sendable {
             state.cramped[place.pool]?[place.part] = nil
             var target = state.targets.removeValue(forKey: place.target) ?? Target()
             target.most = targetMost
-            target.forgetOldWishes(now)
-            let own = target.wishes[place.pool]
+            target.forgetOldRequests(now)
+            let own = target.requests[place.pool]
             let isLast = target.has(place.pool) >= target.share
             let isFree = target.used < targetMost && !target.owes(place.pool, before: isLast ? .max : own?.since ?? now)
             if isFree {
                 state.used[place.pool, default: 0] += 1
                 target.connections[place.pool, default: 0] += 1
-                target.wishes[place.pool] = nil
+                target.requests[place.pool] = nil
             } else {
-                target.wishes[place.pool] = Wish(since: own?.since ?? now, said: now)
+                target.requests[place.pool] = Request(since: own?.since ?? now, said: now)
                 starves.store(true, ordering: .relaxed)
             }
             state.targets[place.target] = target
@@ -109,7 +109,7 @@ final class ConnectionBudget: Sendable {
             state.used[place.pool] = Self.less(state.used[place.pool])
             guard var target = state.targets.removeValue(forKey: place.target) else { return }
             target.connections[place.pool] = Self.less(target.connections[place.pool])
-            if !target.connections.isEmpty || !target.wishes.isEmpty { state.targets[place.target] = target }
+            if !target.connections.isEmpty || !target.requests.isEmpty { state.targets[place.target] = target }
         }
     }
 
@@ -118,12 +118,12 @@ final class ConnectionBudget: Sendable {
     /// Whether another pool needs the slot of an idle connection.
     func isWanted(_ place: Place, poolMost: Int, now: Int64) -> Bool {
         state.withLock { state in
-            state.cramped = state.cramped.mapValues { $0.filter { now - $0.value.said < Self.wishNanoseconds } }.filter
-            { !$0.value.isEmpty }
+            state.cramped = state.cramped.mapValues { $0.filter { now - $0.value.said < Self.requestNanoseconds } }
+                .filter { !$0.value.isEmpty }
             if state.used[place.pool, default: 0] >= poolMost, state.poorest(beside: place, now) != nil { return true }
-            state.targets[place.target]?.forgetOldWishes(now)
-            let isWanted = state.targets[place.target]?.wishes.contains { $0.key != place.pool } ?? false
-            if state.cramped.isEmpty, state.targets.values.allSatisfy(\.wishes.isEmpty) {
+            state.targets[place.target]?.forgetOldRequests(now)
+            let isWanted = state.targets[place.target]?.requests.contains { $0.key != place.pool } ?? false
+            if state.cramped.isEmpty, state.targets.values.allSatisfy(\.requests.isEmpty) {
                 starves.store(false, ordering: .relaxed)
             }
             return isWanted
@@ -138,7 +138,7 @@ final class ConnectionBudget: Sendable {
             {
                 return true
             }
-            state.targets[place.target]?.forgetOldWishes(now)
+            state.targets[place.target]?.forgetOldRequests(now)
             guard let target = state.targets[place.target], target.owes(place.pool, before: .max) else { return false }
             return target.has(place.pool) > target.share || target.contenders > target.most
         }

@@ -33,11 +33,11 @@ package struct AdminRequest: Codable, Sendable {
         /// Supervisor: returns in `export` where to read a volume's files (`volume` has its LSN).
         case export
         /// Replaces the storage node in `node`. The supervisor reports progress until completion; a process accepts the
-        /// order and replies immediately.
+        /// command and replies immediately.
         case replaceNode
         /// A process: forgets the node that `node` names.
         case removeNode
-        /// Supervisor: runs the control plane's order for a cluster or an instance (`cluster`).
+        /// Supervisor: runs the control plane's command for a cluster or an instance (`cluster`).
         case cluster
         /// A process: adds a volume's key and, if an instance is given, runs it on the volume (`adoption`).
         case adopt
@@ -62,15 +62,15 @@ package struct AdminRequest: Codable, Sendable {
         case activity
         /// Puts `question` to `instance` and returns the answer in `facts`.
         case inspect
-        /// A host: runs `order`. Like `watch`, replies with `report`.
+        /// A host: runs `command`. Like `watch`, replies with `report`.
         case host
     }
 
     package var command: Command
-    package var fault: FaultOrder?
-    package var volume: VolumeOrder?
-    package var node: NodeOrder?
-    package var cluster: ClusterOrder?
+    package var fault: FaultCommand?
+    package var volume: VolumeCommand?
+    package var node: NodeCommand?
+    package var cluster: ClusterCommand?
     package var adoption: Adoption?
     package var instance: String?
     package var mark: ClusterMark?
@@ -81,8 +81,8 @@ package struct AdminRequest: Codable, Sendable {
     /// Names of the activity batches that have already been stored elsewhere.
     package var done: [String]?
     package var question: InstanceQuestion?
-    package var keys: KeyOrder?
-    package var order: HostOrder?
+    package var keys: KeyCommand?
+    package var order: AgentCommand?
     /// To a host: the sender's term. Without it, only `claim` is accepted.
     package var term: Term?
     /// To a host: the process to forward to, or nil for the host itself.
@@ -91,7 +91,7 @@ package struct AdminRequest: Codable, Sendable {
     package var parcel: Parcel?
 
     package init(
-        _ command: Command, fault: FaultOrder? = nil, volume: VolumeOrder? = nil, node: NodeOrder? = nil
+        _ command: Command, fault: FaultCommand? = nil, volume: VolumeCommand? = nil, node: NodeCommand? = nil
     ) {
         self.node = node
         self.command = command
@@ -182,7 +182,7 @@ package struct ClusterMark: Codable, Sendable {
 }
 
 /// A fault to inject, as requested by the user and forwarded by the supervisor.
-package struct FaultOrder: Codable, Hashable, Sendable {
+package struct FaultCommand: Codable, Hashable, Sendable {
     package enum Kind: String, Codable, Sendable {
         case killAZ, killNode, startNode, heal, slowDisk, corrupt, partition, crashWriter
         case freezeWriter, partitionWriter
@@ -235,7 +235,7 @@ package struct FaultOrder: Codable, Hashable, Sendable {
 }
 
 /// Which storage node is to be replaced, and by which.
-package struct NodeOrder: Codable, Hashable, Sendable {
+package struct NodeCommand: Codable, Hashable, Sendable {
     package var node: String
     /// The node that takes its place; the supervisor chooses it.
     package var by: String?
@@ -250,11 +250,11 @@ package struct NodeOrder: Codable, Hashable, Sendable {
 }
 
 /// What to do with a volume.
-package struct VolumeOrder: Codable, Hashable, Sendable {
+package struct VolumeCommand: Codable, Hashable, Sendable {
     package enum Action: String, Codable, Sendable { case dump, stat, verify, detachCache }
 
     package var action: Action?
-    /// Nil selects the only cluster, or else `demo`. The supervisor fills in the name before forwarding the order.
+    /// Nil selects the only cluster, or else `demo`. The supervisor fills in the name before forwarding the command.
     package var cluster: String?
     package var fromLSN: UInt64?
     package var toLSN: UInt64?

@@ -191,7 +191,7 @@ package struct StatusReport: Codable, Sendable {
     /// The status of a machine that is a host of a region.
     package struct Host: Codable, Sendable {
         package var zone: String
-        /// Time since the supervisor's last order; omitted if there has been none since the host started.
+        /// Time since the supervisor's last command; omitted if there has been none since the host started.
         package var silentSeconds: Double?
         /// Why the host's attempt to take over the region failed; omitted if it had no reason to try.
         package var trouble: String?

@@ -19,13 +19,13 @@ extension VolumeInspector {
     }
 
     /// Records that are not in layers yet, by LSN.
-    func dump(_ view: View, _ order: VolumeOrder, emit: (String) -> Bool) throws {
-        let limit = order.limit ?? Int.max
+    func dump(_ view: View, _ command: VolumeCommand, emit: (String) -> Bool) throws {
+        let limit = command.limit ?? Int.max
         guard limit >= 0 else {
             throw RegionError("the number of records is out of range", remedy: "set --limit to 0 or more")
         }
-        let from = LSN(order.fromLSN ?? 0)
-        let to = order.toLSN.map { LSN($0) } ?? view.vdl
+        let from = LSN(command.fromLSN ?? 0)
+        let to = command.toLSN.map { LSN($0) } ?? view.vdl
         var records: [(group: GroupID, record: Record)] = []
         for group in view.groups {
             guard let teller = view.teller(of: group) else { continue }
@@ -47,7 +47,7 @@ extension VolumeInspector {
                 file: header.file == .none ? nil : header.file.value, point: header.isConsistencyPoint,
                 detail: Self.describe(record.body))
             let text =
-                order.json
+                command.json
                 ? try Self.line(row)
                 : "\(header.lsn) \(group) \(header.epoch) \(header.kind)\(row.point ? "." : "") \(row.detail)"
                     + (row.file.map { " file \($0)" } ?? "")

@@ -13,19 +13,19 @@ struct VolumeInspector {
     let access: StorageAccess
     let chunkBytes: UInt64
 
-    /// Runs the inspection that `order` requests.
+    /// Runs the inspection that `command` requests.
     ///
     /// - Parameters:
     ///   - emit: receives one line of the report; returns false if the client has disconnected
     ///   - progress: receives progress messages during long operations
-    func perform(_ order: VolumeOrder, emit: (String) -> Bool, progress: (String) -> Bool) throws {
+    func perform(_ command: VolumeCommand, emit: (String) -> Bool, progress: (String) -> Bool) throws {
         let reader = try VolumeReader(volume: volume, access: access)
         defer { reader.close() }
         let view = try View(reader)
-        switch order.action {
-        case .dump: try dump(view, order, emit: emit)
-        case .stat: try stat(view, json: order.json, emit: emit)
-        case .verify: try verify(view, json: order.json, emit: emit, progress: progress)
+        switch command.action {
+        case .dump: try dump(view, command, emit: emit)
+        case .stat: try stat(view, json: command.json, emit: emit)
+        case .verify: try verify(view, json: command.json, emit: emit, progress: progress)
         case .detachCache, nil: preconditionFailure("not an inspection")
         }
     }

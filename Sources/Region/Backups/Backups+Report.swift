@@ -13,7 +13,7 @@ extension Backups {
     ///   the cache
     func report(isFresh: Bool) throws -> BackupReport {
         // Read pending snapshots first, so that one that completes now appears in both lists rather than neither.
-        let wishes = state.withLock { $0.wishes }
+        let requests = state.withLock { $0.requests }
         let snapshots = try isFresh ? readSnapshots() : knownSnapshots()
         var clusters = try setup.metadata.clusters().map { cluster in
             let known = state.withLock { $0.volumes[cluster.volume] } ?? Volume()
@@ -30,7 +30,7 @@ extension Backups {
         return BackupReport(
             store: store.address, clusters: clusters,
             snapshots: snapshots.values.map(BackupReport.Snapshot.init)
-                + wishes.filter { snapshots[$0.key] == nil }.map { BackupReport.Snapshot($0, $1) })
+                + requests.filter { snapshots[$0.key] == nil }.map { BackupReport.Snapshot($0, $1) })
     }
 
     /// The start of a cluster's backtrack window, in microseconds since 1970; nil if unknown. The window excludes
@@ -79,10 +79,10 @@ extension BackupReport.Snapshot {
             masterKey: snapshot.cluster.dataKey.customerKey)
     }
 
-    fileprivate init(_ name: String, _ wish: Backups.Wish) {
+    fileprivate init(_ name: String, _ request: Backups.Request) {
         self.init(
-            name: name, cluster: wish.cluster.id, volume: "\(wish.cluster.volume)",
-            engine: wish.cluster.engine.rawValue, port: wish.cluster.port, superuser: wish.cluster.superuser,
-            state: .creating, time: wish.asked.timeIntervalSince1970, bytes: 0, reason: wish.trouble)
+            name: name, cluster: request.cluster.id, volume: "\(request.cluster.volume)",
+            engine: request.cluster.engine.rawValue, port: request.cluster.port, superuser: request.cluster.superuser,
+            state: .creating, time: request.asked.timeIntervalSince1970, bytes: 0, reason: request.trouble)
     }
 }

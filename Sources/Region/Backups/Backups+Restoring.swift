@@ -9,7 +9,7 @@ internal import VolumeModel
 extension Backups {
     struct Origin {
         /// What the new volume is filled with.
-        let order: RestoreOrder
+        let source: RestoreSource
         /// The source cluster's note.
         let note: ClusterNote
     }
@@ -17,25 +17,25 @@ extension Backups {
     /// Resolves a restore request to a restore point, which stays pinned until the metadata refers to it.
     ///
     /// - Parameter end: returns the known durable LSN of a cluster's volume
-    func origin(of wish: RestoreWish, _ end: (ClusterRecord) -> LSN) throws -> Origin {
-        if let name = wish.snapshot {
+    func origin(of request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
+        if let name = request.snapshot {
             guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume),
                 try promise(snapshot.lsn, of: volume)
             else { throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`") }
             return origin(volume, snapshot.lsn, snapshot.moment, snapshot.cluster)
         }
-        let source = wish.source ?? ""
+        let source = request.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
         guard let volume = try live?.volume ?? lostVolume(source),
             // For a live cluster, the stored note would be as stale as the newest backup.
             let note = try live.map(note(of:)) ?? catalog.note(of: volume)
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
-        let time = try wish.time.map(Self.pastMoment)
+        let time = try request.time.map(Self.pastMoment)
         // A cluster that has since been backtracked had a different volume at that time.
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),
             then.volume != volume
         {
-            return try origin(of: RestoreWish(source: "\(then.volume)", time: wish.time), end)
+            return try origin(of: RestoreRequest(source: "\(then.volume)", time: request.time), end)
         }
         var points = try catalog.points(of: volume)
         let newest = points.last?.time ?? 0
@@ -66,8 +66,8 @@ extension Backups {
     }
 
     private func origin(_ volume: VolumeID, _ point: UInt64, _ time: UInt64?, _ note: ClusterNote) -> Origin {
-        let order = RestoreOrder(store: store.address, volume: "\(volume)", point: point, time: time, note: note)
-        return Origin(order: order, note: note)
+        let source = RestoreSource(store: store.address, volume: "\(volume)", point: point, time: time, note: note)
+        return Origin(source: source, note: note)
     }
 
     /// The most recently backed-up volume of a deleted cluster.

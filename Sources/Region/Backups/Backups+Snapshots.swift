@@ -9,7 +9,7 @@ internal import VolumeModel
 /// Snapshots: restore points that are kept because they are named.
 extension Backups {
     /// A pending snapshot request.
-    struct Wish {
+    struct Request {
         var cluster: ClusterRecord
         var asked = Date()
         var trouble: String?
@@ -57,32 +57,32 @@ extension Backups {
             throw RegionError("\(cluster.id) is still being created", remedy: "wait until it is available")
         }
         guard try knownSnapshots()[name] == nil else { return }
-        let new: Wish? = state.withLock { state in
-            let known = state.wishes[name]
+        let new: Request? = state.withLock { state in
+            let known = state.requests[name]
             // A failed snapshot is retried when it is requested again.
             if let known, known.trouble == nil { return nil }
-            let wish = Wish(cluster: cluster, asked: known?.asked ?? Date())
-            state.wishes[name] = wish
-            return wish
+            let request = Request(cluster: cluster, asked: known?.asked ?? Date())
+            state.requests[name] = request
+            return request
         }
         guard let new else { return }
         Thread.detachNewThread { [self] in
             do { try makeSnapshot(name, new, atLeast: lsn) } catch {
                 state.withLock { state in
-                    if state.wishes[name]?.number == new.number { state.wishes[name]?.trouble = "\(error)" }
+                    if state.requests[name]?.number == new.number { state.requests[name]?.trouble = "\(error)" }
                 }
             }
         }
     }
 
-    private func makeSnapshot(_ name: String, _ wish: Wish, atLeast lsn: LSN) throws {
-        let (cluster, volume) = (wish.cluster, wish.cluster.volume)
+    private func makeSnapshot(_ name: String, _ request: Request, atLeast lsn: LSN) throws {
+        let (cluster, volume) = (request.cluster, request.cluster.volume)
         let point = try backUp(cluster, atLeast: lsn)
         defer { endPromise(point.lsn, of: volume) }
         let snapshot = Snapshot(name: name, volume: volume, point: point, cluster: try note(of: cluster))
         try listing.withLock { _ in
             // The snapshot may have been deleted by now.
-            guard state.withLock({ $0.wishes[name]?.number == wish.number }) else { return }
+            guard state.withLock({ $0.requests[name]?.number == request.number }) else { return }
             try save(snapshot)
         }
     }
@@ -97,7 +97,7 @@ extension Backups {
         if other == nil { try catalog.save(snapshot) }
         state.withLock { state in
             state.snapshots?[name] = other ?? snapshot
-            state.wishes[name] = nil
+            state.requests[name] = nil
         }
     }
 
@@ -107,18 +107,18 @@ extension Backups {
     ///   - masterKey: the key that seals the copy's data key; nil keeps the current one
     ///   - end: as for `origin`
     func copy(
-        _ wish: RestoreWish, to name: String, under masterKey: String?, _ end: (ClusterRecord) -> LSN
+        _ request: RestoreRequest, to name: String, under masterKey: String?, _ end: (ClusterRecord) -> LSN
     ) throws {
         guard try knownSnapshots()[name] == nil else { return }
-        let origin = try origin(of: wish, end)
-        let order = origin.order
-        guard let volume = VolumeID(text: order.volume), let point = try catalog.point(order.point, of: volume) else {
+        let origin = try origin(of: request, end)
+        let source = origin.source
+        guard let volume = VolumeID(text: source.volume), let point = try catalog.point(source.point, of: volume) else {
             throw RegionError("the source's restore point no longer exists", remedy: "try again")
         }
-        defer { endPromise(order.point, of: volume) }
+        defer { endPromise(source.point, of: volume) }
         var copy =
-            try wish.snapshot.flatMap(catalog.snapshot)
-            ?? Snapshot(name: name, volume: volume, point: point, moment: order.time, cluster: origin.note)
+            try request.snapshot.flatMap(catalog.snapshot)
+            ?? Snapshot(name: name, volume: volume, point: point, moment: source.time, cluster: origin.note)
         copy.name = name
         if let masterKey {
             copy.cluster.dataKey = try setup.keyring.rewrap(
@@ -132,7 +132,7 @@ extension Backups {
             try catalog.removeSnapshot(name)
             state.withLock { state in
                 state.snapshots?[name] = nil
-                state.wishes[name] = nil
+                state.requests[name] = nil
             }
         }
     }

@@ -84,7 +84,7 @@ final class Backups: Sendable {
         /// Nil until they have been read.
         var snapshots: [String: Snapshot]?
         /// Snapshots that are in progress or have failed.
-        var wishes: [String: Wish] = [:]
+        var requests: [String: Request] = [:]
         /// Why the last `tidy` failed.
         var untidiness: String?
     }

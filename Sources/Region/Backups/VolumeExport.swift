@@ -23,9 +23,9 @@ package final class VolumeExport: Sendable {
     private let reader: VolumeReader
     private let archive: Mutex<VolumeArchive>
 
-    /// - Parameter order: names the cluster, and the LSN or that it is for a replica
-    package init(_ order: VolumeOrder, from supervisor: AdminClient) throws {
-        let place = try supervisor.send(AdminRequest(.export, volume: order)).required(\.export, "export")
+    /// - Parameter command: names the cluster, and the LSN or that it is for a replica
+    package init(_ command: VolumeCommand, from supervisor: AdminClient) throws {
+        let place = try supervisor.send(AdminRequest(.export, volume: command)).required(\.export, "export")
         let reader = try place.configuration.reader(of: RoleConfiguration.volume(place.volume))
         do {
             let view = try VolumeView(reader, at: LSN(place.lsn), chunkBytes: place.chunkBytes)
@@ -45,13 +45,13 @@ package final class VolumeExport: Sendable {
 }
 
 extension Supervisor {
-    func place(of order: VolumeOrder) throws -> VolumeExport.Place {
-        let id = try clusterID(order.cluster)
+    func place(of command: VolumeCommand) throws -> VolumeExport.Place {
+        let id = try clusterID(command.cluster)
         guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }), cluster.state == .available,
             let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume })
         else { throw RegionError("\(id) is still being created", remedy: "wait until it is available") }
         if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
-        let lsn = try order.at ?? (order.isForReplica == true ? startPoint(of: cluster) : newestPoint(of: cluster))
+        let lsn = try command.at ?? (command.isForReplica == true ? startPoint(of: cluster) : newestPoint(of: cluster))
         return VolumeExport.Place(
             volume: "\(volume.id)", lsn: lsn, chunkBytes: volume.chunkBytes, configuration: try setup.base("backup"))
     }

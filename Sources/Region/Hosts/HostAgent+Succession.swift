@@ -14,16 +14,16 @@ internal import Synchronization
 extension HostAgent {
     struct Standing {
         var succession: Succession
-        /// When the last order from a supervisor arrived.
+        /// When the last command from a supervisor arrived.
         var heard: ContinuousClock.Instant?
         /// Why this host's attempt to take over the region failed.
         var trouble: String?
         /// Set once this host has won an election.
-        var victory: TakeOver.Victory?
+        var victory: Election.Victory?
 
         init(_ invitation: Invitation, in directory: DataDirectory) throws {
             succession = Succession(
-                zone: invitation.zone, address: "\(invitation.address)", term: try Allegiance(directory).load(),
+                zone: invitation.zone, address: "\(invitation.address)", term: try TermStore(directory).load(),
                 word: (try? ConfigurationFile.load(directory.supervisorWord)) ?? SupervisorWord())
         }
 
@@ -42,11 +42,11 @@ extension HostAgent {
         try standing.withLock { standing in
             let before = standing.succession.term
             try change(&standing.succession)
-            if standing.succession.term != before { try Allegiance(directory).save(standing.succession.term) }
+            if standing.succession.term != before { try TermStore(directory).save(standing.succession.term) }
         }
     }
 
-    /// Records that an order has arrived from the supervisor of `term`.
+    /// Records that a command has arrived from the supervisor of `term`.
     func hear(_ term: Term) throws {
         try promise { try $0.hear(term) }
         standing.withLock { ($0.heard, $0.trouble) = (.now, nil) }
@@ -88,7 +88,7 @@ extension HostAgent {
 
     private func takeOver(in term: Term) throws {
         logger.info("the region's supervisor is not responding: this host is trying to take over")
-        let attempt = try TakeOver(in: directory, logger: logger)
+        let attempt = try Election(in: directory, logger: logger)
         let answer = try attempt.claim(term, isOrdered: false)
         var hasWon = false
         try promise { succession in
@@ -96,7 +96,7 @@ extension HostAgent {
             hasWon = succession.conclude(term, words: answer.words)
         }
         guard hasWon else { throw RegionError.refused(answer) }
-        standing.withLock { $0.victory = TakeOver.Victory(attempt: attempt, term: term) }
+        standing.withLock { $0.victory = Election.Victory(attempt: attempt, term: term) }
         kill(getpid(), SIGTERM)
     }
 

@@ -242,8 +242,8 @@ package final class HostAgent: Sendable {
             if let role = request.role { return try pass(request, to: role, emit: emit) }
             switch (request.command, request.order) {
             case (.watch, _): try watch(in: request.term, emit)
-            case (.host, let order?):
-                reply.count = try perform(order, request.parcel)
+            case (.host, let command?):
+                reply.count = try perform(command, request.parcel)
                 reply.report = report()
             default: throw Self.unclear
             }
@@ -290,8 +290,8 @@ package final class HostAgent: Sendable {
     }
 
     /// - Returns: for `signalEngine`, the number of processes signalled
-    private func perform(_ order: HostOrder, _ parcel: Parcel?) throws -> Int? {
-        switch order {
+    private func perform(_ command: AgentCommand, _ parcel: Parcel?) throws -> Int? {
+        switch command {
         case .run(let settings, let isAnew):
             guard let parcel else { throw Self.unclear }
             try parcel.unpack(in: directory)

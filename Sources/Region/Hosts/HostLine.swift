@@ -5,7 +5,7 @@ package import StorageNode
 
 /// The supervisor's channel to one host, over mutually authenticated TLS.
 ///
-/// Every process of a region has a certificate that the storage processes trust. A host accepts orders only from the
+/// Every process of a region has a certificate that the storage processes trust. A host accepts commands only from the
 /// certificate named `supervisor`, and the supervisor sends them only to the one that names the zone's host.
 package final class HostLine: Sendable {
     /// The name in the supervisor's certificate.

@@ -2,8 +2,8 @@
 
 package import Endpoints
 
-/// An order from a supervisor to a host. All orders are idempotent.
-package enum HostOrder: Codable, Sendable {
+/// A command from a supervisor to a host. All commands are idempotent.
+package enum AgentCommand: Codable, Sendable {
     /// Saves the settings and keeps a process running with them. A running process reads them at its next start. If
     /// `isAnew` indicates that the host was unreachable, the process immediately gets the changes it may have missed.
     case run(RoleConfiguration, isAnew: Bool)

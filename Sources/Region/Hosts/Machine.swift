@@ -4,7 +4,7 @@ internal import Engines
 
 /// A machine of the region: this one (`LocalMachine`), or one where `borealis host` runs (`RemoteMachine`).
 ///
-/// Hosts also use `LocalMachine` to carry out their orders.
+/// Hosts also use `LocalMachine` to carry out their commands.
 protocol Machine: Sendable {
     /// Returns a keeper that, once started, keeps a process running. The process reads its settings file at every
     /// start.

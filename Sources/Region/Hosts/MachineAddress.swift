@@ -2,7 +2,7 @@
 
 /// A machine's IPv4 address and the first of the ports that the region uses on it.
 ///
-/// The host receives the supervisor's orders on the first port. The next three are for the zones' storage processes,
+/// The host receives the supervisor's commands on the first port. The next three are for the zones' storage processes,
 /// and engines use the ports after those.
 package struct MachineAddress: Codable, Hashable, Sendable, CustomStringConvertible {
     /// Below Linux's ephemeral port range, and below the range that a single-machine region chooses from.

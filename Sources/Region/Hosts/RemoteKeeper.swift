@@ -142,7 +142,7 @@ final class RemoteKeeper: RoleKeeper {
         do { try body() } catch {
             logger.warning(
                 "a request to a host failed",
-                metadata: ["process": "\(role)", "order": "\(what)", "error": "\(error)"])
+                metadata: ["process": "\(role)", "command": "\(what)", "error": "\(error)"])
         }
     }
 }

@@ -79,7 +79,7 @@ final class RemoteMachine: Machine {
             if isNew {
                 state.contacts += 1
             } else if report.number <= state.report?.number ?? .max {
-                // The report is stale: the reply to an order overtook it, or the host is lost again.
+                // The report is stale: the reply to a command overtook it, or the host is lost again.
                 return
             }
             state.report = report
@@ -110,13 +110,13 @@ final class RemoteMachine: Machine {
 
     func process(_ role: String) -> HostReport.Process? { report?.processes.first { $0.role == role } }
 
-    /// Runs an order on the host. On return, `report` reflects the result.
+    /// Runs a command on the host. On return, `report` reflects the result.
     ///
-    /// - Parameter files: the files that the order needs
+    /// - Parameter files: the files that the command needs
     @discardableResult
-    func perform(_ order: HostOrder, files: Parcel? = nil, timeoutSeconds: Int = 10) throws -> AdminReply {
+    func perform(_ command: AgentCommand, files: Parcel? = nil, timeoutSeconds: Int = 10) throws -> AdminReply {
         var request = AdminRequest(.host)
-        request.order = order
+        request.order = command
         request.parcel = files
         let reply = try AdminClient(line).send(request, timeoutSeconds: timeoutSeconds)
         take(try reply.required(\.report, "report"), isNew: false)

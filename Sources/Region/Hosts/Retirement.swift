@@ -20,8 +20,8 @@ enum Retirement {
             try ConfigurationFile.save(
                 try Invitation(zone: zone, address: address, authority), to: directory.ownInvitation)
         }
-        let allegiance = Allegiance(directory)
-        if let term, try term.number > allegiance.load()?.number ?? 0 { try allegiance.save(term) }
+        let termStore = TermStore(directory)
+        if let term, try term.number > termStore.load()?.number ?? 0 { try termStore.save(term) }
         try setAside(directory)
         logger.notice("this machine is now a host of the region", metadata: ["supervisor": "\(term?.holder ?? "-")"])
     }

@@ -62,7 +62,7 @@ package struct Succession: Sendable {
         highest = term?.number ?? 0
     }
 
-    /// Records an order from the supervisor of `term`.
+    /// Records a command from the supervisor of `term`.
     package mutating func hear(_ term: Term) throws(Superseded) {
         try follow(term)
         (sinceHeard, waited) = (0, 0)

@@ -40,7 +40,7 @@ package struct Knowledge: Codable, Hashable, Comparable, Sendable {
 }
 
 /// Persists the term that a host follows, so that its vote survives a restart.
-package struct Allegiance {
+package struct TermStore {
     private let file: String
 
     package init(_ directory: DataDirectory) { file = "\(directory.path)/term.json" }

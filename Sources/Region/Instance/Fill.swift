@@ -10,13 +10,13 @@ internal import Keyring
 package enum Fill {
     /// Prints its progress, one line per update.
     package static func run(configurationPath: String) throws {
-        let order: FillOrder = try ConfigurationFile.load(configurationPath)
+        let command: FillCommand = try ConfigurationFile.load(configurationPath)
         let restore = try VolumeRestore(
-            order.origin, keys: LocalKeyring(path: order.keyring, create: false),
-            environment: ProcessInfo.processInfo.environment, staging: order.staging)
+            command.origin, keys: LocalKeyring(path: command.keyring, create: false),
+            environment: ProcessInfo.processInfo.environment, staging: command.staging)
         var last = ""
         try restore.run(
-            into: order.root, owner: order.account.map { ($0.uid, $0.gid) } ?? (-1, -1)
+            into: command.root, owner: command.account.map { ($0.uid, $0.gid) } ?? (-1, -1)
         ) { text in
             guard text != last else { return }
             last = text
@@ -27,8 +27,8 @@ package enum Fill {
 }
 
 /// The input of `borealis fill`.
-struct FillOrder: Codable {
-    var origin: RestoreOrder
+struct FillCommand: Codable {
+    var origin: RestoreSource
     /// The root of the new volume.
     var root: String
     var keyring: String

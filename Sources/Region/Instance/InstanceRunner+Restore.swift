@@ -20,12 +20,12 @@ extension InstanceRunner {
     ///
     /// It has to read the key ring and the object store, so it runs under our account, on a ring that is ours, and
     /// writes files under the engine's.
-    func restoration(_ origin: RestoreOrder, _ mount: EngineMount) throws -> Launch {
-        let order = FillOrder(
+    func restoration(_ origin: RestoreSource, _ mount: EngineMount) throws -> Launch {
+        let command = FillCommand(
             origin: origin, root: mount.root, keyring: keyring, staging: restoreStaging,
             account: role.engine.account)
         let path = "\(role.directory)/restore.json"
-        try ConfigurationFile.save(order, to: path)
+        try ConfigurationFile.save(command, to: path)
         var environment = ProcessInfo.processInfo.environment.merging(mount.environment) { $1 }
         environment["BOREALIS_CLIENTS"] = nil
         var launch = Launch(

@@ -46,7 +46,7 @@ package struct VolumeExchange: Sendable {
     package var cluster: ClusterRecord
     package var volume: VolumeRecord
     /// The backup to fill the new volume from. Nil if it already has its data.
-    package var origin: RestoreOrder?
+    package var origin: RestoreSource?
     /// Where the new volume's own log begins, if it already has its data.
     package var start = LSN.zero
     package var id: String
@@ -54,7 +54,7 @@ package struct VolumeExchange: Sendable {
     /// The cluster's earliest backtrack time before the exchange, if known.
     package var earliest: UInt64?
 
-    package init(cluster: ClusterRecord, volume: VolumeRecord, origin: RestoreOrder?, id: String, moment: UInt64) {
+    package init(cluster: ClusterRecord, volume: VolumeRecord, origin: RestoreSource?, id: String, moment: UInt64) {
         self.cluster = cluster
         self.volume = volume
         self.origin = origin

@@ -31,7 +31,7 @@ package struct ClusterRecord: Sendable {
     package var writer: String?
     package var failover: FailoverRecord?
     /// The backup that fills the volume during creation. Nil for a new database.
-    package var origin: RestoreOrder?
+    package var origin: RestoreSource?
     /// Backup retention in days; 0 disables backups.
     package var backupDays = 0
     /// The client addresses that the endpoints admit. Nil admits all.

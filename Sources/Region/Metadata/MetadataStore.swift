@@ -505,7 +505,7 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    // MARK: - Control plane orders
+    // MARK: - Control plane commands
 
     /// Deletes a cluster without instances. Its volume is marked for removal and tracked while storage nodes hold it.
     ///

@@ -48,7 +48,7 @@ package struct RoleConfiguration: Codable, Sendable {
         /// Whether the volume has cloned data that the engine may have yet to take over. Nil means false.
         package var isCloned: Bool?
         /// The backup to fill the volume from. Nil for a new database.
-        package var origin: RestoreOrder?
+        package var origin: RestoreSource?
         /// Incremented to request an engine restart. Nil means 0.
         package var generation: Int?
         /// Whether an unusable master key prevents the instance's start. Nil means false. A running instance continues.

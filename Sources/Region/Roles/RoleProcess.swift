@@ -156,11 +156,11 @@ package final class RoleProcess: Sendable {
             guard let fault = request.fault else { throw Self.unclear }
             reply.note = try inject(fault)
         case .volume:
-            guard let order = request.volume else { throw Self.unclear }
-            reply.note = try perform(order, emit: emit)
+            guard let command = request.volume else { throw Self.unclear }
+            reply.note = try perform(command, emit: emit)
         case .replaceNode, .removeNode:
-            guard let order = request.node else { throw Self.unclear }
-            try changeNodes(request.command, order)
+            guard let command = request.node else { throw Self.unclear }
+            try changeNodes(request.command, command)
         case .adopt:
             guard let adoption = request.adoption else { throw Self.unclear }
             try adopt(adoption)
@@ -288,7 +288,7 @@ package final class RoleProcess: Sendable {
             instances: instances.map { $0.status(isBrief: isBrief) })
     }
 
-    private func inject(_ fault: FaultOrder) throws -> String? {
+    private func inject(_ fault: FaultCommand) throws -> String? {
         switch fault.kind {
         case .crashWriter: return "SIGKILL sent to the engine, process \(try writer(of: fault.cluster).crashEngine())"
         case .partitionWriter:
@@ -327,16 +327,16 @@ package final class RoleProcess: Sendable {
 
     /// This process's share of a node replacement: registers the new node, hosts it if the old one is hosted here, and
     /// tells the writers to change their volumes' memberships. Idempotent.
-    private func changeNodes(_ command: AdminRequest.Command, _ order: NodeOrder) throws {
-        let node = try RoleConfiguration.node(order.node)
-        guard command == .replaceNode else {
+    private func changeNodes(_ kind: AdminRequest.Command, _ command: NodeCommand) throws {
+        let node = try RoleConfiguration.node(command.node)
+        guard kind == .replaceNode else {
             for instance in instances { instance.driver?.forget(node) }
             host?.removeNode(node)
             return peers.remove(node)
         }
-        let new = try RoleConfiguration.node(order.by ?? "")
-        let old = try [node] + (order.others ?? []).map(RoleConfiguration.node)
-        if let host, old.contains(where: host.nodes.contains) { try host.addNode(new, directory: order.directory) }
+        let new = try RoleConfiguration.node(command.by ?? "")
+        let old = try [node] + (command.others ?? []).map(RoleConfiguration.node)
+        if let host, old.contains(where: host.nodes.contains) { try host.addNode(new, directory: command.directory) }
         for node in old { peers.add(new, beside: node) }
         for instance in instances where instance.role.localAt == nil { instance.driver?.replace(old, by: new) }
     }
@@ -349,10 +349,10 @@ package final class RoleProcess: Sendable {
         try host?.removeVolume(try RoleConfiguration.volume(volume))
     }
 
-    private func perform(_ order: VolumeOrder, emit: (AdminReply) -> Bool) throws -> String? {
-        guard let instance = instances.first(where: { $0.role.cluster == order.cluster && $0.role.part == .writer })
+    private func perform(_ command: VolumeCommand, emit: (AdminReply) -> Bool) throws -> String? {
+        guard let instance = instances.first(where: { $0.role.cluster == command.cluster && $0.role.part == .writer })
         else { throw Self.unclear }
-        guard order.action != .detachCache else {
+        guard command.action != .detachCache else {
             instance.dropCache()
             return
                 "the local cache of \(instance.role.id) is dropped; blocks are fetched from storage nodes on demand"
@@ -360,7 +360,7 @@ package final class RoleProcess: Sendable {
         let inspector = VolumeInspector(
             volume: try RoleConfiguration.volume(instance.role.volume), access: instance.access,
             chunkBytes: instance.role.chunkBytes)
-        try inspector.perform(order) {
+        try inspector.perform(command) {
             emit(.line($0))
         } progress: {
             emit(.progress($0))

@@ -30,7 +30,7 @@ package enum Executable {
 package enum DetachedStart {
     /// - Parameters:
     ///   - arguments: the `borealis` arguments for a foreground start
-    ///   - isHost: return as soon as the process answers, since a host receives its orders later
+    ///   - isHost: return as soon as the process answers, since a host receives its commands later
     ///   - progress: called when the progress text changes
     /// - Returns: the first report in which everything is available
     /// - Throws: the supervisor's own error if it exits. On timeout, an error that says what is missing; the supervisor

@@ -18,7 +18,7 @@ extension RegionSetup {
     ///   - settings: the engine settings
     func createManagedCluster(
         _ id: String, _ engine: EngineKind, port: Int, superuser: String, password: String, backupDays: Int,
-        allowed: [AddressRange]?, masterKey: String?, origin: RestoreOrder?, clone: VolumeRecord?,
+        allowed: [AddressRange]?, masterKey: String?, origin: RestoreSource?, clone: VolumeRecord?,
         settings: [String: String]
     ) throws -> ClusterRecord {
         let volume =

@@ -61,7 +61,7 @@ extension RegionSetup {
         try metadata.setting(addressSetting).flatMap { MachineAddress(argument: $0) }
     }
 
-    /// The supervisor's term, which tells hosts whose orders to follow.
+    /// The supervisor's term, which tells hosts whose commands to follow.
     static func term(_ metadata: MetadataStore) throws -> Term {
         if let known = try metadata.setting(termSetting) { return try MetadataStore.document(known) }
         let first = Term(number: 1, holder: try address(metadata)?.description ?? "")

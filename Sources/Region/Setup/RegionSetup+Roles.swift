@@ -48,10 +48,10 @@ extension RegionSetup {
     }
 
     /// A process that opens a copy-on-write mount of a cluster's volume.
-    func mount(_ order: VolumeOrder, role: String) throws -> RoleConfiguration {
-        guard let record = try metadata.instances().first(where: { $0.cluster == order.cluster }),
-            let path = order.directory
-        else { throw RegionError("there is no cluster \(order.cluster ?? "")", remedy: "see `borealis status`") }
+    func mount(_ command: VolumeCommand, role: String) throws -> RoleConfiguration {
+        guard let record = try metadata.instances().first(where: { $0.cluster == command.cluster }),
+            let path = command.directory
+        else { throw RegionError("there is no cluster \(command.cluster ?? "")", remedy: "see `borealis status`") }
         if let cluster = try metadata.clusters().first(where: { $0.id == record.cluster }),
             let obstacle = keyObstacle(to: cluster)
         {
@@ -62,7 +62,7 @@ extension RegionSetup {
         var settings = try instance(record)
         settings.id = role
         settings.directory = path
-        settings.localAt = order.at ?? 0
+        settings.localAt = command.at ?? 0
         settings.mayCreate = false
         settings.engine.directory = "\(path)/engine"
         settings.engine.host = RegionDefaults.host
@@ -73,7 +73,7 @@ extension RegionSetup {
         settings.engine.isPublic = nil
         settings.engine.overrides[ActivityIdentity.setting] = nil
         settings.engine.logins = nil
-        settings.engine.port = try order.port ?? Ports.choose(except: [])
+        settings.engine.port = try command.port ?? Ports.choose(except: [])
         guard Ports.isFree(settings.engine.port) else {
             throw RegionError("port \(settings.engine.port) is in use", remedy: "choose another with --port")
         }

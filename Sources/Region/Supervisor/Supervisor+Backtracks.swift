@@ -23,7 +23,7 @@ extension Supervisor {
     /// The cluster's next volume. It is marked unfinished, so that it is removed unless the cluster switches to it.
     private struct Content {
         var volume: VolumeRecord
-        var origin: RestoreOrder?
+        var origin: RestoreSource?
         /// Where its own log begins.
         var start = LSN.zero
         var nodes: [NodeID]
@@ -32,14 +32,14 @@ extension Supervisor {
     /// Returns once the cluster has its new volume. The status shows when it accepts connections.
     ///
     /// - Parameter emit: receives progress messages
-    func goBack(_ order: ClusterOrder, emit: (AdminReply) -> Bool) throws -> BacktrackReport {
-        let id = try clusterID(order.cluster)
-        guard let wish = order.backtrack else {
+    func goBack(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> BacktrackReport {
+        let id = try clusterID(command.cluster)
+        guard let request = command.backtrack else {
             throw RegionError("the request has no target time", remedy: "use the same borealis version on both sides")
         }
-        try awaitTurn(of: wish, in: id)
+        try awaitTurn(of: request, in: id)
         defer { memory.withLock { $0.goingBack[id] = nil } }
-        if let known = try setup.metadata.backtracks(of: id).first(where: { $0.id == wish.id }) {
+        if let known = try setup.metadata.backtracks(of: id).first(where: { $0.id == request.id }) {
             return BacktrackReport(volume: "\(try cluster(id).volume)", time: Double(known.moment) / 1_000_000)
         }
         try awaken(id)
@@ -49,7 +49,7 @@ extension Supervisor {
                 "\(id) is in a global cluster, and the copies in other regions would not be backtracked with it",
                 remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
         }
-        let (moment, span) = try destination(of: wish, for: cluster)
+        let (moment, span) = try destination(of: request, for: cluster)
         guard try setup.metadata.instances().contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
             throw RegionError("\(id) is stopped, or has no instance", remedy: "start it first")
         }
@@ -57,7 +57,7 @@ extension Supervisor {
         defer { giveUp(content.volume) }
         _ = emit(.progress("restarting \(id) at the target time"))
         var exchange = VolumeExchange(
-            cluster: cluster, volume: content.volume, origin: content.origin, id: wish.id, moment: moment)
+            cluster: cluster, volume: content.volume, origin: content.origin, id: request.id, moment: moment)
         exchange.start = content.start
         exchange.earliest = try backups.earliestBacktrack(of: cluster)
         try perform(exchange, on: content.nodes)
@@ -72,15 +72,15 @@ extension Supervisor {
     }
 
     /// Allows one backtrack per cluster at a time. A retry of the running request waits for it.
-    private func awaitTurn(of wish: BacktrackWish, in cluster: String) throws {
+    private func awaitTurn(of request: BacktrackRequest, in cluster: String) throws {
         while true {
             let other = memory.withLock { memory -> String? in
                 if let other = memory.goingBack[cluster] { return other }
-                memory.goingBack[cluster] = wish.id
+                memory.goingBack[cluster] = request.id
                 return nil
             }
             guard let other else { return }
-            guard other == wish.id, !isEnding else {
+            guard other == request.id, !isEnding else {
                 throw RegionError(
                     "\(cluster) is already backtracking", remedy: "wait until `borealis status` says available")
             }
@@ -89,9 +89,9 @@ extension Supervisor {
     }
 
     /// The target time, and the volume that the cluster used then.
-    private func destination(of wish: BacktrackWish, for cluster: ClusterRecord) throws -> (UInt64, VolumeSpan) {
+    private func destination(of request: BacktrackRequest, for cluster: ClusterRecord) throws -> (UInt64, VolumeSpan) {
         let history = try setup.metadata.history(of: cluster)
-        guard let time = wish.time else {
+        guard let time = request.time else {
             guard let last = history.last(where: { $0.until != nil }), let end = last.until else {
                 throw RegionError("\(cluster.id) has not been backtracked", remedy: "specify a time with --to")
             }
@@ -137,8 +137,8 @@ extension Supervisor {
                 "the writer is on another machine, which has no backups",
                 remedy: "fail over to an instance on this one, or create a new cluster with `borealis backup restore`")
         }
-        let wish = RestoreWish(source: "\(span.volume)", time: Double(moment) / 1_000_000)
-        let origin = try waitingForObjectStore { try backups.origin(of: wish, durableEnd) }
+        let request = RestoreRequest(source: "\(span.volume)", time: Double(moment) / 1_000_000)
+        let origin = try waitingForObjectStore { try backups.origin(of: request, durableEnd) }
         // Check the nodes now: the writer creates the volume only after the cluster has given up its current one.
         let (reader, nodes) = (try setup.reader(of: cluster.volume), try setup.metadata.nodes().placement)
         defer { reader.close() }
@@ -149,7 +149,7 @@ extension Supervisor {
             giveUp(volume)
             throw error
         }
-        return Content(volume: volume, origin: origin.order, nodes: nodes)
+        return Content(volume: volume, origin: origin.source, nodes: nodes)
     }
 
     /// Whether the volume still exists, on the same six nodes that a clone of it would get.
@@ -183,7 +183,7 @@ extension Supervisor {
         while !memory.withLock({ $0.pausing.insert(id).inserted }) { usleep(5_000) }
         do {
             defer { memory.withLock { _ = $0.pausing.remove(id) } }
-            // If the cluster is already paused, an order that resumes it would deadlock with this thread.
+            // If the cluster is already paused, a command that resumes it would deadlock with this thread.
             guard try !cluster(id).isPaused else { throw Self.changed(id) }
             try stopEngines(of: exchange.cluster, nodes)
             CrashPoint.pass("backtrack-stopped")
@@ -214,7 +214,7 @@ extension Supervisor {
     }
 
     private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
-        let records = try ordering.withLock { _ in
+        let records = try commandLock.withLock { _ in
             let isDecided = try failing.withLock { _ in
                 let now = try self.cluster(cluster.id)
                 return try now.writer == cluster.writer && now.failover?.isComplete != false

@@ -64,35 +64,35 @@ extension Supervisor {
 
     func durableEnd(of cluster: ClusterRecord) -> LSN { (try? durableEnds())?[cluster.volume] ?? .zero }
 
-    /// Runs the part of an order that needs the object store, all storage nodes or running engines. That can be slow,
-    /// so it runs before `perform`, without blocking other orders.
+    /// Runs the part of a command that needs the object store, all storage nodes or running engines. That can be slow,
+    /// so it runs before `perform`, without blocking other commands.
     ///
     /// - Parameter emit: receives progress messages
     /// - Returns: the initial content of a new cluster; nil for a new database
-    func prepare(_ order: ClusterOrder, emit: (AdminReply) -> Bool) throws -> ClusterContent? {
-        let cluster = try setup.metadata.clusters().first { $0.id == order.cluster }
-        switch order.action {
+    func prepare(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> ClusterContent? {
+        let cluster = try setup.metadata.clusters().first { $0.id == command.cluster }
+        switch command.action {
         case .ensureCluster where cluster == nil:
-            guard let wish = order.restore else { return nil }
-            guard wish.isClone != true else {
-                return .shared(try clone(named(wish.source), under: order.masterKey, emit: emit))
+            guard let request = command.restore else { return nil }
+            guard request.isClone != true else {
+                return .shared(try clone(named(request.source), under: command.masterKey, emit: emit))
             }
-            return .copy(try waitingForObjectStore { try backups.origin(of: wish, durableEnd) })
+            return .copy(try waitingForObjectStore { try backups.origin(of: request, durableEnd) })
         case .ensureSnapshot:
             guard let cluster else {
-                throw RegionError("there is no cluster \(order.cluster ?? "")", remedy: "see `borealis status`")
+                throw RegionError("there is no cluster \(command.cluster ?? "")", remedy: "see `borealis status`")
             }
-            try backups.ensureSnapshot(try named(order.snapshot), of: cluster, atLeast: durableEnd(of: cluster))
+            try backups.ensureSnapshot(try named(command.snapshot), of: cluster, atLeast: durableEnd(of: cluster))
         case .copySnapshot:
-            guard let wish = order.restore else { return nil }
+            guard let request = command.restore else { return nil }
             try waitingForObjectStore {
-                try backups.copy(wish, to: try named(order.snapshot), under: order.masterKey, durableEnd)
+                try backups.copy(request, to: try named(command.snapshot), under: command.masterKey, durableEnd)
             }
         case .removeSnapshot:
-            try waitingForObjectStore { try backups.removeSnapshot(try named(order.snapshot)) }
+            try waitingForObjectStore { try backups.removeSnapshot(try named(command.snapshot)) }
             backups.leftovers.signal()
         case .removeInstance:
-            if let id = try clusterToFailOver(from: named(order.instance)) { try awaken(id) }
+            if let id = try clusterToFailOver(from: named(command.instance)) { try awaken(id) }
         default: break
         }
         return nil

@@ -32,7 +32,7 @@ enum ClusterContent {
     }
 
     /// The backup to fill the volume from.
-    var backup: RestoreOrder? { if case .copy(let origin) = self { origin.order } else { nil } }
+    var backup: RestoreSource? { if case .copy(let origin) = self { origin.source } else { nil } }
     var clone: VolumeClone? { if case .shared(let clone) = self { clone } else { nil } }
 }
 

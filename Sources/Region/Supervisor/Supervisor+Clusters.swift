@@ -11,21 +11,21 @@ internal import Synchronization
 internal import VolumeModel
 
 extension Supervisor {
-    /// Applies a control plane order: first to the metadata, which governs the next start, then to the processes.
+    /// Applies a control plane command: first to the metadata, which governs the next start, then to the processes.
     ///
     /// Does not wait for engines; the status shows their progress. Returns the address for the reply.
     ///
     /// - Parameter content: the result of `prepare`
-    func perform(_ order: ClusterOrder, _ content: ClusterContent?) throws -> String? {
-        switch order.action {
-        case .ensureCluster: return try ensureCluster(order, content)
-        case .removeCluster: try removeCluster(try named(order.cluster), keepsBackups: order.keepsBackups ?? false)
+    func perform(_ command: ClusterCommand, _ content: ClusterContent?) throws -> String? {
+        switch command.action {
+        case .ensureCluster: return try ensureCluster(command, content)
+        case .removeCluster: try removeCluster(try named(command.cluster), keepsBackups: command.keepsBackups ?? false)
         case .setBackupDays:
-            try setup.metadata.setBackupDays(order.backupDays ?? 1, cluster: try named(order.cluster))
+            try setup.metadata.setBackupDays(command.backupDays ?? 1, cluster: try named(command.cluster))
             try setup.saveCopies()
         case .setAllowed:
-            let id = try named(order.cluster)
-            try setup.metadata.setAllowed(order.allowed, cluster: id)
+            let id = try named(command.cluster)
+            try setup.metadata.setAllowed(command.allowed, cluster: id)
             guard !setup.hosts.isEmpty else {
                 try setup.saveCopies()
                 break
@@ -33,44 +33,45 @@ extension Supervisor {
             try setup.saveRoles()
             try tellInstances(of: id)
         case .setLogins:
-            let id = try named(order.cluster)
-            try setup.setLogins(order.logins, of: id)
+            let id = try named(command.cluster)
+            try setup.setLogins(command.logins, of: id)
             try setup.saveRoles()
             try tellInstances(of: id)
         case .setPause:
-            try setup.metadata.setPause(after: order.pauseSeconds ?? 0, cluster: try named(order.cluster))
+            try setup.metadata.setPause(after: command.pauseSeconds ?? 0, cluster: try named(command.cluster))
             try setup.saveCopies()
         case .setBacktrack:
-            try setup.metadata.setBacktrack(seconds: order.backtrackSeconds ?? 0, cluster: try named(order.cluster))
+            try setup.metadata.setBacktrack(seconds: command.backtrackSeconds ?? 0, cluster: try named(command.cluster))
             try setup.saveCopies()
         case .retainBackups:
-            let cluster = try clusterWithoutInstances(try named(order.cluster))
+            let cluster = try clusterWithoutInstances(try named(command.cluster))
             if let cluster { try backups.checkLastBackup(of: cluster) }
-        case .removeBackups: try removeBackups(of: try named(order.volume))
+        case .removeBackups: try removeBackups(of: try named(command.volume))
         case .ensureSnapshot, .copySnapshot, .removeSnapshot, .failover, .backtrack, .describeSource: break
-        case .setGlobalPart: try setGlobalPart(order)
-        case .setPassword: try setPassword(order)
-        case .ensureInstance: try ensureInstance(order)
-        case .removeInstance: try removeInstance(try named(order.instance))
+        case .setGlobalPart: try setGlobalPart(command)
+        case .setPassword: try setPassword(command)
+        case .ensureInstance: try ensureInstance(command)
+        case .removeInstance: try removeInstance(try named(command.instance))
         case .retireInstance:
-            let id = try named(order.instance)
+            let id = try named(command.instance)
             retired.withLock { _ = $0.insert(id) }
-        case .configureInstance: try configure(order)
+        case .configureInstance: try configure(command)
         case .ensureEndpoint:
-            guard let endpoint = order.endpoint else { return try named(nil) }
+            guard let endpoint = command.endpoint else { return try named(nil) }
             return try ensureEndpoint(endpoint)
-        case .removeEndpoint: try removeEndpoint(try named(order.endpoint?.name))
+        case .removeEndpoint: try removeEndpoint(try named(command.endpoint?.name))
         case .proxyHost:
-            return try setup.chooseEndpointHost("proxy:\(try named(order.proxy?.name))", port: order.port ?? 0)
+            return try setup.chooseEndpointHost("proxy:\(try named(command.proxy?.name))", port: command.port ?? 0)
         case .networkHost:
-            let owner = NetworkAddressRecord.owner(proxy: try named(order.proxy?.name))
-            return try setup.networkHost(of: owner, port: order.port ?? 0)
+            let owner = NetworkAddressRecord.owner(proxy: try named(command.proxy?.name))
+            return try setup.networkHost(of: owner, port: command.port ?? 0)
         case .releaseNetworkHost:
-            try setup.metadata.removeNetworkAddress(of: NetworkAddressRecord.owner(proxy: try named(order.proxy?.name)))
+            try setup.metadata.removeNetworkAddress(
+                of: NetworkAddressRecord.owner(proxy: try named(command.proxy?.name)))
         case .ensureProxy:
-            guard let proxy = order.proxy else { return try named(nil) }
+            guard let proxy = command.proxy else { return try named(nil) }
             return try ensureProxy(proxy) ? "listening" : nil
-        case .removeProxy: removeProxy(try named(order.proxy?.name))
+        case .removeProxy: removeProxy(try named(command.proxy?.name))
         }
         return nil
     }
@@ -84,9 +85,9 @@ extension Supervisor {
 
     // MARK: - Clusters
 
-    private func ensureCluster(_ order: ClusterOrder, _ content: ClusterContent?) throws -> String {
-        let id = try named(order.cluster)
-        let cluster = try setup.metadata.clusters().first { $0.id == id } ?? makeCluster(id, order, content)
+    private func ensureCluster(_ command: ClusterCommand, _ content: ClusterContent?) throws -> String {
+        let id = try named(command.cluster)
+        let cluster = try setup.metadata.clusters().first { $0.id == id } ?? makeCluster(id, command, content)
         // Also for an existing cluster: the supervisor may have crashed right after inserting it.
         try setup.completeManagedCluster(cluster)
         CrashPoint.pass("cluster-recorded")
@@ -95,21 +96,23 @@ extension Supervisor {
         return try shownHost(EndpointRecord.id(.writer, of: id), orElse: cluster.host)
     }
 
-    private func makeCluster(_ id: String, _ order: ClusterOrder, _ content: ClusterContent?) throws -> ClusterRecord {
+    private func makeCluster(_ id: String, _ command: ClusterCommand, _ content: ClusterContent?) throws
+        -> ClusterRecord
+    {
         let note = content?.note
         let known = try note.map { note in
             try setup.keyring.unwrapText(note.password, context: WrapContext.password(of: note.cluster))
         }
-        guard let engine = note.flatMap({ EngineKind(rawValue: $0.engine) }) ?? order.engine,
-            let port = order.port ?? note?.port, let superuser = note?.superuser ?? order.superuser,
-            let password = known ?? order.password
+        guard let engine = note.flatMap({ EngineKind(rawValue: $0.engine) }) ?? command.engine,
+            let port = command.port ?? note?.port, let superuser = note?.superuser ?? command.superuser,
+            let password = known ?? command.password
         else {
             throw RegionError(
                 "the request for \(id) is incomplete", remedy: "use the same borealis version on both sides")
         }
         if let obstacle = setup.engineObstacle(to: engine) { throw obstacle }
         let masterKey = note?.dataKey.masterKey
-        try checkKeys([order.masterKey, masterKey])
+        try checkKeys([command.masterKey, masterKey])
         // A node replacement covers only the clusters that exist at the time.
         if let clone = content?.clone, try clone.nodes != setup.metadata.nodes().placement {
             throw RegionError("a storage node is being replaced", remedy: "clone the cluster again after that")
@@ -117,8 +120,8 @@ extension Supervisor {
         let source = try setup.metadata.clusters().first { $0.id == note?.cluster }
         let cluster = try setup.createManagedCluster(
             id, engine, port: port, superuser: superuser, password: password,
-            backupDays: order.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
-            allowed: order.allowed, masterKey: order.masterKey ?? masterKey, origin: content?.backup,
+            backupDays: command.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
+            allowed: command.allowed, masterKey: command.masterKey ?? masterKey, origin: content?.backup,
             clone: content?.clone?.volume,
             settings: note?.settings ?? [:])
         CrashPoint.pass("cluster-inserted")
@@ -147,9 +150,9 @@ extension Supervisor {
         }
     }
 
-    private func setPassword(_ order: ClusterOrder) throws {
-        let id = try named(order.cluster)
-        guard let password = order.password else {
+    private func setPassword(_ command: ClusterCommand) throws {
+        let id = try named(command.cluster)
+        guard let password = command.password else {
             throw RegionError("the request has no password", remedy: "specify one")
         }
         try setup.setPassword(password, of: id)
@@ -166,25 +169,25 @@ extension Supervisor {
 
     // MARK: - Instances
 
-    private func ensureInstance(_ order: ClusterOrder) throws {
-        let id = try named(order.instance)
-        let cluster = try named(order.cluster)
+    private func ensureInstance(_ command: ClusterCommand) throws {
+        let id = try named(command.instance)
+        let cluster = try named(command.cluster)
         var record =
             try setup.metadata.instances().first { $0.id == id } ?? InstanceRecord(id: id, cluster: cluster)
         guard record.cluster == cluster else {
             throw RegionError("\(id) is an instance of \(record.cluster)", remedy: "choose another name")
         }
         let before = record
-        record.isRunning = order.isRunning ?? true
-        record.generation = max(record.generation, order.generation ?? 0)
-        record.settings = order.settings ?? record.settings
-        record.tier = order.tier ?? record.tier
-        record.memoryBytes = order.memoryBytes ?? record.memoryBytes
-        record.instanceClass = order.instanceClass ?? record.instanceClass
+        record.isRunning = command.isRunning ?? true
+        record.generation = max(record.generation, command.generation ?? 0)
+        record.settings = command.settings ?? record.settings
+        record.tier = command.tier ?? record.tier
+        record.memoryBytes = command.memoryBytes ?? record.memoryBytes
+        record.instanceClass = command.instanceClass ?? record.instanceClass
         let isKnown = try setup.metadata.instances().contains { $0.id == id }
         if !isKnown || record != before {
             if !isKnown {
-                try setup.completeNewInstance(&record, zone: order.zone)
+                try setup.completeNewInstance(&record, zone: command.zone)
                 if let cluster = try setup.metadata.clusters().first(where: { $0.id == cluster }) {
                     backups.reopen(cluster.volume)
                 }
@@ -195,7 +198,7 @@ extension Supervisor {
             CrashPoint.pass("instance-prepared")
         }
         // A request to run an instance resumes a paused cluster, which starts all its instances from their records.
-        // A backtrack does the same when it ends, and waiting for that here would block all other orders.
+        // A backtrack does the same when it ends, and waiting for that here would block all other commands.
         if record.isRunning, try isStoppedForBacktrack(cluster) || resume(cluster) { return }
         if !isKnown { try settleWriter(for: record) }
         if isKnown, record.settings != before.settings { try tellReaders(of: record) }
@@ -236,9 +239,9 @@ extension Supervisor {
     private func removeInstance(_ id: String) throws {
         guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
         if let cluster = try clusterToFailOver(from: id) {
-            var order = ClusterOrder(.failover, cluster: cluster)
-            order.reason = "\(id) is being removed"
-            _ = try failOver(order)
+            var command = ClusterCommand(.failover, cluster: cluster)
+            command.reason = "\(id) is being removed"
+            _ = try failOver(command)
         }
         var stopped = record
         stopped.isRunning = false
@@ -266,12 +269,12 @@ extension Supervisor {
         try tellOthers(of: record)
     }
 
-    private func configure(_ order: ClusterOrder) throws {
-        let id = try named(order.instance)
+    private func configure(_ command: ClusterCommand) throws {
+        let id = try named(command.instance)
         guard var record = try setup.metadata.instances().first(where: { $0.id == id }) else {
             throw RegionError("there is no instance \(id)", remedy: "see `borealis status`")
         }
-        record.settings = order.settings ?? [:]
+        record.settings = command.settings ?? [:]
         try setup.metadata.save(record)
         try setup.saveRoles()
         try tellReaders(of: record)
@@ -318,8 +321,8 @@ extension Supervisor {
         }
     }
 
-    /// A process that has just started may have read stale settings and not accept orders yet. A single thread waits
-    /// for it, however many orders it misses, because its machine may be down for days.
+    /// A process that has just started may have read stale settings and not accept commands yet. A single thread waits
+    /// for it, however many commands it misses, because its machine may be down for days.
     private func tell(_ adoption: Adoption, onceListening keeper: any RoleKeeper, as pid: Int32) {
         let process = "\(keeper.role) \(pid)"
         let isAwaited = memory.withLock { memory in
@@ -335,14 +338,14 @@ extension Supervisor {
     }
 
     private func tellAgain(_ adoption: Adoption, to keeper: any RoleKeeper) {
-        guard let id = adoption.instance?.id else { return ordering.withLock { _ in tell(adoption, to: keeper) } }
+        guard let id = adoption.instance?.id else { return commandLock.withLock { _ in tell(adoption, to: keeper) } }
         adoptCurrent(id)
     }
 
-    /// Like `adopt`, after a wait in which the instance may have been changed, stopped or removed. Takes `ordering`.
+    /// Like `adopt`, after a wait in which the instance may have been changed, stopped or removed. Takes `commandLock`.
     func adoptCurrent(_ id: String, keyKnown: Bool = false) {
         do {
-            try ordering.withLock { _ in
+            try commandLock.withLock { _ in
                 if let record = try wanted(id) { try adopt(record, keyKnown: keyKnown) }
             }
         } catch {
@@ -350,8 +353,8 @@ extension Supervisor {
         }
     }
 
-    /// Like `adoptCurrent`, for failure handling, which must not wait for `ordering`. An order that stops the instance
-    /// meanwhile may reach its process first, so that stop is repeated.
+    /// Like `adoptCurrent`, for failure handling, which must not wait for `commandLock`. A command that stops the
+    /// instance meanwhile may reach its process first, so that stop is repeated.
     func adoptAtOnce(_ id: String) {
         do {
             guard let record = try wanted(id) else { return }
@@ -364,7 +367,7 @@ extension Supervisor {
 
     private func releaseUnlessWanted(_ id: String) {
         do {
-            try ordering.withLock { _ in
+            try commandLock.withLock { _ in
                 guard try wanted(id) == nil else { return }
                 try release(id)
             }

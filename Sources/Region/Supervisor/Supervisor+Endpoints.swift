@@ -80,16 +80,16 @@ extension Supervisor {
     }
 
     /// Creates or updates an endpoint, and returns its advertised address.
-    func ensureEndpoint(_ order: EndpointOrder) throws -> String {
-        let id = EndpointRecord.id(custom: order.name)
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == order.cluster }) else {
-            throw RegionError("there is no cluster \(order.cluster)", remedy: "see `borealis status`")
+    func ensureEndpoint(_ command: EndpointCommand) throws -> String {
+        let id = EndpointRecord.id(custom: command.name)
+        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == command.cluster }) else {
+            throw RegionError("there is no cluster \(command.cluster)", remedy: "see `borealis status`")
         }
         let known = try setup.metadata.endpoints().first { $0.id == id }
         let record = EndpointRecord(
-            id: id, cluster: cluster.id, kind: order.kind,
-            host: try known?.host ?? setup.chooseEndpointHost(id, port: cluster.port), members: order.members,
-            excluded: order.excluded)
+            id: id, cluster: cluster.id, kind: command.kind,
+            host: try known?.host ?? setup.chooseEndpointHost(id, port: cluster.port), members: command.members,
+            excluded: command.excluded)
         if record != known {
             try setup.metadata.save(record)
             try setup.assignNetworkHosts()

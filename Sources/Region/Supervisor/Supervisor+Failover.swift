@@ -10,24 +10,24 @@ internal import Synchronization
 ///
 /// The decision is one metadata transaction. From then on the target is the writer, whichever process crashes. The
 /// remaining steps are idempotent: write the processes' settings, tell the old writer to stop and the new one to start.
-/// The new writer takes the volume's next epoch, which fences the old one whether or not it got the order. Once the new
-/// writer accepts connections, the failover is recorded as complete and all other instances follow it as readers.
+/// The new writer takes the volume's next epoch, which fences the old one whether or not it got the command. Once the
+/// new writer accepts connections, the failover is recorded as complete and all other instances follow it as readers.
 extension Supervisor {
     /// The old writer's shutdown timeout in a planned failover. After that it is killed and its successor runs
     /// recovery.
     private static let handoverMilliseconds = 1500
-    /// The timeout for an order. A process that misses it will be fenced by the new epoch.
+    /// The timeout for a command. A process that misses it will be fenced by the new epoch.
     private static let orderSeconds = 2
 
     /// Promotes a reader. Returns its name once the decision is made; the status shows when the failover completes.
     /// The caller has awakened the cluster.
-    func failOver(_ order: ClusterOrder) throws -> String {
-        let id = try clusterID(order.cluster)
+    func failOver(_ command: ClusterCommand) throws -> String {
+        let id = try clusterID(command.cluster)
         guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }), let writer = cluster.writer
         else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance first") }
         guard !cluster.isPaused else { throw RegionError("\(id) has just been paused", remedy: "try again") }
         let records = try setup.metadata.instances().filter { $0.cluster == id }
-        if let target = order.instance {
+        if let target = command.instance {
             guard target != writer else { return writer }
             guard records.contains(where: { $0.id == target }) else {
                 throw RegionError("\(id) has no instance \(target)", remedy: "see `borealis status`")
@@ -39,15 +39,17 @@ extension Supervisor {
                 remedy: "wait until `borealis status` says available")
         }
         let policy = FailoverPolicy(
-            members: records.map(member).filter { $0.id == writer || order.instance == nil || $0.id == order.instance },
+            members: records.map(member).filter {
+                $0.id == writer || command.instance == nil || $0.id == command.instance
+            },
             writer: writer)
         // A requested failover does not wait until a reader is known to reach the storage nodes.
         guard let target = policy.candidate ?? policy.ranked.first else {
             throw RegionError(
-                order.instance.map { "\($0) does not accept connections" } ?? "\(id) has no available reader",
+                command.instance.map { "\($0) does not accept connections" } ?? "\(id) has no available reader",
                 remedy: "add one with `borealis instance add`, or wait until it is available")
         }
-        try failOver(cluster, to: target.id, reason: order.reason ?? "it was requested", isPlanned: true)
+        try failOver(cluster, to: target.id, reason: command.reason ?? "it was requested", isPlanned: true)
         guard try !setup.metadata.clusters().contains(where: { $0.writer == writer }) else {
             throw RegionError("\(target.id) has just been stopped or removed", remedy: "fail over to another reader")
         }
@@ -101,7 +103,7 @@ extension Supervisor {
     }
 
     /// A planned failover waits until the old engine is down, so that the new one has nothing to recover. An unplanned
-    /// one sends the order without waiting, since the old writer is fenced anyway.
+    /// one sends the command without waiting, since the old writer is fenced anyway.
     private func stopOld(_ id: String, isPlanned: Bool) {
         guard heard(of: id) != nil else { return }
         var request = AdminRequest(.release)

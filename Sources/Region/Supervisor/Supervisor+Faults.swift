@@ -13,7 +13,7 @@ internal import VolumeModel
 /// the zones share a process, so a zone's nodes are stopped inside it, as the reply points out.
 extension Supervisor {
     /// Returns a remark for the user.
-    func inject(_ fault: FaultOrder) throws -> String {
+    func inject(_ fault: FaultCommand) throws -> String {
         let note =
             switch fault.kind {
             case .killAZ: try killZone(fault)
@@ -44,7 +44,7 @@ extension Supervisor {
         return note
     }
 
-    private func killZone(_ fault: FaultOrder) throws -> String {
+    private func killZone(_ fault: FaultCommand) throws -> String {
         let zone = try checked(zone: fault.zone)
         let (instances, spared) = try members(ofZone: zone)
         let remark = spared.isEmpty ? "" : "; spared as its cluster's only instance: \(spared.joined(separator: ", "))"
@@ -58,9 +58,9 @@ extension Supervisor {
         case .compact:
             faults.withLock { $0.instancesDown += instances }
             for id in instances {
-                var order = FaultOrder(.killInstance)
-                order.instance = id
-                try tell(try self.keeper(ofZone: zone), order)
+                var command = FaultCommand(.killInstance)
+                command.instance = id
+                try tell(try self.keeper(ofZone: zone), command)
             }
             let nodes = try stopNodes(ofZone: zone)
             return "\((nodes + instances).joined(separator: ", ")) are stopped inside the storage process: "
@@ -77,19 +77,19 @@ extension Supervisor {
         return (own.map(\.id).filter { id in !alone.contains { $0.id == id } }, alone.map(\.id))
     }
 
-    private func killNode(_ fault: FaultOrder) throws -> String {
+    private func killNode(_ fault: FaultCommand) throws -> String {
         let (node, keeper) = try checked(node: fault.node)
-        try tell(keeper, FaultOrder(.killNode, node: node))
+        try tell(keeper, FaultCommand(.killNode, node: node))
         faults.withLock { $0.nodesDown.append(node) }
         return "node \(node) is stopped without a flush; it stays down until `borealis fault heal`"
     }
 
-    private func startNode(_ fault: FaultOrder) throws -> String {
+    private func startNode(_ fault: FaultCommand) throws -> String {
         let (node, keeper) = try checked(node: fault.node)
-        try tell(keeper, FaultOrder(.startNode, node: node))
+        try tell(keeper, FaultCommand(.startNode, node: node))
         faults.withLock { state in
             state.nodesDown.removeAll { $0 == node }
-            state.texts.removeAll { $0 == FaultOrder(.killNode, node: node).text }
+            state.texts.removeAll { $0 == FaultCommand(.killNode, node: node).text }
         }
         return "node \(node) is started"
     }
@@ -106,9 +106,9 @@ extension Supervisor {
         var failure: (any Error)?
         for keeper in told {
             do {
-                try tell(keeper, FaultOrder(.heal))
+                try tell(keeper, FaultCommand(.heal))
                 for node in healed.nodesDown where try checked(node: node).1 === keeper {
-                    try tell(keeper, FaultOrder(.startNode, node: node))
+                    try tell(keeper, FaultCommand(.startNode, node: node))
                 }
             } catch {
                 failure = failure ?? error
@@ -127,35 +127,35 @@ extension Supervisor {
         return "all zones, nodes and instances are started; disks and network are back to normal"
     }
 
-    private func slowDisk(_ fault: FaultOrder) throws -> String {
+    private func slowDisk(_ fault: FaultCommand) throws -> String {
         let zone = try checked(zone: fault.zone)
         guard let milliseconds = fault.milliseconds, (0...60_000).contains(milliseconds) else {
             throw RegionError("the delay is out of range", remedy: "give --ms a number from 0 to 60000")
         }
         let keeper = try keeper(ofZone: zone)
-        try tell(keeper, FaultOrder(.slowDisk, zone: zone, milliseconds: milliseconds))
+        try tell(keeper, FaultCommand(.slowDisk, zone: zone, milliseconds: milliseconds))
         return setup.layout == .zones
             ? "each flush of zone \(zone) takes \(milliseconds) ms longer"
             : "each flush takes \(milliseconds) ms longer, for all zones: "
                 + "in the compact layout they share one journal device"
     }
 
-    private func corrupt(_ fault: FaultOrder) throws -> String {
+    private func corrupt(_ fault: FaultCommand) throws -> String {
         let (node, keeper) = try checked(node: fault.node)
         guard let blocks = fault.blocks, blocks > 0 else {
             throw RegionError("the number of blocks is out of range", remedy: "set --blocks to 1 or more")
         }
-        try tell(keeper, FaultOrder(.corrupt, node: node, blocks: blocks))
+        try tell(keeper, FaultCommand(.corrupt, node: node, blocks: blocks))
         return "bits are flipped in \(blocks) blocks of node \(node)"
     }
 
-    private func partition(_ fault: FaultOrder) throws -> String {
+    private func partition(_ fault: FaultCommand) throws -> String {
         let zone = try checked(zone: fault.zone)
-        try tell(try keeper(ofZone: zone), FaultOrder(.partition, zone: zone))
+        try tell(try keeper(ofZone: zone), FaultCommand(.partition, zone: zone))
         return "the nodes of zone \(zone) are running, but cut off from the network until `borealis fault heal`"
     }
 
-    private func tellWriter(_ fault: FaultOrder) throws -> String {
+    private func tellWriter(_ fault: FaultCommand) throws -> String {
         var fault = fault
         let cluster = try clusterID(fault.cluster)
         fault.cluster = cluster
@@ -165,7 +165,7 @@ extension Supervisor {
     // MARK: - Frozen instances
 
     /// Sends SIGSTOP to every process of the writer's engine, preceded in `zones` by the instance's own process.
-    private func freezeWriter(_ fault: FaultOrder) throws -> String {
+    private func freezeWriter(_ fault: FaultCommand) throws -> String {
         let id = try runningWriter(of: clusterID(fault.cluster))
         frozen.withLock { _ = $0.insert(id) }
         let own = keepers.first { $0.role == "instance-\(id)" }
@@ -199,13 +199,13 @@ extension Supervisor {
     private func stopNodes(ofZone zone: String) throws -> [String] {
         let nodes = try setup.metadata.nodes().filter { $0.id.zoneName == zone }.map { "\($0.id)" }
         let keeper = try keeper(ofZone: zone)
-        for node in nodes { try tell(keeper, FaultOrder(.killNode, node: node)) }
+        for node in nodes { try tell(keeper, FaultCommand(.killNode, node: node)) }
         faults.withLock { $0.nodesDown += nodes }
         return nodes
     }
 
     /// Hands a fault to a process, which may take some seconds to start before it listens.
-    private func tell(_ keeper: any RoleKeeper, _ fault: FaultOrder) throws {
+    private func tell(_ keeper: any RoleKeeper, _ fault: FaultCommand) throws {
         let client = keeper.client
         let end = ContinuousClock.now + Self.startPatience
         while !client.isListening && ContinuousClock.now < end && keeper.heldBy == nil { usleep(50_000) }

@@ -43,9 +43,10 @@ extension Supervisor {
 
     /// Sets a cluster's global role. A demotion is recorded before the old volume is dropped, and the failover that
     /// caused it afterwards, so that a retry after a crash completes the remaining steps.
-    func setGlobalPart(_ order: ClusterOrder) throws {
-        let id = try named(order.cluster)
-        guard var part = order.global, let cluster = try setup.metadata.clusters().first(where: { $0.id == id }) else {
+    func setGlobalPart(_ command: ClusterCommand) throws {
+        let id = try named(command.cluster)
+        guard var part = command.global, let cluster = try setup.metadata.clusters().first(where: { $0.id == id })
+        else {
             throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
         }
         let known = try setup.globalPart(of: cluster)
@@ -80,7 +81,7 @@ extension Supervisor {
 
     /// Refills a secondary cluster whose instance reports that it can no longer follow the primary.
     func repeatCopy(of cluster: ClusterRecord, after volume: String) throws {
-        try ordering.withLock { _ in
+        try commandLock.withLock { _ in
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
             logger.notice("rebuilding a secondary cluster", metadata: ["cluster": "\(cluster.id)"])
             try setup.fillAnew(cluster)
@@ -102,7 +103,7 @@ extension Supervisor {
         for id in setup.awaited.removeAll() where !isEnding {
             logger.warning(
                 "starting a primary cluster without confirmation from other regions", metadata: ["cluster": "\(id)"])
-            do { try ordering.withLock { _ in try tellMembers(of: id) } } catch {
+            do { try commandLock.withLock { _ in try tellMembers(of: id) } } catch {
                 logger.error("cannot start a cluster", metadata: ["cluster": "\(id)", "error": "\(error)"])
             }
         }

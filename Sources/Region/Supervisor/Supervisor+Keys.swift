@@ -28,12 +28,12 @@ extension Supervisor {
 
     func rewrapKeys() throws {
         // Without the lock, a concurrently changed master password would be overwritten with the old one.
-        if try ordering.withLock({ _ in try setup.rewrapKeys() }) { try setup.saveRoles() }
+        if try commandLock.withLock({ _ in try setup.rewrapKeys() }) { try setup.saveRoles() }
     }
 
-    func answer(_ order: KeyOrder) throws -> KeyAnswer {
-        let answer = try setup.keyring.answer(order)
-        switch order {
+    func answer(_ command: KeyCommand) throws -> KeyAnswer {
+        let answer = try setup.keyring.answer(command)
+        switch command {
         case .rotate:
             // The new version exists, and reporting a failure would make the caller rotate again. `watchKeys` retries.
             do { try rewrapKeys() } catch {

@@ -20,16 +20,17 @@ extension Supervisor {
 
     /// Starts or cancels a replacement, and reports progress until it is done.
     /// - Returns: a note for the user, and the node that remains
-    func replace(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (note: String, node: String) {
-        let (old, new) = try order.undo ? replacing.withLock { _ in try callOff(order) } : begin(order, emit: emit)
+    func replace(_ command: NodeCommand, emit: (AdminReply) -> Bool) throws -> (note: String, node: String) {
+        let (old, new) =
+            try command.undo ? replacing.withLock { _ in try callOff(command) } : begin(command, emit: emit)
         try setup.saveRoles()
-        nodeOrders.signal()
+        nodeCommands.signal()
         var (last, surveyed) = ("", ContinuousClock.now)
         while let joining = try setup.metadata.nodes().first(where: { $0.id == new && $0.state == .joining }) {
             guard joining.replaces == old else { break }
             // A node that did not answer before may turn out to be lost.
-            if !order.undo, surveyed.duration(to: .now) > .milliseconds(Self.quietMilliseconds) {
-                try regainWriteQuorum(by: try RoleConfiguration.node(order.node), emit: emit)
+            if !command.undo, surveyed.duration(to: .now) > .milliseconds(Self.quietMilliseconds) {
+                try regainWriteQuorum(by: try RoleConfiguration.node(command.node), emit: emit)
                 surveyed = .now
             }
             let text = progress(of: joining, replacing: old)
@@ -53,11 +54,11 @@ extension Supervisor {
         )
     }
 
-    private func begin(_ order: NodeOrder, emit: (AdminReply) -> Bool) throws -> (old: NodeID, new: NodeID) {
-        guard let node = try setup.metadata.nodes().first(where: { "\($0.id)" == order.node && $0.state != .leaving })
-        else { throw RegionError("there is no node \(order.node)", remedy: "`borealis status` lists them") }
+    private func begin(_ command: NodeCommand, emit: (AdminReply) -> Bool) throws -> (old: NodeID, new: NodeID) {
+        guard let node = try setup.metadata.nodes().first(where: { "\($0.id)" == command.node && $0.state != .leaving })
+        else { throw RegionError("there is no node \(command.node)", remedy: "`borealis status` lists them") }
         try regainWriteQuorum(by: node.id, emit: emit)
-        return try replacing.withLock { _ in try beginReplacing(node.id, directory: order.directory) }
+        return try replacing.withLock { _ in try beginReplacing(node.id, directory: command.directory) }
     }
 
     private func beginReplacing(_ node: NodeID, directory: String?) throws -> (old: NodeID, new: NodeID) {
@@ -122,15 +123,15 @@ extension Supervisor {
     }
 
     /// Reverses the current replacement: the old node rejoins to replace the new one.
-    private func callOff(_ order: NodeOrder) throws -> (old: NodeID, new: NodeID) {
+    private func callOff(_ command: NodeCommand) throws -> (old: NodeID, new: NodeID) {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else {
             throw RegionError(
-                "no replacement of \(order.node) is under way", remedy: "a completed replacement cannot be undone")
+                "no replacement of \(command.node) is under way", remedy: "a completed replacement cannot be undone")
         }
-        guard "\(old)" == order.node, try setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: true) else {
+        guard "\(old)" == command.node, try setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: true) else {
             throw RegionError(
-                "\(order.node) cannot be reinstated",
+                "\(command.node) cannot be reinstated",
                 remedy: "only the replacement of \(old) by \(new.id) can be cancelled")
         }
         logger.notice("node replacement cancelled", metadata: ["old": "\(old)", "new": "\(new.id)"])
@@ -143,7 +144,7 @@ extension Supervisor {
     func watchNodes() {
         var noted: [VolumeID: Set<GroupMembers>] = [:]
         while !isEnding {
-            let seen = nodeOrders.value
+            let seen = nodeCommands.value
             var isBusy = false
             do {
                 try noteGroups(instances(), &noted)
@@ -153,7 +154,7 @@ extension Supervisor {
             } catch {
                 logger.error("cannot monitor the storage nodes", metadata: ["error": "\(error)"])
             }
-            nodeOrders.wait(seen: seen, milliseconds: isBusy ? Self.busyMilliseconds : Self.quietMilliseconds)
+            nodeCommands.wait(seen: seen, milliseconds: isBusy ? Self.busyMilliseconds : Self.quietMilliseconds)
         }
     }
 
@@ -176,15 +177,15 @@ extension Supervisor {
     private func advanceReplacement(_ noted: inout [VolumeID: Set<GroupMembers>]) throws -> Bool {
         let nodes = try setup.metadata.nodes()
         guard let new = nodes.first(where: { $0.state == .joining }), let old = new.replaces else { return false }
-        var order = NodeOrder(node: "\(old)")
-        order.by = "\(new.id)"
-        order.others = nodes.replaced.filter { $0 != old }.map { "\($0)" }
-        order.directory = new.directory
+        var command = NodeCommand(node: "\(old)")
+        command.by = "\(new.id)"
+        command.others = nodes.replaced.filter { $0 != old }.map { "\($0)" }
+        command.directory = new.directory
         // The node's own process comes first: others may send to the node as soon as they know of it.
         let hosts = volumeKeepers.filter { $0.role == new.role } + volumeKeepers.filter { $0.role != new.role }
         var isKnown = true
         for keeper in hosts where keeper.pid != nil {
-            let request = AdminRequest(.replaceNode, node: order)
+            let request = AdminRequest(.replaceNode, node: command)
             do { _ = try keeper.client.send(request, timeoutSeconds: 5) } catch {
                 replacementTrouble.withLock { $0 = "\(keeper.role): \(error)" }
                 if keeper.role == new.role { return true }
@@ -202,7 +203,7 @@ extension Supervisor {
         let instances = instances()
         let isOver = try replacing.withLock { _ in
             // Under this lock a cluster's first instance gets its volume's nodes and its record.
-            try ordering.withLock { _ in
+            try commandLock.withLock { _ in
                 // The replacement may have been cancelled while the processes were being notified.
                 try pending(new.id, instances).isEmpty
                     && setup.metadata.endReplacement(of: old, by: new.id, isCalledOff: false)
@@ -241,7 +242,7 @@ extension Supervisor {
                     if keeper.role == node.role { isRemoved = false }
                     continue
                 }
-                let request = AdminRequest(.removeNode, node: NodeOrder(node: "\(node.id)"))
+                let request = AdminRequest(.removeNode, node: NodeCommand(node: "\(node.id)"))
                 let answer = try? keeper.client.send(request, timeoutSeconds: 10)
                 if answer == nil { isRemoved = false }
             }
@@ -252,7 +253,7 @@ extension Supervisor {
             let id = "\(node.id)"
             faults.withLock { state in
                 state.nodesDown.removeAll { $0 == id }
-                state.texts.removeAll { $0 == FaultOrder(.killNode, node: id).text }
+                state.texts.removeAll { $0 == FaultCommand(.killNode, node: id).text }
             }
         }
     }

@@ -85,7 +85,7 @@ extension Supervisor {
         var isPaused = false
         do {
             if try !isUsed(records), try holdClients(of: cluster, records), try !isUsed(records) {
-                isPaused = try ordering.withLock { _ in try decidePause(of: cluster, records) }
+                isPaused = try commandLock.withLock { _ in try decidePause(of: cluster, records) }
             }
         } catch {
             logger.info("cannot pause a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
@@ -122,7 +122,7 @@ extension Supervisor {
         return false
     }
 
-    /// - Returns: false if there have been orders for the cluster meanwhile
+    /// - Returns: false if there have been commands for the cluster meanwhile
     private func decidePause(of cluster: ClusterRecord, _ records: [InstanceRecord]) throws -> Bool {
         guard try setup.metadata.instances().filter({ $0.cluster == cluster.id }) == records,
             try setup.metadata.setPaused(true, cluster: cluster.id)
@@ -140,7 +140,7 @@ extension Supervisor {
     @discardableResult
     func resume(_ id: String) throws -> Bool {
         guard try setup.metadata.clusters().contains(where: { $0.id == id && $0.isPaused }) else { return false }
-        // The pause may still be sending stop orders to the instances.
+        // The pause may still be sending stop commands to the instances.
         while memory.withLock({ $0.pausing.contains(id) }), !isEnding { usleep(5_000) }
         guard try setup.metadata.setPaused(false, cluster: id) else { return false }
         logger.notice("resuming a paused cluster", metadata: ["cluster": "\(id)"])
@@ -164,7 +164,7 @@ extension Supervisor {
     }
 
     /// Resumes a cluster for a caller that needs its engines. Waits until they serve, with the same timeout as clients.
-    /// The caller must not hold `ordering`, under which the instances start.
+    /// The caller must not hold `commandLock`, under which the instances start.
     func awaken(_ id: String) throws {
         guard try resume(id) else { return }
         let end = ContinuousClock.now + .seconds(EndpointService.holdSeconds)
@@ -178,7 +178,7 @@ extension Supervisor {
     }
 
     private func startAgain(_ record: InstanceRecord) {
-        // An exiting process accepts no orders.
+        // An exiting process accepts no commands.
         let role = "instance-\(record.id)"
         while !isEnding, keepers.contains(where: { $0.role == role && $0.isEnding }) { usleep(10_000) }
         // Wait for the endpoint process to free the instance's address. If that process has exited, it is already free.

@@ -16,20 +16,20 @@ extension Supervisor {
     /// Writes a proxy's settings and runs its process with them. Returns whether it is listening.
     ///
     /// A running process reloads its settings without dropping clients.
-    func ensureProxy(_ order: ProxyOrder) throws -> Bool {
-        let role = Self.role(ofProxy: order.name)
+    func ensureProxy(_ command: ProxyCommand) throws -> Bool {
+        let role = Self.role(ofProxy: command.name)
         let encoder = JSONEncoder()
         encoder.outputFormatting = .sortedKeys
-        try ConfigurationFile.write(try encoder.encode(order.targets), to: targetsFile(role))
-        let isNew = try ConfigurationFile.write(try configuration(order, role), to: directory.configuration(role))
+        try ConfigurationFile.write(try encoder.encode(command.targets), to: targetsFile(role))
+        let isNew = try ConfigurationFile.write(try configuration(command, role), to: directory.configuration(role))
         if let keeper = keepers.first(where: { $0.role == role }) {
             if isNew { keeper.signal(SIGHUP) }
         } else {
             startService(role, subcommand: "proxy")
         }
-        guard let port = Self.port(of: order.configuration) else { return false }
+        guard let port = Self.port(of: command.configuration) else { return false }
         return keepers.contains { $0.role == role && $0.pid != nil }
-            && order.hosts.allSatisfy { !Ports.isFree(port, host: $0) }
+            && command.hosts.allSatisfy { !Ports.isFree(port, host: $0) }
     }
 
     /// The proxy's log and certificates stay until the next start, since it may only be without targets for a while.
@@ -48,14 +48,14 @@ extension Supervisor {
 
     /// Adds what only the supervisor knows to the control plane's settings: network addresses, certificates and the
     /// path of the targets file.
-    private func configuration(_ order: ProxyOrder, _ role: String) throws -> Data {
-        guard var whole = try JSONSerialization.jsonObject(with: order.configuration) as? [String: Any],
+    private func configuration(_ command: ProxyCommand, _ role: String) throws -> Data {
+        guard var whole = try JSONSerialization.jsonObject(with: command.configuration) as? [String: Any],
             var group = (whole["groups"] as? [[String: Any]])?.first,
             var listeners = group["listeners"] as? [[String: Any]]
         else { throw RegionError("the request has no settings", remedy: "use the same borealis version on both sides") }
-        let others = try networkListeners(of: order, listeners)
+        let others = try networkListeners(of: command, listeners)
         listeners += others
-        let hosts = order.hosts + others.compactMap { $0["host"] as? String }
+        let hosts = command.hosts + others.compactMap { $0["host"] as? String }
         let identity = try setup.authority.serverIdentity(role: role, hosts: hosts)
         for index in listeners.indices {
             listeners[index]["tls"] = ["certificate": identity.certificate, "key": identity.key]
@@ -74,11 +74,11 @@ extension Supervisor {
 
     /// Duplicates a proxy's listeners at their network addresses. Skips addresses that this machine does not have yet,
     /// because a proxy that cannot bind a listener does not start.
-    private func networkListeners(of order: ProxyOrder, _ listeners: [[String: Any]]) throws -> [[String: Any]] {
+    private func networkListeners(of command: ProxyCommand, _ listeners: [[String: Any]]) throws -> [[String: Any]] {
         let hosts = try setup.metadata.networkHosts()
         return listeners.compactMap { listener in
             let name = listener["name"] as? String ?? Self.ownEndpoint
-            let id = name == Self.ownEndpoint ? order.name : name
+            let id = name == Self.ownEndpoint ? command.name : name
             guard let host = hosts[NetworkAddressRecord.owner(proxy: id)], Ports.isFree(0, host: host) else {
                 return nil
             }

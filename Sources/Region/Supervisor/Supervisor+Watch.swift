@@ -128,7 +128,7 @@ extension Supervisor {
     private static let lookMilliseconds: Int32 = 250
     /// How often readers are sent the mark that ties the stream to the volume.
     private static let markInterval: Duration = .seconds(10)
-    /// How often the start order is resent to a new writer that has not come up.
+    /// How often the start command is resent to a new writer that has not come up.
     private static let reminderInterval: Duration = .seconds(5)
     /// For this long, an abandoned writer is not chosen to replace another writer that also fails to start.
     private static let retryInterval: Duration = .seconds(600)
@@ -186,7 +186,7 @@ extension Supervisor {
         if let mark = status.watch.mark { tell(mark, to: cluster.id, records) }
     }
 
-    /// Whether an instance has been missing for a while from a process that is reporting. That happens when orders
+    /// Whether an instance has been missing for a while from a process that is reporting. That happens when commands
     /// queued in a frozen process are reordered as it wakes. Also true if the process could not be started.
     private func isMissed(_ record: InstanceRecord) -> Bool {
         guard case .gone(let milliseconds, _) = member(record).sight,
@@ -204,7 +204,7 @@ extension Supervisor {
         }
     }
 
-    /// Resends the new writer's order, which may have been lost when its process exited.
+    /// Resends the new writer's command, which may have been lost when its process exited.
     private func remind(_ failover: FailoverRecord, of cluster: ClusterRecord) {
         let isDue = memory.withLock { memory in
             guard let last = memory.told[cluster.id], last.duration(to: .now) < Self.reminderInterval * 2 else {

@@ -30,8 +30,8 @@ package final class Supervisor: Sendable {
     }
     /// The endpoint process's latest report.
     let endpointReport = Mutex(EndpointReport(endpoints: []))
-    /// Serialises control plane orders, resealing after a key rotation, and the completion of a node replacement.
-    let ordering = Mutex<Void>(())
+    /// Serialises control plane commands, resealing after a key rotation, and the completion of a node replacement.
+    let commandLock = Mutex<Void>(())
     /// Serialises failovers.
     let failing = Mutex<Void>(())
     let memory = Mutex(Memory())
@@ -60,8 +60,8 @@ package final class Supervisor: Sendable {
     /// How many requests wait for the object store.
     let storeRequests = Atomic<Int>(0)
     /// Signalled when a storage node is to be replaced.
-    let nodeOrders = EventCount()
-    /// Serialises starting, cancelling and completing node replacements. Taken before `ordering`.
+    let nodeCommands = EventCount()
+    /// Serialises starting, cancelling and completing node replacements. Taken before `commandLock`.
     let replacing = Mutex<Void>(())
     /// Why a replacement is not making progress.
     let replacementTrouble = Mutex<String?>(nil)
@@ -88,7 +88,7 @@ package final class Supervisor: Sendable {
         }
         lock.endProcessWhenLost(directory.lock, logger: logger)
         if options.takesOver, directory.isOfHost {
-            try TakeOver.run(in: directory, logger: logger)
+            try Election.run(in: directory, logger: logger)
         } else if options.takesOver, !directory.hasMetadata {
             throw RegionError("\(directory.path) is not a host's data directory", remedy: "specify one with --data")
         }
@@ -328,11 +328,11 @@ package final class Supervisor: Sendable {
             guard let fault = request.fault else { throw Self.unclear }
             reply.note = try inject(fault)
         case .volume:
-            guard var order = request.volume else { throw Self.unclear }
-            let cluster = try clusterID(order.cluster)
-            order.cluster = cluster
+            guard var command = request.volume else { throw Self.unclear }
+            let cluster = try clusterID(command.cluster)
+            command.cluster = cluster
             reply.note = try client(forWriterOf: cluster)
-                .send(AdminRequest(.volume, volume: order), timeoutSeconds: 3600) {
+                .send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
                     guard emit($0) else { throw RegionError("the client has disconnected", remedy: "try again") }
                 }.note
         case .rotateKeys:
@@ -343,25 +343,26 @@ package final class Supervisor: Sendable {
                 older copies of the key ring cannot decrypt them: back up \(directory.keyring) again
                 """
         case .keys:
-            guard let order = request.keys else { throw Self.unclear }
-            do { reply.keys = try answer(order) } catch let refusal as KeyRefusal { reply.refusal = refusal }
+            guard let command = request.keys else { throw Self.unclear }
+            do { reply.keys = try answer(command) } catch let refusal as KeyRefusal { reply.refusal = refusal }
         case .cluster:
-            guard let order = request.cluster else { throw Self.unclear }
-            if order.action == .failover {
-                try awaken(clusterID(order.cluster))
-                reply.instance = try failOver(order)
-            } else if order.action == .backtrack {
-                reply.backtrack = try goBack(order, emit: emit)
-            } else if order.action == .describeSource {
-                reply.source = try globalSource(of: named(order.cluster))
+            guard let command = request.cluster else { throw Self.unclear }
+            if command.action == .failover {
+                try awaken(clusterID(command.cluster))
+                reply.instance = try failOver(command)
+            } else if command.action == .backtrack {
+                reply.backtrack = try goBack(command, emit: emit)
+            } else if command.action == .describeSource {
+                reply.source = try globalSource(of: named(command.cluster))
             } else {
-                let content = try prepare(order, emit: emit)
+                let content = try prepare(command, emit: emit)
                 defer { if let clone = content?.clone { giveUp(clone.volume) } }
-                // Preparation may have taken an hour. A cluster created after its removal order would never be removed.
+                // Preparation may have taken an hour. A cluster created after its removal command would never be
+                // removed.
                 guard content == nil || emit(.progress("the data is ready")) else {
                     throw RegionError("the client has disconnected", remedy: "request the cluster again")
                 }
-                reply.host = try ordering.withLock { _ in try perform(order, content) }
+                reply.host = try commandLock.withLock { _ in try perform(command, content) }
             }
         case .backups:
             reply.backups =
@@ -378,15 +379,15 @@ package final class Supervisor: Sendable {
             if let report = request.endpoints { take(report) }
             reply.topology = try ownTopology()
         case .mount:
-            guard var order = request.volume else { throw Self.unclear }
-            order.cluster = try clusterID(order.cluster)
-            reply.path = try makeMount(order)
+            guard var command = request.volume else { throw Self.unclear }
+            command.cluster = try clusterID(command.cluster)
+            reply.path = try makeMount(command)
         case .export:
-            guard let order = request.volume else { throw Self.unclear }
-            reply.export = try place(of: order)
+            guard let command = request.volume else { throw Self.unclear }
+            reply.export = try place(of: command)
         case .replaceNode:
-            guard let order = request.node else { throw Self.unclear }
-            let (note, node) = try replace(order, emit: emit)
+            guard let command = request.node else { throw Self.unclear }
+            let (note, node) = try replace(command, emit: emit)
             (reply.note, reply.node) = (note, node)
         case .removeNode: throw Self.unclear
         }
@@ -394,20 +395,20 @@ package final class Supervisor: Sendable {
     }
 
     /// Returns the path of the settings file with which the client runs the mount.
-    private func makeMount(_ order: VolumeOrder) throws -> String {
-        var order = order
-        let id = try clusterID(order.cluster)
-        if order.at == nil,
+    private func makeMount(_ command: VolumeCommand) throws -> String {
+        var command = command
+        let id = try clusterID(command.cluster)
+        if command.at == nil,
             let cluster = try setup.metadata.clusters().first(where: { $0.id == id && $0.state == .available })
         {
-            order.at = try newestPoint(of: cluster)
+            command.at = try newestPoint(of: cluster)
         }
-        return try mounts.withLock { [order] number in
+        return try mounts.withLock { [command] number in
             directory.removeKilledMounts()
             number += 1
             let role = "mount-\(number)-\(getpid())"
             let path = directory.configuration(role)
-            try ConfigurationFile.save(try setup.mount(order, role: role), to: path)
+            try ConfigurationFile.save(try setup.mount(command, role: role), to: path)
             return path
         }
     }

@@ -43,7 +43,7 @@ extension VolumeDriver {
             if let failure { throw DriverError(failure) }
             if nodes.contains(where: replacements.concerns) { return false }
             for node in nodes where !installed.contains(node) {
-                transport.send([SegmentOrder(id: id(.namespace, node), message: .install(tenure), create: true)])
+                transport.send([SegmentCommand(id: id(.namespace, node), message: .install(tenure), create: true)])
             }
             for answer in takeReplies(milliseconds: 200) {
                 if case .installed = answer.reply { installed.insert(answer.id.node) }

@@ -50,7 +50,7 @@ extension VolumeDriver {
             claiming: while true {
                 if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
                 guard goesOn() else { throw DriverError("the recovery was abandoned") }
-                transport.send(pending.compactMap { order($0, of: epoch, payloads) })
+                transport.send(pending.compactMap { command($0, of: epoch, payloads) })
                 for action in pending {
                     switch action {
                     case .send, .pull, .push: break
@@ -93,15 +93,15 @@ extension VolumeDriver {
     }
 
     /// The message that a recovery action sends to a segment, if any.
-    private func order(
+    private func command(
         _ action: RecoveryAction, of epoch: VolumeEpoch, _ payloads: [BatchHeader: ByteBuffer]
-    ) -> SegmentOrder? {
+    ) -> SegmentCommand? {
         switch action {
-        case .send(let group, let node, let message): SegmentOrder(id: id(group, node), message: message)
+        case .send(let group, let node, let message): SegmentCommand(id: id(group, node), message: message)
         case .pull(let group, let node, let header):
-            SegmentOrder(id: id(group, node), message: .pull(end: header.end, epoch: epoch))
+            SegmentCommand(id: id(group, node), message: .pull(end: header.end, epoch: epoch))
         case .push(let group, let node, let header):
-            SegmentOrder(id: id(group, node), message: .push(header, epoch: epoch), payload: payloads[header])
+            SegmentCommand(id: id(group, node), message: .push(header, epoch: epoch), payload: payloads[header])
         case .release, .blocked, .ready, .lost: nil
         }
     }

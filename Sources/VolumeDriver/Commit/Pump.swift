@@ -225,13 +225,13 @@ extension VolumeDriver {
     /// Sends the VDL to the segments. They cannot serve records or put them into layers until they know them to be
     /// durable.
     func tellVDL() {
-        let orders = core.withLock { core -> [SegmentOrder] in
+        let commands = core.withLock { core -> [SegmentCommand] in
             guard core.phase == .attached, core.writer != nil else { return [] }
             let due = core.writer!.heartbeats(round: Self.heartbeatRound)
             let message = SegmentMessage.vdl(core.vdl, epoch: core.epoch)
-            return due.map { SegmentOrder(id: id($0.group, $0.node), message: message) }
+            return due.map { SegmentCommand(id: id($0.group, $0.node), message: message) }
         }
-        transport.send(orders)
+        transport.send(commands)
     }
 
     /// Ensures that a group has room for new chunks.

@@ -57,7 +57,7 @@ extension VolumeReader {
             groups.filter { $0.agree && $0.empty.contains(node) }.map { last in
                 // Older than any tenure from a writer or a clone, so the node's peers send it theirs.
                 let tenure = Tenure(membership: Membership(epoch: MembershipEpoch(1), sets: [last.members]))
-                return SegmentOrder(
+                return SegmentCommand(
                     id: SegmentID(volume: last.volume, group: last.group, node: node), message: .install(tenure),
                     create: true)
             })

@@ -44,8 +44,8 @@ final class FaultyTransport: StorageTransport {
         if !isCut { inner.catchUp(awaitedSince: awaited) }
     }
 
-    func send(_ orders: [SegmentOrder]) {
-        if !isCut { inner.send(orders) }
+    func send(_ commands: [SegmentCommand]) {
+        if !isCut { inner.send(commands) }
     }
 
     func ask(_ question: ServiceCall, node: NodeID, onAnswer: @escaping @Sendable () -> Void) -> PendingCall {

@@ -18,7 +18,7 @@ package enum StorageAccess: Sendable {
 }
 
 /// A message from a driver to one segment.
-struct SegmentOrder: Sendable {
+struct SegmentCommand: Sendable {
     var id: SegmentID
     var message: SegmentMessage
     /// The part's payload, if the message carries a part.
@@ -45,7 +45,7 @@ protocol StorageTransport: Sendable {
     func catchUp(awaitedSince awaited: Int64?)
     /// Sends messages in order, with few writes and flushes: the takeover of a large volume needs thousands of
     /// messages.
-    func send(_ orders: [SegmentOrder])
+    func send(_ commands: [SegmentCommand])
     /// Starts a call. Not for the commit path.
     /// - Parameter onAnswer: called on any thread, unless the call has its answer when this returns
     func ask(_ question: ServiceCall, node: NodeID, onAnswer: @escaping @Sendable () -> Void) -> PendingCall
@@ -133,13 +133,14 @@ final class LocalTransport: StorageTransport {
     /// Roughly how much is journaled per flush, so that other drivers can commit in between.
     private static let flushBytes = 1 << 20
 
-    func send(_ orders: [SegmentOrder]) {
-        guard !orders.isEmpty else { return }
+    func send(_ commands: [SegmentCommand]) {
+        guard !commands.isEmpty else { return }
         var bytes = 0
-        for order in orders {
+        for command in commands {
             host.take(
-                order.message, to: order.id, from: .driver(connection), payload: order.payload, create: order.create)
-            bytes += 1024 + (order.payload?.readableBytes ?? 0)
+                command.message, to: command.id, from: .driver(connection), payload: command.payload,
+                create: command.create)
+            bytes += 1024 + (command.payload?.readableBytes ?? 0)
             guard bytes >= Self.flushBytes else { continue }
             host.settle()
             bytes = 0
@@ -233,16 +234,16 @@ final class RemoteTransport: StorageTransport {
 
     private func client(of node: NodeID) -> StorageClient? { directory.index(of: node).map { clients[$0] } }
 
-    func send(_ orders: [SegmentOrder]) {
+    func send(_ commands: [SegmentCommand]) {
         for (client, address) in zip(clients, directory.addresses) {
-            let own = orders.filter { address.nodes.contains($0.id.node) }
+            let own = commands.filter { address.nodes.contains($0.id.node) }
             guard !own.isEmpty else { continue }
             client.send { buffer in
-                for order in own {
-                    let id = order.id
+                for command in own {
+                    let id = command.id
                     Frame.message(
-                        id.volume, id.group, to: id.node, from: nil, create: order.create, order.message,
-                        payload: order.payload
+                        id.volume, id.group, to: id.node, from: nil, create: command.create, command.message,
+                        payload: command.payload
                     ).write(to: &buffer)
                 }
             }

@@ -5,8 +5,8 @@ package import Engines
 package import Foundation
 package import NetworkModel
 
-/// An order from the control plane for a cluster or an instance. All orders are idempotent.
-package struct ClusterOrder: Codable, Sendable {
+/// A command from the control plane for a cluster or an instance. All commands are idempotent.
+package struct ClusterCommand: Codable, Sendable {
     package enum Action: String, Codable, Sendable {
         /// `engine`, `port`, `superuser`, `password`, `backupDays`, `allowed`, `masterKey`, or `restore` plus any
         /// overrides; answered with the host.
@@ -78,7 +78,7 @@ package struct ClusterOrder: Codable, Sendable {
     /// The key that seals a volume's data key. Nil means the source's key, or else the region's own.
     package var masterKey: String?
     /// The data source of a cluster or snapshot. Nil for a new database.
-    package var restore: RestoreWish?
+    package var restore: RestoreRequest?
     /// Backup retention in days.
     package var backupDays: Int?
     /// The client addresses that the endpoints admit, according to the cluster's security groups. Nil admits all.
@@ -89,7 +89,7 @@ package struct ClusterOrder: Codable, Sendable {
     package var pauseSeconds: Int?
     /// The backtrack window; 0 means as far back as the storage nodes have history.
     package var backtrackSeconds: Int?
-    package var backtrack: BacktrackWish?
+    package var backtrack: BacktrackRequest?
     /// Whether a removed cluster's backups, including a final complete one, are kept for the retention period.
     package var keepsBackups: Bool?
     /// The volume of a removed cluster.
@@ -108,8 +108,8 @@ package struct ClusterOrder: Codable, Sendable {
     package var instanceClass: String?
     /// A human-readable reason, for the log and the status.
     package var reason: String?
-    package var endpoint: EndpointOrder?
-    package var proxy: ProxyOrder?
+    package var endpoint: EndpointCommand?
+    package var proxy: ProxyCommand?
     package var global: GlobalPart?
 
     package init(_ action: Action, cluster: String? = nil, instance: String? = nil) {
@@ -120,7 +120,7 @@ package struct ClusterOrder: Codable, Sendable {
 }
 
 /// A backtrack request.
-package struct BacktrackWish: Codable, Sendable {
+package struct BacktrackRequest: Codable, Sendable {
     /// Uniquely identifies the request.
     package var id: String
     /// The target time in seconds since 1970. Nil undoes the last backtrack.
@@ -133,7 +133,7 @@ package struct BacktrackWish: Codable, Sendable {
 }
 
 /// The desired state of a custom endpoint.
-package struct EndpointOrder: Codable, Sendable {
+package struct EndpointCommand: Codable, Sendable {
     /// Unique in the region.
     package var name: String
     package var cluster: String
@@ -154,7 +154,7 @@ package struct EndpointOrder: Codable, Sendable {
 }
 
 /// The desired state of a DB proxy.
-package struct ProxyOrder: Codable, Sendable {
+package struct ProxyCommand: Codable, Sendable {
     package struct Target: Codable, Sendable, Equatable {
         package var host: String
         package var port: Int
@@ -188,7 +188,7 @@ package struct Adoption: Codable, Sendable {
 package struct Release: Codable, Sendable {
     /// The engine's shutdown timeout in milliseconds. 0 kills it, and nil uses the default.
     package var milliseconds: Int?
-    /// Applies only if the instance has this role, since the order may arrive after a role change. Nil matches any
+    /// Applies only if the instance has this role, since the command may arrive after a role change. Nil matches any
     /// role.
     package var part: RoleConfiguration.Part?
 }

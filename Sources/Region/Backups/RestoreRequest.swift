@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Where a new cluster's data come from.
-package struct RestoreWish: Codable, Sendable, Equatable {
+package struct RestoreRequest: Codable, Sendable, Equatable {
     /// A snapshot's name; nil to restore from a cluster's backups.
     package var snapshot: String?
     /// A cluster of the region, or a volume that there are backups of.

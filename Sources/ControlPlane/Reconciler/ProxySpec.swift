@@ -4,7 +4,7 @@ package import Foundation
 internal import NetworkModel
 
 /// What the data plane is to run for a DB proxy.
-package struct ProxyWish: Sendable {
+package struct ProxySpec: Sendable {
     /// The proxy's resource identifier, unchanged by a rename.
     package var id: String
     /// The configuration of `borealis proxy`, in JSON, without certificates and without targets.

@@ -11,13 +11,13 @@ internal import Synchronization
 /// A host has everything needed: a copy of the region's state, the key ring and the authority's key. The rules in
 /// `Succession` prevent two supervisors. Storage needs a majority of zones too, so without one there is nothing to take
 /// over.
-struct TakeOver: Sendable {
+struct Election: Sendable {
     private static let claimSeconds = 5
     private static let pauseMicroseconds: UInt32 = 250_000
 
     /// A term that this machine has won with a majority of zones.
     struct Victory: Sendable {
-        var attempt: TakeOver
+        var attempt: Election
         var term: Term
 
         func complete(logger: Logger) throws { try attempt.complete(term, logger: logger) }
@@ -95,13 +95,13 @@ struct TakeOver: Sendable {
         logger.notice("this machine has taken over the region", metadata: ["term": "\(term.number)"])
     }
 
-    /// Takes over on an operator's order, with no host agent running. Can be retried until the directory holds a
+    /// Takes over on an operator's command, with no host agent running. Can be retried until the directory holds a
     /// region.
     static func run(in directory: DataDirectory, logger: Logger) throws {
-        let attempt = try TakeOver(in: directory, logger: logger)
-        let allegiance = Allegiance(directory)
+        let attempt = try Election(in: directory, logger: logger)
+        let termStore = TermStore(directory)
         let (zone, address) = (attempt.invitation.zone, "\(attempt.invitation.address)")
-        var succession = Succession(zone: zone, address: address, term: try allegiance.load())
+        var succession = Succession(zone: zone, address: address, term: try termStore.load())
         // Hosts refuse to vote for a few seconds after they last heard from the supervisor.
         let end = ContinuousClock.now + .milliseconds(Succession.presenceMilliseconds + 2000)
         while true {
@@ -109,7 +109,7 @@ struct TakeOver: Sendable {
             let answer = try attempt.claim(term, isOrdered: true)
             for other in answer.others { succession.learn(of: other) }
             if succession.conclude(term, words: answer.words) {
-                try allegiance.save(term)
+                try termStore.save(term)
                 return try attempt.complete(term, logger: logger)
             }
             guard ContinuousClock.now < end else {
@@ -121,7 +121,7 @@ struct TakeOver: Sendable {
 }
 
 extension RegionError {
-    static func refused(_ answer: TakeOver.Answer) -> RegionError {
+    static func refused(_ answer: Election.Answer) -> RegionError {
         RegionError(
             "the takeover was refused: \(answer.refusals.sorted().joined(separator: "; "))",
             remedy: "a majority of the region's machines must be reachable, and the old supervisor must not be")

@@ -5,7 +5,7 @@ package import Foundation
 /// An operation on master keys. A key is named by its id or by an alias.
 ///
 /// The operations are those of <https://docs.aws.amazon.com/kms/latest/APIReference/API_Operations.html>.
-package enum KeyOrder: Codable, Sendable {
+package enum KeyCommand: Codable, Sendable {
     /// Nil describes all keys.
     case describe(String?)
     /// Like `describe`, but refused while the key is unusable.
