@@ -14,10 +14,10 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Cluster {{ $labels.DBClusterIdentifier }} cannot commit."}
       - alert: BorealisWriterUnavailable
-        expr: InstanceAvailable{Role="WRITER"} == 0
+        expr: WriterDown == 1
         for: 2m
         labels: {severity: critical}
-        annotations: {summary: "The writer of {{ $labels.DBClusterIdentifier }} does not accept connections."}
+        annotations: {summary: "The writer of {{ $labels.DBClusterIdentifier }} is not available."}
       - alert: BorealisCopiesMissing
         expr: VolumeCopiesUp < 6
         for: 10m

@@ -66,6 +66,11 @@ import Testing
         ] { #expect(lines.contains(line), "\(line)") }
     }
 
+    @Test(arguments: [("available", 0), ("stopped", 0), ("recovering", 1), ("locked", 1)])
+    func `a writer is down unless it serves or was meant to stop`(status: String, value: Int) throws {
+        #expect(try Self.lines(status: status).contains(#"WriterDown{DBClusterIdentifier="demo"} \#(value)"#))
+    }
+
     @Test func `storage gauges compare the copies within each protection group`() throws {
         let lines = try Self.lines(status: "waiting")
         for line in [

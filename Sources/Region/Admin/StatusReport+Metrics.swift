@@ -30,6 +30,9 @@ extension StatusReport {
                 text.add(.gauge, "InstanceAvailable", own, isAvailable ? 1 : 0)
                 text.add(.counter, "EngineRestarts", own, instance.restarts ?? 0)
             }
+            // A writer whose process is gone has no sample of its own.
+            let isDown = ![.available, .paused, .stopped].contains(cluster.status)
+            text.add(.gauge, "WriterDown", labels, isDown ? 1 : 0)
             text.add(.counter, "Failovers", labels, cluster.failover?.number ?? 0)
             if let last = cluster.failover?.milliseconds { text.add(.gauge, "FailoverMilliseconds", labels, last) }
             text.add(.gauge, "BackupFailed", labels, cluster.backupTrouble == nil ? 0 : 1)
