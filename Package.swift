@@ -90,7 +90,7 @@ let package = Package(
         // State machines without I/O, and the codec for their messages.
         .target(name: "SegmentCore", dependencies: ["VolumeModel"], swiftSettings: hotPath),
         .target(
-            name: "StorageWire", dependencies: ["VolumeModel", "SegmentCore", "LogWire", "CBorealis", nioCore],
+            name: "StorageWire", dependencies: ["VolumeModel", "SegmentCore", "LogWire", nioCore],
             swiftSettings: hotPath),
         .target(name: "QuorumCore", dependencies: ["VolumeModel", "SegmentCore"], swiftSettings: hotPath),
         .target(name: "LayerCore", dependencies: ["VolumeModel", "LogWire", "Locks", nioCore], swiftSettings: hotPath),
@@ -104,7 +104,7 @@ let package = Package(
                 nioHTTP1, logging, metrics, yams,
             ], swiftSettings: hotPath),
         .target(
-            name: "Keyring", dependencies: ["VolumeModel", "CBorealis", "CLZ4", "COpenSSL", crypto, nioCore],
+            name: "Keyring", dependencies: ["VolumeModel", "CLZ4", "COpenSSL", crypto, nioCore],
             swiftSettings: hotPath),
         .target(
             name: "LayerStore",
@@ -135,7 +135,7 @@ let package = Package(
             ], swiftSettings: house),
         .target(
             name: "Engines",
-            dependencies: ["MySQLWire", "PostgresWire", "VolumeModel", "CBorealis", "COpenSSL", crypto, logging],
+            dependencies: ["MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", crypto, logging],
             swiftSettings: house),
         .target(
             name: "Endpoints", dependencies: ["NetworkModel", "CBorealis", nioCore, nioPosix, logging],
@@ -200,29 +200,36 @@ let package = Package(
             dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", "SimulationKit", nioCore]),
         .testTarget(name: "ProxyTests", dependencies: ["Proxy", "ProxyCore", "NetworkModel"]),
         .testTarget(name: "SimulationKitTests", dependencies: ["SimulationKit"]),
+        .testTarget(name: "KeyringTests", dependencies: ["Keyring", crypto, nioCore]),
+        .testTarget(
+            name: "NamespaceCoreTests",
+            dependencies: ["LogWire", "NamespaceCore", "SimulationKit", "VolumeModel", nioCore]),
+        .testTarget(name: "LayerCoreTests", dependencies: ["LayerCore", "VolumeModel"]),
+        .testTarget(
+            name: "LayerStoreTests",
+            dependencies: [
+                "CBorealis", "Keyring", "LayerCore", "LayerStore", "LogWire", "NamespaceCore", "VolumeModel", crypto,
+                nioCore,
+            ]),
+        .testTarget(name: "EnginesTests", dependencies: ["Engines"]),
         .testTarget(
             name: "RegionTests",
             dependencies: [
-                "Engines", "Region", "PostgresWire", "StorageNode", "VolumeDriver", "Keyring", "VolumeModel",
-                "NetworkModel", "COpenSSL", crypto, logging, memoryLogging, x509,
+                "COpenSSL", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode", "VolumeDriver",
+                "VolumeModel", crypto, memoryLogging, logging, x509,
             ]),
+        // The driver's tests run real storage nodes, so the two share a target and its fixtures.
         .testTarget(
-            name: "StorageNodeTests",
+            name: "VolumeTests",
             dependencies: [
-                "Backup", "ObjectStore", "StorageNode", "StorageWire", "SegmentCore", "LogWire", "LayerCore",
-                "LayerStore", "NamespaceCore", "Keyring", "VolumeDriver", "VolumeModel", "CBorealis", crypto, nioCore,
-                logging, memoryLogging,
-            ]),
-        .testTarget(
-            name: "LayerCoreTests",
-            dependencies: [
-                "LayerCore", "LayerStore", "NamespaceCore", "LogWire", "Keyring", "VolumeModel", "CBorealis", crypto,
-                nioCore,
+                "Backup", "CBorealis", "Keyring", "LayerCore", "LayerStore", "LogWire", "NamespaceCore", "ObjectStore",
+                "SegmentCore", "StorageNode", "StorageWire", "VolumeDriver", "VolumeModel", crypto, memoryLogging,
+                logging, nioCore,
             ]),
     ]
 )
 
 // Tests run once, so optimizing them costs more time than it saves, except for those that flip every bit.
-for target in package.targets where target.type == .test && target.name != "LayerCoreTests" {
+for target in package.targets where target.type == .test && target.name != "LayerStoreTests" {
     target.swiftSettings = [.unsafeFlags(["-Onone"])]
 }

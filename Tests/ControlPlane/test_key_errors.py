@@ -67,7 +67,7 @@ ROWS = [
         **USING[operation], "KeyId": "KEY", "EncryptionAlgorithm": "RSAES_OAEP_SHA_256"}) for operation in ["Encrypt", "Decrypt"]],
 ]
 
-# Reached in Tests/RegionTests/MasterKeysTests.swift.
+# Reached in Tests/KeyringTests/MasterKeysTests.swift.
 QUOTAS = {"LimitExceededException"}
 
 # Faults of features that a region lacks, for any operation.

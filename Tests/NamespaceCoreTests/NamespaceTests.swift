@@ -3,6 +3,7 @@
 import LogWire
 import NIOCore
 import NamespaceCore
+import SimulationKit
 import Testing
 import VolumeModel
 
@@ -44,12 +45,12 @@ private struct NaiveNames {
     @Test(arguments: [1, 2, 3, 4, 5] as [UInt64])
     func `operations do what the file system calls do`(seed: UInt64) throws {
         print("seed \(seed)")
-        var random = Random(seed)
+        var random = SimulationRandom(seed: seed)
         var naive = NaiveNames()
         var names = Namespace()
         var nextID: UInt64 = 0
         func path() -> String {
-            (0...random.below(3)).map { _ in ["a", "b", "c", "d"][random.below(4)] }.joined(separator: "/")
+            (0...random.pick(0...2)).map { _ in random.pick(["a", "b", "c", "d"]) }.joined(separator: "/")
         }
         for step in 0..<4000 {
             let one = path()
@@ -59,7 +60,7 @@ private struct NaiveNames {
             }
             let got: (Bool, UInt64?)
             var expected: (Bool, UInt64?) = (false, nil)
-            switch random.below(9) {
+            switch random.pick(0...8) {
             case 0, 1:
                 nextID += 1
                 if naive.canAdd(one) {
@@ -168,11 +169,11 @@ private struct NaiveNames {
         for length in 0..<good.readableBytes {
             #expect(throws: NamespaceError.self) { try Namespace(decoding: good.getSlice(at: 0, length: length)!) }
         }
-        var random = Random(4)
+        var random = SimulationRandom(seed: 4)
         for _ in 0..<3000 {
             var bad = good
-            for _ in 0...random.below(3) {
-                bad.setInteger(UInt8(truncatingIfNeeded: random.next()), at: random.below(bad.readableBytes))
+            for _ in 0...random.pick(0...2) {
+                bad.setInteger(UInt8(truncatingIfNeeded: random.next()), at: random.pick(0...(bad.readableBytes - 1)))
             }
             if let names = try? Namespace(decoding: bad) { _ = names.items }
         }
