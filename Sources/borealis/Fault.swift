@@ -14,7 +14,7 @@ struct Fault: ParsableCommand {
 }
 
 /// What all faults share: the region, and how the answer is printed.
-private protocol FaultCommand: ParsableCommand {
+private protocol FaultSubcommand: ParsableCommand {
     var target: FaultTarget { get }
     var command: FaultCommand { get }
 }
@@ -29,7 +29,7 @@ struct FaultTarget: ParsableArguments {
     @Flag(help: "Print JSON.") var json = false
 }
 
-extension FaultCommand {
+extension FaultSubcommand {
     func run() throws {
         let note =
             try target.region.client.send(AdminRequest(.fault, fault: command), timeoutSeconds: 60).note ?? "done"
@@ -39,7 +39,7 @@ extension FaultCommand {
 }
 
 extension Fault {
-    struct KillZone: FaultCommand {
+    struct KillZone: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "kill-az", abstract: "Take down an availability zone until `fault heal`.",
             discussion: "Kills the zone's storage nodes and instances. A cluster's only instance is spared.")
@@ -48,7 +48,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.killAZ, zone: zone) }
     }
 
-    struct KillNode: FaultCommand {
+    struct KillNode: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "kill-node",
             abstract: "Take down a storage node until `fault heal` or `fault start-node`.")
@@ -57,7 +57,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.killNode, node: node) }
     }
 
-    struct StartNode: FaultCommand {
+    struct StartNode: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "start-node", abstract: "Start a storage node that was killed.")
         @Argument(help: "A node, such as b2.") var node: String
@@ -65,7 +65,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.startNode, node: node) }
     }
 
-    struct SlowDisk: FaultCommand {
+    struct SlowDisk: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "slow-disk", abstract: "Delay every disk flush in a zone.")
         @Argument(help: "The zone: a, b or c.") var zone: String
@@ -74,7 +74,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.slowDisk, zone: zone, milliseconds: milliseconds) }
     }
 
-    struct Corrupt: FaultCommand {
+    struct Corrupt: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "corrupt", abstract: "Flip bits in a storage node's blocks.")
         @Argument(help: "A node, such as a1.") var node: String
@@ -83,7 +83,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.corrupt, node: node, blocks: blocks) }
     }
 
-    struct Partition: FaultCommand {
+    struct Partition: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "partition",
             abstract: "Disconnect a zone from the network until `fault heal`.")
@@ -92,7 +92,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.partition, zone: zone) }
     }
 
-    struct CrashWriter: FaultCommand {
+    struct CrashWriter: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "crash-writer", abstract: "SIGKILL all of the writer's engine processes.")
         @OptionGroup var writer: FaultWriter
@@ -100,7 +100,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.crashWriter, cluster: writer.cluster) }
     }
 
-    struct FreezeWriter: FaultCommand {
+    struct FreezeWriter: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "freeze-writer",
             abstract: "SIGSTOP the writer's engine (in the zones layout, also its instance process) until `fault heal`."
@@ -110,7 +110,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.freezeWriter, cluster: writer.cluster) }
     }
 
-    struct PartitionWriter: FaultCommand {
+    struct PartitionWriter: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "partition-writer",
             abstract: "Disconnect the writer from all storage nodes until `fault heal`. Clients can still reach it.")
@@ -119,7 +119,7 @@ extension Fault {
         var command: FaultCommand { FaultCommand(.partitionWriter, cluster: writer.cluster) }
     }
 
-    struct Heal: FaultCommand {
+    struct Heal: FaultSubcommand {
         static let configuration = CommandConfiguration(commandName: "heal", abstract: "Undo every fault.")
         @OptionGroup var target: FaultTarget
         var command: FaultCommand { FaultCommand(.heal) }

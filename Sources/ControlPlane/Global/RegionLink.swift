@@ -113,7 +113,7 @@ package actor RegionLink {
                 "The region \(global.decider), which manages global cluster \(global.name), is not a known peer.")
         }
         let answer: RegionAnswer
-        do { answer = try await send(RegionMessage.Question(global: global.id, request: request), to: peer) } catch {
+        do { answer = try await send(RegionMessage.Question(global: global.id, wish: request), to: peer) } catch {
             logger.warning(
                 "another region does not answer", metadata: ["region": "\(peer.region)", "error": "\(error)"])
             throw GlobalRefusal.state(
