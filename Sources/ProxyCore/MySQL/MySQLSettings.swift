@@ -72,6 +72,7 @@ public final class MySQLSettings: Sendable, Equatable {
     /// Commands that bring a connection with `applied` to these settings. A default database cannot be unset, so
     /// `BackendPool` does not lend connections that have one to clients that have none.
     public func steps(from applied: MySQLSettings) -> [Step] {
+        if self == applied { return [] }
         var steps: [Step] = []
         let (old, new) = (applied.content, content)
         if let database = new.database, database != old.database { steps.append(.initDatabase(database)) }
