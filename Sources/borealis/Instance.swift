@@ -34,7 +34,7 @@ extension Instance {
             name: .customLong("class"),
             help: ArgumentHelp(
                 """
-                The DB instance class, such as db.r6g.large. It determines memory settings and the promotion command \
+                The DB instance class, such as db.r6g.large. It determines memory settings and the promotion order \
                 within a tier. Default: the cluster's settings.
                 """,
                 valueName: "name"))

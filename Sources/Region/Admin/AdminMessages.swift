@@ -62,7 +62,7 @@ package struct AdminRequest: Codable, Sendable {
         case activity
         /// Puts `question` to `instance` and returns the answer in `facts`.
         case inspect
-        /// A host: runs `command`. Like `watch`, replies with `report`.
+        /// A host: runs `order`. Like `watch`, replies with `report`.
         case host
     }
 

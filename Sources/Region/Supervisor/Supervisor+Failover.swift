@@ -17,7 +17,7 @@ extension Supervisor {
     /// recovery.
     private static let handoverMilliseconds = 1500
     /// The timeout for a command. A process that misses it will be fenced by the new epoch.
-    private static let orderSeconds = 2
+    private static let commandSeconds = 2
 
     /// Promotes a reader. Returns its name once the decision is made; the status shows when the failover completes.
     /// The caller has awakened the cluster.
@@ -98,7 +98,7 @@ extension Supervisor {
         var request = AdminRequest(.settle)
         request.instance = id
         do {
-            _ = try client(ofInstance: id).send(request, timeoutSeconds: Self.orderSeconds)
+            _ = try client(ofInstance: id).send(request, timeoutSeconds: Self.commandSeconds)
         } catch { logger.info("cannot checkpoint the writer", metadata: ["error": "\(error)"]) }
     }
 
@@ -112,7 +112,7 @@ extension Supervisor {
         let (client, sent) = (client(ofInstance: id), request)
         guard isPlanned else { return Thread.detachNewThread { _ = try? client.send(sent, timeoutSeconds: 5) } }
         let end = ContinuousClock.now + .milliseconds(Self.handoverMilliseconds + 500)
-        _ = try? client.send(sent, timeoutSeconds: Self.orderSeconds)
+        _ = try? client.send(sent, timeoutSeconds: Self.commandSeconds)
         while heard(of: id) != nil && ContinuousClock.now < end { usleep(5_000) }
     }
 
