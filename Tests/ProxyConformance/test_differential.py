@@ -60,6 +60,7 @@ class Postgres:
         "{SET log_min_messages = error|INSERT INTO scratch SELECT}",
         "{UPDATE pg_settings SET setting = '1000' WHERE name = 'work_mem'|/* a; /* b */ */ SET app.x = $$;$$}",
         "PREPARE p AS SELECT {1|2|missing}", "{EXECUTE p|EXECUTE p|DEALLOCATE p|DEALLOCATE ALL}",
+        "{EXPLAIN|EXPLAIN (COSTS OFF) CREATE TEMP TABLE scratch AS|CREATE TEMP TABLE scratch AS} EXECUTE p",
     ]
     setup = []
     reported = ["TimeZone", "DateStyle", "application_name", "session_authorization", "is_superuser", "client_encoding",

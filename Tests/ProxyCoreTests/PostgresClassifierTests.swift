@@ -107,4 +107,23 @@ import Testing
         #expect(!print.contains("secret") && !print.contains("42") && !print.contains("z"))
         #expect(print.hasPrefix("INSERT INTO t VALUES"))
     }
+
+    @Test(arguments: [
+        "EXPLAIN", "explain analyze verbose", "EXPLAIN (COSTS OFF, FORMAT 'json')", "CREATE UNLOGGED TABLE t (a) AS",
+        "EXPLAIN ANALYSE CREATE LOCAL TEMP TABLE t AS",
+    ])
+    func `EXECUTE is found inside other statements`(prefix: String) {
+        let start = prefix.count + " EXECUTE ".count
+        let found = PostgresClassifier().classify("\(prefix) EXECUTE foo(1)").single
+        #expect(found?.kind == .execute(name: "foo", at: start..<start + 3))
+        #expect(found?.pins.contains(.temporaryObject) == prefix.contains("TEMP"))
+    }
+
+    @Test(arguments: ["(atomic int)", "AS SELECT 1 AS execute FROM u"])
+    func `a column named like a keyword does not hide the next statement`(definition: String) {
+        #expect(
+            effects("CREATE TABLE t \(definition); RESET ALL") == [
+                StatementEffect(.definition), StatementEffect(.resetAll),
+            ])
+    }
 }

@@ -167,6 +167,7 @@ public struct PostgresClassifier {
         case UInt8(ascii: "e"):
             if scanner.spells(verb, "end") { return finish(&scanner, .commit) }
             if scanner.spells(verb, "execute") { return named(&scanner) { .execute(name: $0, at: $1) } }
+            if scanner.spells(verb, "explain") { return explain(&scanner) }
         case UInt8(ascii: "c"):
             if scanner.spells(verb, "commit") { return finish(&scanner, .commit) }
             if scanner.spells(verb, "create") { return create(&scanner) }
@@ -397,9 +398,32 @@ public struct PostgresClassifier {
         }
     }
 
+    /// An explained statement may name a prepared statement, and with ANALYZE it runs.
+    private func explain(_ scanner: inout PostgresScanner) -> StatementEffect {
+        var probe = scanner
+        var token = probe.next()
+        if token == .symbol(UInt8(ascii: "(")) {
+            while ![.end, .symbol(UInt8(ascii: ";")), .symbol(UInt8(ascii: ")"))].contains(token) {
+                token = probe.next()
+            }
+            if token == .symbol(UInt8(ascii: ")")) { token = probe.next() }
+        }
+        if Self.isKeyword("analyze", probe) || Self.isKeyword("analyse", probe) { token = probe.next() }
+        if Self.isKeyword("verbose", probe) { token = probe.next() }
+        guard Self.isKeyword("execute", probe) || Self.isKeyword("create", probe) else {
+            return body(&scanner, StatementEffect(.plain))
+        }
+        scanner = probe
+        var effect = statement(&scanner, first: token)
+        // Releases the pins of a statement that did not run.
+        effect.needsAudit = true
+        return effect
+    }
+
     private func create(_ scanner: inout PostgresScanner) -> StatementEffect {
         var effect = StatementEffect(.definition)
         var words = 0
+        var isTable = false
         while true {
             let token = scanner.next()
             if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
@@ -413,15 +437,27 @@ public struct PostgresClassifier {
                 effect.pins.insert(.temporaryObject)
             }
             // ON COMMIT DROP: gone with the transaction.
-            if !effect.pins.isEmpty, scanner.spells(word, "commit") {
-                var probe = scanner
-                if probe.next() == .word, probe.spells(probe.tokenStart..<probe.index, "drop") {
-                    effect.pins = []
-                }
-            }
+            if scanner.spells(word, "commit"), Self.skip("drop", &scanner) { effect.pins = [] }
             // A function's body may be several statements only inside quotes or BEGIN ATOMIC.
-            if scanner.spells(word, "atomic") { return atomicBody(&scanner, effect) }
+            if scanner.spells(word, "begin"), Self.skip("atomic", &scanner) { return atomicBody(&scanner, effect) }
+            if words <= 3, scanner.spells(word, "table") { isTable = true }
+            guard isTable, scanner.spells(word, "as") else { continue }
+            if Self.skip("execute", &scanner) {
+                var execution = named(&scanner) { .execute(name: $0, at: $1) }
+                execution.include(effect)
+                return execution
+            }
+            // Only the first AS can introduce the table's query.
+            isTable = false
         }
+    }
+
+    /// Reads the next token if it is this keyword.
+    private static func skip(_ word: StaticString, _ scanner: inout PostgresScanner) -> Bool {
+        var probe = scanner
+        guard probe.next() == .word, isKeyword(word, probe) else { return false }
+        scanner = probe
+        return true
     }
 
     private func atomicBody(_ scanner: inout PostgresScanner, _ effect: StatementEffect) -> StatementEffect {
