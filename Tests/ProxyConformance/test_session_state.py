@@ -349,3 +349,16 @@ def test_a_temporary_function_keeps_its_backend(cluster):
             assert c.execute("SELECT pg_temp.f()").fetchone()[0] == 7
         assert len(cluster.pins()) == 1
     assert cluster.no_pins()
+
+
+@pytest.mark.parametrize("text", [
+    "PREPARE a_long_name AS SELECT 2", "PREPARE q AS SELECT missing", "EXECUTE a_long_name",
+    "SELECT 'éé'; EXECUTE a_long_name(1); EXPLAIN EXECUTE \"a_long_name\"('é'); EXECUTE a_long_name(2)"])
+def test_errors_show_the_clients_own_names_and_positions(cluster, text):
+    def error(port):
+        with cluster.connect(port=port, client_encoding="UTF8") as c, pytest.raises(psycopg.Error) as raised:
+            c.execute("PREPARE a_long_name (int) AS SELECT $1")
+            c.execute(text)
+        return raised.value.diag.message_primary, raised.value.diag.statement_position
+
+    assert error(cluster.port) == error(cluster.primary.port)

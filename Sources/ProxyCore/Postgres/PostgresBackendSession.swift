@@ -344,7 +344,7 @@ public final class PostgresBackendSession {
         client?.failed()
         if front.kind == .query || front.kind == .functionCall {
             if let detail = front.detail { client?.failed(detail) }
-            return error.code != "42P05" || replaced(front.detail, input, index, &out, &run)
+            return forwardError(front.detail, input, index..<limit, &out, &run)
         }
         // Extended protocol: everything up to the next Sync is answered by this error.
         let skipped = Array(queue.prefix { $0.kind != .sync })
@@ -361,17 +361,18 @@ public final class PostgresBackendSession {
         // create a new statement.
         if error.code == "0A000", front.kind == .bind || front.kind == .describe { client?.registry.schemaChanged() }
         if queue.isEmpty { skipsUntilSync = true }
-        return error.code != "42P05" || replaced(front.detail, input, index, &out, &run)
+        return forwardError(front.detail, input, index..<limit, &out, &run)
     }
 
-    /// Substitutes the proxy's wording for an error that would expose a server-side statement name.
-    private func replaced(
-        _ detail: ExpectationDetail?, _ input: ByteBuffer, _ index: Int, _ out: inout RelayOutput, _ run: inout Int
+    /// Restores the client's statement names in an error. Returns whether the server's own bytes are to be forwarded.
+    private func forwardError(
+        _ detail: ExpectationDetail?, _ input: ByteBuffer, _ error: Range<Int>, _ out: inout RelayOutput,
+        _ run: inout Int
     ) -> Bool {
-        guard let bytes = detail?.replacementError else { return true }
-        out.append(input, from: run, to: index)
-        run = index
-        out.append(bytes)
+        guard let renaming = detail?.renaming else { return true }
+        out.append(input, from: run, to: error.lowerBound)
+        run = error.lowerBound
+        out.append(renaming.clientError(from: input.readableBytesView[error].dropFirst(5)))
         return false
     }
 

@@ -83,7 +83,7 @@ extension PostgresClientSession {
 
     /// Undoes the bookkeeping of a request that was not carried out.
     func failed(_ detail: ExpectationDetail) {
-        if detail.replacementError == nil, let name = detail.clientName { statements.remove(name) }
+        if let name = detail.clientName { statements.remove(name) }
         // A lock acquired before the statement failed stays held, and a procedure's committed changes persist.
         if let effect = detail.effects.dropFirst(detail.completed).first, effect.needsAudit || !effect.pins.isEmpty {
             needsAudit = true

@@ -13,7 +13,9 @@ extension PostgresClientSession {
         _ effects: [StatementEffect], _ input: ByteBuffer, _ start: Int, _ end: Int, _ detail: ExpectationDetail,
         _ turn: inout Turn, _ backend: PostgresBackendSession, inBatch: Bool
     ) -> [UInt8]? {
-        var replacements: [(range: Range<Int>, name: String)] = []
+        guard effects.contains(where: \.namesStatement), let text = input.getBytes(at: start, length: end - start)
+        else { return nil }
+        var renaming = StatementRenaming(in: text)
         // What earlier statements of this text deallocate; `statements` changes only when they complete.
         var deallocated: Set<String> = []
         var isAllDeallocated = false
@@ -27,63 +29,48 @@ extension PostgresClientSession {
                 if case .deallocate = effect.kind { deallocated.insert(name) }
                 let statement = current(known, Array(name.utf8))
                 ensure(statement, &turn, backend, inBatch: inBatch)
-                replacements.append((range, statement.serverName))
+                renaming.rename(name.utf8, at: range, to: statement.serverName)
                 if case .execute = effect.kind, let body = statement.effects.single {
                     detail.effects[offset].include(body)
                     if body.changesParsing { isChangingParsing = true }
                 }
             case .prepare(let name, let range):
                 if let known = find(name) {
-                    var error = ByteBuffer()
-                    ServerError(code: "42P05", message: "prepared statement \"\(name)\" already exists").write(
-                        to: &error)
-                    detail.replacementError = error
+                    // The server will refuse the duplicate.
                     let statement = current(known, Array(name.utf8))
                     ensure(statement, &turn, backend, inBatch: inBatch)
-                    replacements.append((range, statement.serverName))
+                    renaming.rename(name.utf8, at: range, to: statement.serverName)
                     continue
                 }
                 guard effects.count == 1, !pins.contains(.processState) else {
                     // Leave it as it is, and stay on this backend. From then on only the server knows all names.
                     detail.effects[offset].pins.insert(.processState)
-                    detail.effects[offset].fingerprint = input.withUnsafeReadableBytes {
-                        let from = start - input.readerIndex
-                        return Fingerprint.of(UnsafeRawBufferPointer(rebasing: $0[from..<(from + end - start)]))
-                    }
+                    detail.effects[offset].fingerprint = text.withUnsafeBytes { Fingerprint.of($0) }
                     continue
                 }
                 if statements.isFull {
                     pin(.largeStatement, by: "PREPARE \(name)")
                     continue
                 }
-                let text = input.getBytes(at: start, length: end - start) ?? []
                 var body = StatementEffect(.plain)
                 body.include(effect)
-                let statement = registry.statement(doing: body) { splice(text, [(range, $0)]) }
+                let statement = registry.statement(doing: body) { serverName in
+                    renaming.rename(name.utf8, at: range, to: serverName)
+                    return renaming.serverText
+                }
                 statements.insert(Array(name.utf8), statement)
                 detail.clientName = Array(name.utf8)
                 detail.statement = statement
                 backend.remember(statement)
-                replacements.append((range, statement.serverName))
             case .deallocateAll: isAllDeallocated = true
             case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
                 .discardAll, .discardOther, .definition:
                 continue
             }
         }
-        guard !replacements.isEmpty, let text = input.getBytes(at: start, length: end - start) else { return nil }
-        return splice(text, replacements)
-    }
-
-    private func splice(_ bytes: [UInt8], _ replacements: [(range: Range<Int>, name: String)]) -> [UInt8] {
-        var result: [UInt8] = []
-        var at = 0
-        for (range, name) in replacements where range.lowerBound >= at && range.upperBound <= bytes.count {
-            result += bytes[at..<range.lowerBound]
-            result += name.utf8
-            at = range.upperBound
-        }
-        return result + bytes[at...]
+        guard !renaming.isEmpty else { return nil }
+        detail.renaming = renaming
+        return renaming.serverText
     }
 
     /// The variant of `statement` for the client's current settings. A backend that lacks the statement parses it under
@@ -248,10 +235,8 @@ extension PostgresClientSession {
             }
         }
         let detail = ExpectationDetail()
-        var error = ByteBuffer()
-        let text = String(decoding: name, as: UTF8.self)
-        ServerError(code: "42P05", message: "prepared statement \"\(text)\" already exists").write(to: &error)
-        detail.replacementError = error
+        detail.renaming = StatementRenaming(in: name)
+        detail.renaming?.rename(name, at: name.indices, to: existing.serverName)
         backend.expect(Expectation(.parse, detail: detail))
     }
 

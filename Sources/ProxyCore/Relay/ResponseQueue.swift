@@ -41,8 +41,8 @@ public final class ExpectationDetail {
     var clientName: [UInt8]?
     /// The statement that an internal Close evicts.
     var evicted: UInt32?
-    /// Sent in place of the backend's error.
-    var replacementError: ByteBuffer?
+    /// The names that were replaced in the request.
+    var renaming: StatementRenaming?
     /// For `emit`.
     var bytes: ByteBuffer?
     /// The captured rows of an internal query.
