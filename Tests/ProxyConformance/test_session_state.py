@@ -362,3 +362,15 @@ def test_errors_show_the_clients_own_names_and_positions(cluster, text):
         return raised.value.diag.message_primary, raised.value.diag.statement_position
 
     assert error(cluster.port) == error(cluster.primary.port)
+
+
+def test_a_backend_is_not_lent_inside_the_initial_querys_transaction(cluster):
+    text = cluster.config.read_text()
+    with cluster.connect() as c:
+        try:
+            cluster.reconfigure(text.replace("timeout_seconds: 15", "timeout_seconds: 1, init_query: BEGIN"))
+            with pytest.raises(psycopg.OperationalError):
+                c.execute("SELECT 1")
+        finally:
+            cluster.reconfigure(text)
+    assert "left a transaction open" in (cluster.directory / "proxy.log").read_text()

@@ -354,7 +354,6 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             connection.close()
             return
         }
-        failures = 0
         group.count(connection.target, key.role) { $0.databaseConnectionsSetupSucceeded += 1 }
         initialise(connection, isNew: true)
     }
@@ -368,6 +367,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     private func prepared(_ connection: Backend, isNew: Bool) {
         preparations[connection.id] = nil
         if isNew {
+            failures = 0
             connection.teach(common)
             perform(machine.opened(connection.id, now: Clock.now()), connection)
         } else if let next = promised.removeValue(forKey: connection.id) {
@@ -422,7 +422,10 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             if let error = connection.ownError {
                 group.logger.error("initial query failed", metadata: ["error": "\(error)"])
             }
-            return prepared(connection, isNew: isNew)
+            guard connection.isInTransaction else { return prepared(connection, isNew: isNew) }
+            // A client's statements would join this transaction, and be acknowledged without being committed.
+            group.logger.error("initial query left a transaction open; end it with COMMIT")
+            return connection.close()
         }
         if connection.ownError != nil || connection.isInTransaction {
             preparations[connection.id] = nil
@@ -442,6 +445,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         if connection.saidGoodbye || connection.client != nil { group.alarm() }
         if case .initialise(isNew: true)? = preparations.removeValue(forKey: connection.id) {
             machine.openFailed()
+            retryLater()
         } else if !machine.lostIdle(connection.id) {
             machine.lost()
         }
