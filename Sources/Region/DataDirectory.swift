@@ -54,7 +54,7 @@ package struct DataDirectory: Sendable {
     /// The invitation file for a zone's host.
     package func invitation(_ zone: String) -> String { "\(path)/hosts/\(zone).json" }
     package var ownInvitation: String { "\(path)/host.json" }
-    var supervisorWord: String { "\(path)/supervisor.json" }
+    var heartbeat: String { "\(path)/supervisor.json" }
     package var keyring: String { "\(path)/keys/keyring.json" }
     package var tls: String { "\(path)/tls" }
     package var run: String { "\(path)/run" }

@@ -10,17 +10,17 @@ import Testing
 
     /// A host that has heard the supervisor of the first term a moment ago.
     private static func host(_ zone: String, successors: [String] = ["b", "c"]) throws -> Succession {
-        var word = SupervisorWord()
-        (word.patienceSeconds, word.successors) = (patience, successors)
-        var host = Succession(zone: zone, address: zone, term: nil, word: word)
+        var heartbeat = Heartbeat()
+        (heartbeat.patienceSeconds, heartbeat.successors) = (patience, successors)
+        var host = Succession(zone: zone, address: zone, term: nil, heartbeat: heartbeat)
         try host.hear(first)
         return host
     }
 
     private static func claim(
-        _ term: Term, knowing knowledge: Knowledge = known, isOrdered: Bool = false
+        _ term: Term, knowing knowledge: Knowledge = known, isManual: Bool = false
     ) -> Succession.Claim {
-        Succession.Claim(term, knowledge: knowledge, isOrdered: isOrdered)
+        Succession.Claim(term, knowledge: knowledge, isManual: isManual)
     }
 
     /// The seconds until a host first claims a term, and that term.
@@ -49,12 +49,12 @@ import Testing
         var stranger = try Self.host("c", successors: ["b"])
         #expect(Self.attempt(of: &stranger, within: 300) == nil)
         var off = try Self.host("b")
-        off.word.patienceSeconds = 0
+        off.heartbeat.patienceSeconds = 0
         #expect(Self.attempt(of: &off, within: 300) == nil)
         var ended = try Self.host("b")
-        ended.word.isLast = true
+        ended.heartbeat.isLast = true
         #expect(Self.attempt(of: &ended, within: 300) == nil)
-        var new = Succession(zone: "b", address: "b", term: Self.first, word: try Self.host("b").word)
+        var new = Succession(zone: "b", address: "b", term: Self.first, heartbeat: try Self.host("b").heartbeat)
         #expect(Self.attempt(of: &new, within: 300)?.after == Self.patience + 30)
     }
 
@@ -66,7 +66,7 @@ import Testing
         #expect(throws: Succession.Refusal.supervisorIsHeard) {
             try c.grant(Self.claim(attempt.term), knowing: Self.known)
         }
-        let isAlone = !b.conclude(attempt.term, words: 0)
+        let isAlone = !b.conclude(attempt.term, votes: 0)
         #expect(isAlone)
         // The partition heals.
         try b.hear(Self.first)
@@ -79,7 +79,7 @@ import Testing
         _ = c.pass(milliseconds: 20_000)
         try c.grant(Self.claim(attempt.term), knowing: Self.known)
         #expect(throws: Superseded.self) { try c.hear(Self.first) }
-        let hasWon = b.conclude(attempt.term, words: 1)
+        let hasWon = b.conclude(attempt.term, votes: 1)
         #expect(hasWon)
         #expect(throws: Superseded.self) { try b.hear(Self.first) }
         try c.hear(attempt.term)
@@ -99,7 +99,7 @@ import Testing
         // The first supervisor's machine is back, as a host.
         _ = a.pass(milliseconds: 6000)
         try a.grant(Self.claim(attempt.term), knowing: Self.known)
-        let hasWon = c.conclude(attempt.term, words: 1)
+        let hasWon = c.conclude(attempt.term, votes: 1)
         #expect(hasWon)
     }
 
@@ -111,12 +111,12 @@ import Testing
                 try c.grant(Self.claim(Term(number: 2, holder: "b"), knowing: less), knowing: Self.known)
             }
         }
-        c.word.isLast = true
+        c.heartbeat.isLast = true
         #expect(throws: Succession.Refusal.regionIsShutDown) {
             try c.grant(Self.claim(Term(number: 2, holder: "b")), knowing: Self.known)
         }
         #expect(c.term == Self.first)
-        try c.grant(Self.claim(Term(number: 2, holder: "b"), isOrdered: true), knowing: Self.known)
+        try c.grant(Self.claim(Term(number: 2, holder: "b"), isManual: true), knowing: Self.known)
     }
 
     // MARK: - Interleavings
@@ -126,7 +126,7 @@ import Testing
         struct Attempt {
             var term: Term
             var unasked: [String]
-            var words = 0
+            var votes = 0
             var isOver = false
         }
 
@@ -144,13 +144,13 @@ import Testing
                         let isGranted =
                             (try? race.hosts[host]?.grant(
                                 SuccessionTests.claim(attempt.term), knowing: SuccessionTests.known)) != nil
-                        if isGranted, isAnswered { race.attempts[candidate]?.words += 1 }
+                        if isGranted, isAnswered { race.attempts[candidate]?.votes += 1 }
                         return race
                     }
                 }
                 var race = self
                 race.attempts[candidate]?.isOver = true
-                if race.hosts[candidate]?.conclude(attempt.term, words: attempt.words) == true {
+                if race.hosts[candidate]?.conclude(attempt.term, votes: attempt.votes) == true {
                     race.winners.append(attempt.term)
                 }
                 return asked + [race]
@@ -185,7 +185,7 @@ import Testing
             if let known = c.term { b.learn(of: known) }
             let later = b.nextTerm
             try c.grant(Self.claim(later), knowing: Self.known)
-            let hasWon = b.conclude(later, words: 1)
+            let hasWon = b.conclude(later, votes: 1)
             #expect(hasWon)
         }
         #expect(ends > 1000 && decided > 0 && decided < ends)

@@ -25,7 +25,7 @@ struct Election: Sendable {
 
     /// The votes granted by other machines, and the reasons for the refusals.
     struct Answer {
-        var words = 0
+        var votes = 0
         var refusals: [String] = []
         /// Terms that other machines follow instead.
         var others: [Term] = []
@@ -57,9 +57,9 @@ struct Election: Sendable {
     }
 
     /// Requests the other machines' votes in parallel.
-    func claim(_ term: Term, isOrdered: Bool) throws -> Answer {
+    func claim(_ term: Term, isManual: Bool) throws -> Answer {
         let context = try HostLine.context(LocalAuthority(existingIn: directory.tls))
-        let claim = Succession.Claim(term, knowledge: knowledge, isOrdered: isOrdered)
+        let claim = Succession.Claim(term, knowledge: knowledge, isManual: isManual)
         let answer = Mutex(Answer())
         others.forEachAtOnce { host in
             var request = AdminRequest(.host)
@@ -67,7 +67,7 @@ struct Election: Sendable {
             let line = HostLine(host, context, from: directory, in: nil)
             do {
                 _ = try AdminClient(line).send(request, timeoutSeconds: Self.claimSeconds)
-                answer.withLock { $0.words += 1 }
+                answer.withLock { $0.votes += 1 }
             } catch {
                 answer.withLock { answer in
                     answer.refusals.append("\(line.name): \(error)")
@@ -106,9 +106,9 @@ struct Election: Sendable {
         let end = ContinuousClock.now + .milliseconds(Succession.presenceMilliseconds + 2000)
         while true {
             let term = succession.nextTerm
-            let answer = try attempt.claim(term, isOrdered: true)
+            let answer = try attempt.claim(term, isManual: true)
             for other in answer.others { succession.learn(of: other) }
-            if succession.conclude(term, words: answer.words) {
+            if succession.conclude(term, votes: answer.votes) {
                 try termStore.save(term)
                 return try attempt.complete(term, logger: logger)
             }

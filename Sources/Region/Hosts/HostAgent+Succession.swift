@@ -24,7 +24,7 @@ extension HostAgent {
         init(_ invitation: Invitation, in directory: DataDirectory) throws {
             succession = Succession(
                 zone: invitation.zone, address: "\(invitation.address)", term: try TermStore(directory).load(),
-                word: (try? ConfigurationFile.load(directory.supervisorWord)) ?? SupervisorWord())
+                heartbeat: (try? ConfigurationFile.load(directory.heartbeat)) ?? Heartbeat())
         }
 
         func report(_ zone: String) -> StatusReport.Host {
@@ -59,10 +59,10 @@ extension HostAgent {
         logger.notice("this host follows a new supervisor", metadata: ["address": "\(claim.term.holder)"])
     }
 
-    func heed(_ word: SupervisorWord) throws {
-        guard standing.withLock({ $0.succession.word != word }) else { return }
-        try ConfigurationFile.save(word, to: directory.supervisorWord)
-        standing.withLock { $0.succession.word = word }
+    func receive(_ heartbeat: Heartbeat) throws {
+        guard standing.withLock({ $0.succession.heartbeat != heartbeat }) else { return }
+        try ConfigurationFile.save(heartbeat, to: directory.heartbeat)
+        standing.withLock { $0.succession.heartbeat = heartbeat }
         try serveEndpoints()
     }
 
@@ -89,11 +89,11 @@ extension HostAgent {
     private func takeOver(in term: Term) throws {
         logger.info("the region's supervisor is not responding: this host is trying to take over")
         let attempt = try Election(in: directory, logger: logger)
-        let answer = try attempt.claim(term, isOrdered: false)
+        let answer = try attempt.claim(term, isManual: false)
         var hasWon = false
         try promise { succession in
             for other in answer.others { succession.learn(of: other) }
-            hasWon = succession.conclude(term, words: answer.words)
+            hasWon = succession.conclude(term, votes: answer.votes)
         }
         guard hasWon else { throw RegionError.refused(answer) }
         standing.withLock { $0.victory = Election.Victory(attempt: attempt, term: term) }
@@ -104,7 +104,7 @@ extension HostAgent {
 
     /// The topology for the local endpoint process, which hands clients directly to engines on this machine.
     var topology: EndpointTopology {
-        var topology = standing.withLock { $0.succession.word.topology }
+        var topology = standing.withLock { $0.succession.heartbeat.topology }
         for cluster in topology.clusters.indices {
             for index in topology.clusters[cluster].instances.indices {
                 let instance = topology.clusters[cluster].instances[index]
@@ -118,7 +118,7 @@ extension HostAgent {
 
     /// Starts the endpoint process once this machine has an open endpoint.
     func serveEndpoints() throws {
-        let endpoints = standing.withLock { $0.succession.word.topology.clusters.flatMap(\.endpoints) }
+        let endpoints = standing.withLock { $0.succession.heartbeat.topology.clusters.flatMap(\.endpoints) }
         guard endpoints.contains(where: { $0.isShut != true }) else { return }
         let role = EndpointConfiguration.role
         try ConfigurationFile.save(

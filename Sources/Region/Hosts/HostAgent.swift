@@ -40,7 +40,7 @@ package final class HostAgent: Sendable {
     /// Processes that have exited and await the supervisor's permission to restart.
     private let waiting = Mutex<Set<String>>([])
     /// Signalled when a waiting process gets that permission.
-    private let words = EventCount()
+    private let permissions = EventCount()
 
     /// Runs until told to stop, or until this machine takes over the region.
     ///
@@ -157,7 +157,7 @@ package final class HostAgent: Sendable {
     /// Instances first, because their engines still need the storage nodes.
     private func stop(isHurried: Bool) {
         waiting.withLock { $0 = [] }
-        words.signal()
+        permissions.signal()
         let all = keepers
         all.filter { !$0.hostsNodes }.forEachAtOnce {
             $0.stop(timeoutSeconds: isHurried ? Self.hurriedStopSeconds : Self.instanceStopSeconds)
@@ -176,7 +176,7 @@ package final class HostAgent: Sendable {
             let keeper: any RoleKeeper =
                 role == EndpointConfiguration.role
                 ? machine.child(role, subcommand: role, longestPause: .seconds(1))
-                : machine.keeper(of: role) { [self] in awaitWord(for: role) }
+                : machine.keeper(of: role) { [self] in awaitPermission(for: role) }
             children[role] = keeper
             return (keeper, true)
         }
@@ -185,7 +185,7 @@ package final class HostAgent: Sendable {
     }
 
     /// Called after a process exits and before it is restarted.
-    private func awaitWord(for role: String) {
+    private func awaitPermission(for role: String) {
         defer { news.signal() }
         guard role.hasPrefix("instance-") else { return }
         // Leftover engine processes can no longer commit, but would keep their clients waiting.
@@ -193,15 +193,15 @@ package final class HostAgent: Sendable {
         waiting.withLock { _ = $0.insert(role) }
         news.signal()
         while true {
-            let seen = words.value
+            let seen = permissions.value
             guard waiting.withLock({ $0.contains(role) }) else { return }
-            words.wait(seen: seen, milliseconds: 1000)
+            permissions.wait(seen: seen, milliseconds: 1000)
         }
     }
 
-    private func giveWord(to role: String) {
+    private func permitRestart(of role: String) {
         waiting.withLock { _ = $0.remove(role) }
-        words.signal()
+        permissions.signal()
     }
 
     private func signalEngine(of role: String, _ number: Int32) throws -> Int {
@@ -302,7 +302,7 @@ package final class HostAgent: Sendable {
             guard let keeper = children.withLock({ $0[role] }) else { return nil }
             // Otherwise the process would start with the host. An instance's settings are still needed for its cleanup.
             if keeper.hostsNodes { unlink(directory.configuration(role)) }
-            giveWord(to: role)
+            permitRestart(of: role)
             keeper.stop(timeoutSeconds: seconds)
             children.withLock { $0[role] = nil }
         case .hold(let role, let fault): children.withLock { $0[role] }?.hold(by: fault)
@@ -314,7 +314,7 @@ package final class HostAgent: Sendable {
         case .makeNodeDirectory(let path): try machine.makeNodeDirectory(path)
         case .keep: try parcel?.unpack(in: directory)
         case .report: break
-        case .heed(let word): try heed(word)
+        case .heartbeat(let heartbeat): try receive(heartbeat)
         case .claim: throw Self.unclear
         }
         return nil
@@ -327,7 +327,7 @@ package final class HostAgent: Sendable {
         try ConfigurationFile.save(settings, to: file)
         let (keeper, isNew) = keep(settings.role)
         keeper.release()
-        giveWord(to: settings.role)
+        permitRestart(of: settings.role)
         if isAnew, !isNew, let known { tell(keeper, settings, since: known) }
     }
 

@@ -23,14 +23,14 @@ package enum AgentCommand: Codable, Sendable {
     /// Only replies, which tells a supervisor whether it has been superseded.
     case report
     /// Stores the supervisor's heartbeat.
-    case heed(SupervisorWord)
+    case heartbeat(Heartbeat)
     /// Requests this host's vote for a machine that is taking over the region.
     case claim(Succession.Claim)
 }
 
 /// The heartbeat that a supervisor sends to all hosts at least once a second. If the supervisor falls silent, a host
 /// acts on the last one.
-package struct SupervisorWord: Codable, Sendable, Equatable {
+package struct Heartbeat: Codable, Sendable, Equatable {
     /// Where each machine's endpoints listen, and what they route to.
     package var topology = EndpointTopology(clusters: [])
     /// Seconds of silence after which a host tries to take over the region; 0 means never.

@@ -124,11 +124,11 @@ final class RemoteMachine: Machine {
     }
 
     /// Sends heartbeats until `next` returns nil or the host stops answering.
-    func tell(_ next: () -> SupervisorWord?) throws {
+    func tell(_ next: () -> Heartbeat?) throws {
         try AdminClient(line).converse(timeoutSeconds: Self.silenceSeconds) {
-            next().map { word in
+            next().map { heartbeat in
                 var request = AdminRequest(.host)
-                request.order = .heed(word)
+                request.order = .heartbeat(heartbeat)
                 return request
             }
         } answer: { reply in

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Decides which supervisor a host follows, which candidate it votes for (gives its *word* to), and when it tries to
-/// become the supervisor itself. Uses no clock, file or network.
+/// Decides which supervisor a host follows, which candidate it votes for, and when it tries to become the supervisor
+/// itself. Uses no clock, file or network.
 ///
 /// - *One supervisor per term.* A host follows only one holder of a term number, and never an older term. A new
 ///   supervisor needs a majority of zones, counting its own. Any two majorities share a zone, so each number has one
@@ -26,12 +26,12 @@ package struct Succession: Sendable {
         /// The version of the candidate's newest metadata copy.
         package var knowledge: Knowledge
         /// Whether an operator ordered the takeover, which is then allowed even if the region was shut down.
-        package var isOrdered: Bool
+        package var isManual: Bool
 
-        package init(_ term: Term, knowledge: Knowledge, isOrdered: Bool) {
+        package init(_ term: Term, knowledge: Knowledge, isManual: Bool) {
             self.term = term
             self.knowledge = knowledge
-            self.isOrdered = isOrdered
+            self.isManual = isManual
         }
     }
 
@@ -45,7 +45,7 @@ package struct Succession: Sendable {
     /// This machine's address, which identifies it as the holder of a term.
     private let address: String
     /// The supervisor's last heartbeat.
-    package var word: SupervisorWord
+    package var heartbeat: Heartbeat
     /// The newest term that this host follows. Peers rely on it, so it must be on disk before the host replies.
     package private(set) var term: Term?
     /// The highest term number seen, including terms that this host does not follow.
@@ -54,11 +54,11 @@ package struct Succession: Sendable {
     /// How long this host has been waiting for a supervisor.
     private var waited = -Self.graceMilliseconds
 
-    package init(zone: String, address: String, term: Term?, word: SupervisorWord = SupervisorWord()) {
+    package init(zone: String, address: String, term: Term?, heartbeat: Heartbeat = Heartbeat()) {
         self.zone = zone
         self.address = address
         self.term = term
-        self.word = word
+        self.heartbeat = heartbeat
         highest = term?.number ?? 0
     }
 
@@ -81,7 +81,7 @@ package struct Succession: Sendable {
     package mutating func grant(_ claim: Claim, knowing own: Knowledge) throws {
         if claim.term == term { return }
         guard sinceHeard >= Self.presenceMilliseconds else { throw Refusal.supervisorIsHeard }
-        guard claim.isOrdered || !word.isLast else { throw Refusal.regionIsShutDown }
+        guard claim.isManual || !heartbeat.isLast else { throw Refusal.regionIsShutDown }
         guard own <= claim.knowledge else { throw Refusal.knowsMore }
         try follow(claim.term)
         waited = -Self.graceMilliseconds
@@ -93,8 +93,8 @@ package struct Succession: Sendable {
     package mutating func pass(milliseconds: Int) -> Term? {
         sinceHeard += milliseconds
         waited += milliseconds
-        guard !word.isLast, word.patienceSeconds > 0, let turn = word.successors.firstIndex(of: zone),
-            waited >= word.patienceSeconds * 1000 + turn * Self.turnMilliseconds
+        guard !heartbeat.isLast, heartbeat.patienceSeconds > 0, let turn = heartbeat.successors.firstIndex(of: zone),
+            waited >= heartbeat.patienceSeconds * 1000 + turn * Self.turnMilliseconds
         else { return nil }
         // Leave time for the other hosts' turns before the next attempt.
         waited -= RegionDefaults.zones.count * Self.turnMilliseconds
@@ -107,16 +107,16 @@ package struct Succession: Sendable {
     /// Records a term that another machine follows.
     package mutating func learn(of other: Term) { highest = max(highest, other.number) }
 
-    /// - Parameter words: how many other zones voted for the term
+    /// - Parameter votes: how many other zones voted for the term
     /// - Returns: whether this machine won. If so, the term must be on disk before it is announced.
-    package mutating func conclude(_ attempt: Term, words: Int) -> Bool {
-        guard Self.isEnough(words) else { return false }
+    package mutating func conclude(_ attempt: Term, votes: Int) -> Bool {
+        guard Self.isEnough(votes) else { return false }
         // This host may have voted for another candidate meanwhile.
         return (try? follow(attempt)) != nil
     }
 
     /// Whether the votes, plus the machine's own zone, form a majority of zones.
-    package static func isEnough(_ words: Int) -> Bool { 2 * (1 + words) > RegionDefaults.zones.count }
+    package static func isEnough(_ votes: Int) -> Bool { 2 * (1 + votes) > RegionDefaults.zones.count }
 }
 
 extension Succession.Refusal: CustomStringConvertible {

@@ -10,7 +10,7 @@ extension Supervisor {
     private static let lookMilliseconds: Int32 = 5_000
     private static let endSeconds = 10
     /// The maximum interval between heartbeats. A host that gets none for long enough looks for a new supervisor.
-    private static let wordInterval: Duration = .seconds(1)
+    private static let heartbeatInterval: Duration = .seconds(1)
     private static let newsMilliseconds: Int32 = 250
     private static let farewellSeconds = 3.0
     private static let controlSeconds: UInt32 = 2
@@ -22,8 +22,8 @@ extension Supervisor {
         farewells.enter()
         Thread.detachNewThread { [self] in
             while !isEnding {
-                var said = SupervisorWord()
-                do { try host.tell { said.isLast ? nil : nextWord(to: host, after: &said) } } catch {
+                var sent = Heartbeat()
+                do { try host.tell { sent.isLast ? nil : nextHeartbeat(to: host, after: &sent) } } catch {
                     logger.debug("cannot send a heartbeat to a host", metadata: ["error": "\(error)"])
                 }
                 usleep(UInt32(Self.newsMilliseconds) * 1000)
@@ -38,27 +38,27 @@ extension Supervisor {
     }
 
     /// Waits until the heartbeat's content changes or the next heartbeat is due.
-    private func nextWord(to host: RemoteMachine, after said: inout SupervisorWord) -> SupervisorWord {
-        let due = ContinuousClock.now + Self.wordInterval
+    private func nextHeartbeat(to host: RemoteMachine, after sent: inout Heartbeat) -> Heartbeat {
+        let due = ContinuousClock.now + Self.heartbeatInterval
         while true {
             let seen = clusterNews.value
-            let word = (try? word(to: host)) ?? said
-            if word != said || ContinuousClock.now >= due {
-                said = word
-                return word
+            let heartbeat = (try? heartbeat(to: host)) ?? sent
+            if heartbeat != sent || ContinuousClock.now >= due {
+                sent = heartbeat
+                return heartbeat
             }
             clusterNews.wait(seen: seen, milliseconds: Self.newsMilliseconds)
         }
     }
 
-    private func word(to host: RemoteMachine) throws -> SupervisorWord {
-        var word = SupervisorWord()
-        word.isLast = isEnding
-        guard !isEnding, let address = host.line.host.address else { return word }
-        word.topology = try topology().limited { $0.host == address.host }
-        word.patienceSeconds = try setup.patienceSeconds()
-        word.successors = try successors()
-        return word
+    private func heartbeat(to host: RemoteMachine) throws -> Heartbeat {
+        var heartbeat = Heartbeat()
+        heartbeat.isLast = isEnding
+        guard !isEnding, let address = host.line.host.address else { return heartbeat }
+        heartbeat.topology = try topology().limited { $0.host == address.host }
+        heartbeat.patienceSeconds = try setup.patienceSeconds()
+        heartbeat.successors = try successors()
+        return heartbeat
     }
 
     /// The order of succession, with hosts that run no writer first. A single host cannot form a majority.
