@@ -10,6 +10,7 @@ struct Down: ParsableCommand {
 
     @OptionGroup var region: RegionOptions
     @Option(help: ArgumentHelp("How long to wait for the shutdown.", valueName: "seconds")) var timeout = 180
+    @Flag(help: "Stop only this machine of a region on three. A host always stops only itself.") var machine = false
 
     func run() throws {
         let directory = try region.readableDirectory()
@@ -17,8 +18,8 @@ struct Down: ParsableCommand {
             return print("nothing is running in \(directory.path)")
         }
         do {
-            _ = try region.client.send(AdminRequest(.stop))
-        } catch {
+            _ = try region.client.send(AdminRequest(machine ? .leave : .stop))
+        } catch is RegionError {
             throw RegionError(
                 "process \(pid) is running the region but does not respond", remedy: "stop it with `kill \(pid)`")
         }

@@ -85,10 +85,9 @@ struct Up: ParsableCommand {
             }
         }
         _ = signals.wait()
-        if background {
-            logger.notice("the region is shutting down")
-        } else {
-            Terminal.note("shutting down; ^C again to kill it")
+        if !background {
+            let scope = supervisor.leavesRegionRunning ? " this machine only" : ""
+            Terminal.note("shutting down\(scope); ^C again to kill it")
         }
         Thread.detachNewThread {
             // When the terminal closes, the shell and the kernel each send a SIGHUP.

@@ -4,6 +4,7 @@
 import contextlib
 import json
 import pathlib
+import signal
 import socket
 import sqlite3
 import struct
@@ -17,7 +18,7 @@ import pytest
 from harness.cluster import instances, wait_all, wait_writer_other_than
 from harness.commits import TABLE, Committer
 from harness.hosts import ADDRESSES, Machines
-from harness.region import timestamp, until
+from harness.region import is_alive, kill, timestamp, until
 
 
 @pytest.fixture(scope="module")
@@ -219,6 +220,52 @@ def test_the_region_outlives_its_supervisor(machines):
     with new.connect() as connection:
         assert set(known) <= set(committer.numbers(connection)), new.describe()
         committer.check(connection, known)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("cause", ["signal", "command"])
+def test_the_supervisors_machine_can_be_rebooted(make_region, cause):
+    """Takeover is off, so commits can continue only if the writer has moved beforehand."""
+    machines = Machines(make_region, "--readers", 2, "--take-over-after", "0")
+    region = machines.region
+    cluster = wait_all(region, 3)
+    assert cluster["writer"]["az"] == "a"
+    with region.connect() as connection:
+        connection.execute(TABLE)
+    committer = Committer(cluster["machineURLs"])
+    committer.start()
+    committer.wait(20)
+
+    pid = region.supervisor()
+    if cause == "signal":
+        kill(pid, signal.SIGTERM)
+    else:
+        region.command("down", "--machine")
+    until("the supervisor has exited", lambda: not is_alive(pid))
+    committer.wait(50)
+
+    region.up()
+    assert wait_all(region, 3)["writer"]["az"] != "a"
+    committer.stop()
+    with region.connect() as connection:
+        committer.check(connection)
+
+    machines.kill("b")
+    region.wait("a zone is lost", lambda s: any(p["role"] == "storage-b" and not p["pid"] for p in s["processes"]))
+    assert "cannot continue without this machine" in region.command("down", "--machine", check=False).stderr
+
+
+@pytest.mark.long
+def test_a_host_takes_over_from_a_supervisor_that_has_left(make_region):
+    machines = Machines(make_region, "--readers", 1, "--take-over-after", "8s")
+    wait_all(machines.region, 2)
+    machines.region.aws().create_db_cluster_parameter_group(
+        DBClusterParameterGroupName="last", DBParameterGroupFamily="aurora-postgresql15", Description="the last change")
+    machines.region.command("down", "--machine")
+    new = machines.find_supervisor()
+    assert "last" in until("the API answers", lambda: parameter_groups(new))
+    with new.connect() as connection:
+        connection.execute(TABLE)
 
 
 @pytest.mark.long

@@ -20,6 +20,8 @@ package struct AdminRequest: Codable, Sendable {
         case instances
         /// Replies immediately and shuts down cleanly.
         case stop
+        /// Like `stop`, but the region's other machines keep running.
+        case leave
         /// Injects `fault`.
         case fault
         /// Runs the operation in `volume` and streams the report as lines.

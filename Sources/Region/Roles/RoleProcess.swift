@@ -182,7 +182,7 @@ package final class RoleProcess: Sendable {
         case .inspect:
             guard let question = request.question else { throw Self.unclear }
             reply.facts = try instance(of: request).answer(question)
-        case .rotateKeys, .keys, .mount, .export, .cluster, .endpoints, .backups, .host: throw Self.unclear
+        case .rotateKeys, .keys, .mount, .export, .cluster, .endpoints, .backups, .host, .leave: throw Self.unclear
         }
         return reply
     }

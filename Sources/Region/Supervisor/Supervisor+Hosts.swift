@@ -5,6 +5,7 @@ internal import Foundation
 internal import Glibc
 internal import Logging
 internal import StorageNode
+internal import Synchronization
 
 extension Supervisor {
     private static let lookMilliseconds: Int32 = 5_000
@@ -21,7 +22,7 @@ extension Supervisor {
     func lead(_ host: RemoteMachine) {
         farewells.enter()
         Thread.detachNewThread { [self] in
-            while !isEnding {
+            while !isSayingGoodbye.load(ordering: .acquiring) {
                 var sent = Heartbeat()
                 do { try host.tell { sent.isLast ? nil : nextHeartbeat(to: host, after: &sent) } } catch {
                     logger.debug("cannot send a heartbeat to a host", metadata: ["error": "\(error)"])
@@ -32,7 +33,13 @@ extension Supervisor {
         }
     }
 
+    /// Sends every host a heartbeat now, and waits for its answer.
+    func sendHeartbeats() {
+        hosts.values.forEachAtOnce { [self] host in _ = try? host.perform(.heartbeat(heartbeat(to: host))) }
+    }
+
     func sayGoodbye() {
+        isSayingGoodbye.store(true, ordering: .releasing)
         clusterNews.signal()
         _ = farewells.wait(timeout: .now() + Self.farewellSeconds)
     }
@@ -53,8 +60,8 @@ extension Supervisor {
 
     private func heartbeat(to host: RemoteMachine) throws -> Heartbeat {
         var heartbeat = Heartbeat()
-        heartbeat.isLast = isEnding
-        guard !isEnding, let address = host.line.host.address else { return heartbeat }
+        heartbeat.isLast = isSayingGoodbye.load(ordering: .acquiring)
+        guard !heartbeat.isLast, let address = host.line.host.address else { return heartbeat }
         heartbeat.topology = try topology().limited { $0.host == address.host }
         heartbeat.patienceSeconds = try setup.patienceSeconds()
         heartbeat.successors = try successors()

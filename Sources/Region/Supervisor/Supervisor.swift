@@ -51,7 +51,11 @@ package final class Supervisor: Sendable {
     private let server: Mutex<AdminServer?> = Mutex(nil)
     private let started = ContinuousClock.now
     private let isStopping = Atomic<Bool>(false)
+    /// Whether `borealis down` was run. A signal, as at a reboot, concerns only this machine.
+    let isDownRequested = Atomic<Bool>(false)
     private let successor = Mutex<Superseded?>(nil)
+    /// Whether the next heartbeat to each host is the last.
+    let isSayingGoodbye = Atomic<Bool>(false)
     /// Each heartbeat thread leaves this group when it finishes.
     let farewells = DispatchGroup()
     /// The number of mounts so far. Held while creating one, whose directory may contain a killed mount's leftovers.
@@ -225,9 +229,14 @@ package final class Supervisor: Sendable {
     }
 
     /// Stops the instances, then the storage processes, gives the network's addresses back, and closes the socket.
+    /// Other machines' processes keep running if `leavesRegionRunning`.
     package func stop() {
+        let isLeaving = leavesRegionRunning
+        logger.notice("\(isLeaving ? "this machine" : "the region") is shutting down")
+        if isLeaving { moveWritersAway() }
         isStopping.store(true, ordering: .releasing)
-        sayGoodbye()
+        if !isLeaving { sayGoodbye() }
+        var keepers: [any RoleKeeper] { self.keepers.filter { !isLeaving || $0.machine == nil } }
         // A frozen process could not handle the stop signal.
         try? thaw()
         backups.isEnding.store(true, ordering: .releasing)
@@ -236,6 +245,7 @@ package final class Supervisor: Sendable {
             [ControlConfiguration.role, EndpointConfiguration.role].contains($0.role) || $0.role.hasPrefix("proxy-")
         }
         services.forEachAtOnce { $0.stop(timeoutSeconds: Self.storageStopSeconds) }
+        if isLeaving { handOverState() }
         let instances = keepers.filter { $0.role.hasPrefix("instance") }
         instances.forEachAtOnce { $0.stop(timeoutSeconds: Self.instanceStopSeconds) }
         let seconds = setup.layout == .compact ? Self.instanceStopSeconds : Self.storageStopSeconds
@@ -323,7 +333,12 @@ package final class Supervisor: Sendable {
         var reply = AdminReply(ok: true)
         switch request.command {
         case .status: reply.region = status()
-        case .stop: kill(getpid(), SIGTERM)
+        case .stop:
+            isDownRequested.store(true, ordering: .releasing)
+            kill(getpid(), SIGTERM)
+        case .leave:
+            try checkDeparture()
+            kill(getpid(), SIGTERM)
         case .fault:
             guard let fault = request.fault else { throw Self.unclear }
             reply.note = try inject(fault)

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Glibc
+internal import Logging
+internal import Synchronization
+
+/// Stopping the supervisor's machine, as for a reboot, while the region keeps running on the others.
+///
+/// To the hosts this looks like a failure: heartbeats end, and one takes over unless this machine returns first.
+/// The difference is that writers have moved away and the hosts have the newest state. Both steps are best effort.
+extension Supervisor {
+    private static let failoverTimeout: Duration = .seconds(20)
+    private static let copyTimeout: Duration = .seconds(5)
+
+    /// Whether stopping this process affects only this machine.
+    package var leavesRegionRunning: Bool {
+        !isDownRequested.load(ordering: .acquiring) && superseded == nil && hostsHaveQuorum
+    }
+
+    /// Whether the reachable hosts can commit without this machine.
+    private var hostsHaveQuorum: Bool { Succession.isEnough(hosts.values.count { $0.contact != nil } - 1) }
+
+    func checkDeparture() throws {
+        guard hostsHaveQuorum else {
+            throw RegionError(
+                "the region cannot continue without this machine, because it needs two other zones' machines",
+                remedy: "start them first, or stop the whole region with `borealis down`")
+        }
+    }
+
+    /// Fails over every cluster whose writer is on this machine, and waits for the new writers.
+    func moveWritersAway() {
+        ((try? setup.metadata.clusters()) ?? []).forEachAtOnce { [self] cluster in
+            do { try moveWriterAway(of: cluster) } catch {
+                logger.warning(
+                    "cannot move a writer away", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
+            }
+        }
+    }
+
+    private func moveWriterAway(of cluster: ClusterRecord) throws {
+        let records = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }
+        guard !cluster.isPaused, let writer = records.first(where: { $0.id == cluster.writer }),
+            hosts[writer.zone] == nil
+        else { return }
+        let remote = records.filter { hosts[$0.zone] != nil }
+        guard let target = FailoverPolicy(members: remote.map(member), writer: writer.id).ranked.first else {
+            throw RegionError(
+                "no other machine has an available reader", remedy: "restart this machine to use the cluster again")
+        }
+        try failOver(cluster, to: target.id, reason: "its machine is shutting down", isPlanned: true)
+        // The remaining readers must learn of the new writer while there is a supervisor to tell them.
+        try wait(Self.failoverTimeout) {
+            try setup.metadata.clusters().first { $0.id == cluster.id }?.failover?.isComplete != false
+        }
+        for reader in remote where reader.id != target.id { follow(reader) }
+    }
+
+    /// Gives the hosts the final topology and state. Call once the control plane has stopped.
+    func handOverState() {
+        try? setup.saveCopies()
+        sendHeartbeats()
+        wait(Self.copyTimeout) { setup.copies.carried == hosts.count }
+    }
+
+    private func wait(_ timeout: Duration, until condition: () throws -> Bool) rethrows {
+        let end = ContinuousClock.now + timeout
+        while try !condition(), ContinuousClock.now < end { usleep(10_000) }
+    }
+}
