@@ -465,3 +465,9 @@ def test_a_renamed_temporary_table_keeps_its_pin(maria):
         run(a, "CREATE TEMPORARY TABLE old (n INT)", "ALTER TABLE old RENAME new", "DROP TABLE IF EXISTS old")
         churn(maria)
         assert one(a, "SELECT COUNT(*) FROM new") == 0 and maria.pins()
+
+
+def test_a_routine_returns_rows_while_its_cursor_is_open(maria):
+    with maria.connect(read_timeout=20) as c, c.cursor() as cursor:
+        cursor.execute("BEGIN NOT ATOMIC FOR r IN (SELECT 1 AS n UNION SELECT 2) DO SELECT r.n; END FOR; END")
+        assert (cursor.fetchall(), cursor.nextset(), cursor.fetchall()) == (((1,),), True, ((2,),))

@@ -36,6 +36,8 @@ public final class MySQLBackendSession {
             case simple
             /// OK, ERR, a result set, or several of them.
             case query
+            /// Like `query`, but the rows may be left in a cursor.
+            case cursor
             case prepare
             case fetch
             case fieldList
@@ -349,7 +351,7 @@ public final class MySQLBackendSession {
             if left > 1 {
                 phase = .columns(left - 1)
             } else {
-                try endOfColumns(payload)
+                try endOfColumns(front, payload)
             }
         case .rows: try endOfRows(front, payload)
         case .definitions(let left):
@@ -382,10 +384,10 @@ public final class MySQLBackendSession {
             } else {
                 phase = .rows
             }
-        case .simple, .query:
+        case .simple, .query, .cursor:
             if first == 0 { return try ok(front, payload, input, index, &replacement) }
             if first == 0xfe, payload.readableBytes < 9 { return try endOfRows(front, payload) }
-            guard front.kind == .query else { throw .malformed }
+            guard front.kind != .simple else { throw .malformed }
             if first == 0xfb {
                 phase = .file
                 return
@@ -432,12 +434,13 @@ public final class MySQLBackendSession {
         if !ok.status.contains(.moreResults) { finish(front) }
     }
 
-    private func endOfColumns(_ payload: ByteBuffer) throws(MySQLWireError) {
+    private func endOfColumns(_ front: Expectation, _ payload: ByteBuffer) throws(MySQLWireError) {
         let eof = try MySQLBackendSession.eof(payload)
-        if eof.status.contains(.cursorExists) {
+        // A routine's own cursors set the flag too, and its rows follow as usual.
+        if front.kind == .cursor, eof.status.contains(.cursorExists), !eof.status.contains(.moreResults) {
             status = eof.status
             report.cursorOpen = true
-            if let front = queue.first { finish(front) }
+            finish(front)
         } else {
             phase = .rows
         }

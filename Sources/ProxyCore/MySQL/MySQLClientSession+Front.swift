@@ -435,10 +435,10 @@ extension MySQLClientSession {
             return nil
         }
         let effects = statement.shared.effects
+        let wantsCursor = pending?.getInteger(at: front.start + 5, as: UInt8.self) != 0
         guard let backend else {
             // Not with a cursor, which would stay open on the reader.
-            let isWithoutCursor = pending?.getInteger(at: front.start + 5, as: UInt8.self) == 0
-            if splitsReads, front.isWhole, isWithoutCursor, !longData.contains(id),
+            if splitsReads, front.isWhole, !wantsCursor, !longData.contains(id),
                 beginDetour(statement.shared.text, effects, packet: MySQLPacket.headerLength + front.length)
             {
                 return .reader
@@ -454,7 +454,7 @@ extension MySQLClientSession {
         if !effects.pins.isEmpty || !effects.flags.isEmpty {
             frontFingerprint = statement.shared.text.withUnsafeReadableBytes { Fingerprint.ofMySQL($0) }
         }
-        forward(front, .query, effects, &toBackend)
+        forward(front, wantsCursor ? .cursor : .query, effects, &toBackend)
         return nil
     }
 
