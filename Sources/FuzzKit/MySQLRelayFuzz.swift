@@ -185,11 +185,7 @@ package enum MySQLRelayFuzz: FuzzTarget {
             case .reset:
                 replaceServer()
                 drive()
-            case .linger:
-                if session.endLinger() {
-                    backend = nil
-                    last = current
-                }
+            case .linger: perform(session.endLinger())
             case .discard:
                 session.abandonBackend()
                 if session.isOnDetour {

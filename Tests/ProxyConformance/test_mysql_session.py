@@ -407,7 +407,7 @@ def test_temporary_tables_that_are_hard_to_detect(maria, text):
         with contextlib.suppress(pymysql.err.OperationalError):
             run(c, text)
         assert one(c, "SELECT COUNT(*) FROM own") == 0
-        assert len(maria.pins()) == 1
+        assert len(until(maria.pins, 10)) == 1
     assert maria.no_pins()
 
 
@@ -448,7 +448,7 @@ def test_a_failed_procedure_pins_only_if_it_has_changed_a_variable(maria):
             with pytest.raises(pymysql.OperationalError, match="1644"):
                 run(a, f"CALL give_up({checks})")
             assert [one(c, "SELECT @@foreign_key_checks") for c in (a, b)] == [checks, 1]
-            assert maria.no_pins() if checks else maria.pins()
+            assert maria.no_pins() if checks else until(maria.pins, 10)
 
 
 def test_a_savepoint_may_be_the_first_statement_of_a_transaction(maria):
@@ -471,3 +471,12 @@ def test_a_routine_returns_rows_while_its_cursor_is_open(maria):
     with maria.connect(read_timeout=20) as c, c.cursor() as cursor:
         cursor.execute("BEGIN NOT ATOMIC FOR r IN (SELECT 1 AS n UNION SELECT 2) DO SELECT r.n; END FOR; END")
         assert (cursor.fetchall(), cursor.nextset(), cursor.fetchall()) == (((1,),), True, ((2,),))
+
+
+def test_reading_back_variables_does_not_erase_warnings(maria):
+    with maria.connect() as c:
+        run(c, "SET @n = CAST('7x' AS INT)")
+        assert [code for _, code, _ in c.show_warnings()] == [1292]
+        assert until(lambda: all(client["backend_pid"] == "0" for client in maria.show("clients")), 10)
+        churn(maria)
+        assert one(c, "SELECT @n") == 7

@@ -52,6 +52,8 @@ private final class Relay {
         }
     }
 
+    func endLinger() { _ = perform(client.endLinger()) }
+
     /// Returns true if the client's pending input should be processed.
     private func perform(_ step: MySQLClientSession.Step) -> Bool {
         switch step {
@@ -527,6 +529,8 @@ private enum Server {
         try relay.answer(Server.packets([Server.ok([.autocommit, .moreResults]), Server.error(1146)]))
         _ = relay.takeSent()
         try relay.answer(Server.packets([Server.ok()]))
+        #expect(relay.takeSent().readableBytes == 0, "the client may still ask for the error")
+        relay.endLinger()
         #expect(relay.takeSentText().contains("information_schema.USER_VARIABLES"))
         let row = ["v", "tenant".hexUTF8, "5".hexUTF8, "INT", "latin1"]
         try relay.answer(Server.rows([Server.row(row)]))

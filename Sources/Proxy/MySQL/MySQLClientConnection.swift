@@ -92,7 +92,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         self.backend = nil
         backend.resumeReads()
         let usable = state.isQuiet && session.canBeReset
-        if usable, session.endLinger(), !mustMove {
+        if usable, session.unlinkIfSettled(), !mustMove {
             pool.release(backend)
         } else if usable, !mustMove {
             session.abandonBackend()
@@ -338,8 +338,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             return
         }
         backend = connection
-        var out = RelayOutput()
-        perform(session.link(state), &out)
+        perform(session.link(state))
     }
 
     func borrowFailed(_ failure: BorrowFailure<MySQLServerError>) {
@@ -391,16 +390,16 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
         let step = session.advance(outcome, toClient: &out)
         if let bytes = out.take() { write(bytes, flush: true) }
-        perform(step, &out)
+        perform(step)
     }
 
-    private func perform(_ step: MySQLClientSession.Step, _ out: inout RelayOutput) {
+    private func perform(_ step: MySQLClientSession.Step) {
         switch step {
         case .none: break
         case .pump:
             if isWelcoming {
                 // During login, the backend only has to accept the settings.
-                if session?.endLinger() == true { releaseBackend() }
+                if session?.unlinkIfSettled() == true { releaseBackend() }
                 finishWelcome(nil)
             } else {
                 if session?.isIdlyLinked == true { noteAnswered() }
@@ -534,7 +533,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     func stopLingering() {
         guard lingeringSince != 0 else { return }
         endLingering()
-        if session?.endLinger() == true { releaseBackend() }
+        if let session { perform(session.endLinger()) }
     }
 
     // MARK: KILL

@@ -333,7 +333,7 @@ public final class MySQLClientSession {
         var nothing = RelayOutput()
         endDetour(&nothing)
         let owed = backend.queue.contains { !$0.swallowed }
-        let fatal = isPinned || backend.isInTransaction || hasPassingState
+        let fatal = isPinned || backend.isInTransaction || hasPassingState || needsAudit
         let cut = owed && !backend.isAtPacketBoundary
         if owed || backend.isInTransaction { isMarked = false }
         if backend.takesFile, !fileEnded {
@@ -384,7 +384,7 @@ public final class MySQLClientSession {
             return step
         case (.settling, .internalDone):
             noteTrack(backend)
-            let step = afterCommand()
+            let step = afterCommand(lingers: backend.report.warnings > 0 || (backend.report.error != nil && needsAudit))
             if detour != nil { endDetour(&out) }
             return step
         case (.auditing, .internalDone):
@@ -392,7 +392,7 @@ public final class MySQLClientSession {
             return afterCommand()
         case (.askingInsertID, .internalDone):
             readInsertID(backend)
-            return afterCommand(lingers: backend.report.warnings > 0)
+            return afterCommand()
         default: return .none
         }
     }
@@ -424,13 +424,14 @@ public final class MySQLClientSession {
         if backend.isInTransaction || effects.shortcut == .commit || effects.shortcut == .rollback {
             pins.remove(.nextTransaction)
         }
+        let mayReadMore = needsAudit && (current.preparation?.effects ?? effects).flags.contains(.readsDiagnostics)
         current = Command()
         if report.error != nil || report.owesTrack {
             // An error carries no transaction status, and a result set no details of session changes.
             phase = .settling
             return .sendInternal(backend.beginPing())
         }
-        return afterCommand(lingers: report.warnings > 0 || effects.flags.contains(.leavesDiagnostics))
+        return afterCommand(lingers: report.warnings > 0 || effects.flags.contains(.leavesDiagnostics) || mayReadMore)
     }
 
     private func noteStatement(_ report: MySQLBackendSession.Report) {
@@ -448,6 +449,9 @@ public final class MySQLClientSession {
         phase = .active
         if detour != nil { return leaveReader() }
         if backend.isInTransaction || isHeld { return .pump }
+        // The proxy's own queries wait, because they would replace the diagnostics. An audit that may end the last pin
+        // cannot wait: a pinned session's linger period never ends.
+        if lingers, pins != .advisoryLock { return pending == nil && !isPinned ? .linger : .pump }
         if needsAudit {
             needsAudit = false
             phase = .auditing
@@ -459,7 +463,7 @@ public final class MySQLClientSession {
             phase = .askingInsertID
             return .sendInternal(backend.beginStatement("SELECT LAST_INSERT_ID()"))
         }
-        if pending != nil || lingers { return pending == nil ? .linger : .pump }
+        if pending != nil { return .pump }
         unlink()
         return .release
     }
@@ -487,9 +491,15 @@ public final class MySQLClientSession {
         return !settings.content.prepared.isEmpty
     }
 
-    /// Ends the linger period. Returns true if the backend is now unlinked and may be released.
-    public func endLinger() -> Bool {
-        guard isIdlyLinked else { return false }
+    /// Ends the linger period: reads back what the last statements changed, or else gives up the backend.
+    public func endLinger() -> Step {
+        if unlinkIfSettled() { return .release }
+        return isIdlyLinked ? afterCommand() : .none
+    }
+
+    /// Unlinks the backend if nothing needs it and its state is known. Returns whether it may be released.
+    public func unlinkIfSettled() -> Bool {
+        guard isIdlyLinked, !needsAudit, !needsInsertID else { return false }
         unlink()
         return true
     }
