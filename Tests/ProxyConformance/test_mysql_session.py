@@ -480,3 +480,13 @@ def test_reading_back_variables_does_not_erase_warnings(maria):
         assert until(lambda: all(client["backend_pid"] == "0" for client in maria.show("clients")), 10)
         churn(maria)
         assert one(c, "SELECT @n") == 7
+
+
+def test_set_statement_pins_like_the_statement_in_it(maria):
+    with maria.connect() as c:
+        run(c, "SET STATEMENT sql_mode = '' FOR CREATE OR REPLACE TABLE limited (n INT)", "DO 1")
+        assert maria.no_pins()
+        run(c, "SET STATEMENT lock_wait_timeout = 9 FOR LOCK TABLES limited READ")
+        assert maria.pins()
+        run(c, "UNLOCK TABLES", "DROP TABLE limited")
+        assert maria.no_pins()

@@ -392,7 +392,8 @@ extension MySQLClassifier {
                     if assignments == 1 { effects.shortcut = .names }
                     return
                 }
-                if scanner.isWord("statement") || scanner.isWord("password") || scanner.isWord("default") {
+                if scanner.isWord("statement") { return skipStatementSettings(&scanner, &effects) }
+                if scanner.isWord("password") || scanner.isWord("default") {
                     return body(&scanner, &effects)
                 }
                 if scanner.isWord("role") {
@@ -442,6 +443,16 @@ extension MySQLClassifier {
             guard more else { break }
         }
         if assignments == 1, let autocommit { effects.shortcut = .autocommit(autocommit) }
+    }
+
+    /// Reads SET STATEMENT up to its FOR. The statement after that is classified next.
+    private func skipStatementSettings(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
+        while ![.end, MySQLClassifier.semicolon].contains(scanner.next()), !scanner.isWord("for") {}
+        // With a definition, the server reports a state change that would otherwise have no explanation.
+        var probe = scanner
+        if probe.next() == .word, probe.isWord("alter") || probe.isWord("create") || probe.isWord("drop") {
+            effects.flags.insert(.assignsVariables)
+        }
     }
 
     /// `session.name` and `global.name` without the at signs.
