@@ -490,3 +490,11 @@ def test_set_statement_pins_like_the_statement_in_it(maria):
         assert maria.pins()
         run(c, "UNLOCK TABLES", "DROP TABLE limited")
         assert maria.no_pins()
+
+
+def test_a_variable_keeps_its_collation(maria):
+    with maria.connect() as c:
+        run(c, "SET @name = 'a' COLLATE utf8mb4_bin", "DO 1")
+        churn(maria)
+        assert (one(c, "SELECT COLLATION(@name)"), one(c, "SELECT @name = 'A'")) == ("utf8mb4_bin", 0)
+        assert maria.no_pins()

@@ -544,7 +544,9 @@ private enum Server {
         try relay.say(.query, "SELECT REPEAT('x', 5000) INTO @a")
         try relay.answer(Server.packets([Server.ok()]))
         let value = String(repeating: "x", count: length).hexUTF8
-        try relay.answer(Server.rows([Server.row(["v", "a".hexUTF8, value, "VARCHAR", "utf8mb4"])]))
+        let variable = Server.row(["v", "a".hexUTF8, value, "VARCHAR", "utf8mb4"])
+        try relay.answer(Server.rows([variable]))
+        try relay.answer(Server.rows([variable, Server.row(["o", "a".hexUTF8, "", "utf8mb4_bin", ""])]))
         #expect(relay.client.pins == (pins ? .userVariable : []))
         #expect(relay.releases == (pins ? 0 : 1))
     }

@@ -171,6 +171,9 @@ extension MySQLClientSession {
         for name in lockNames.sorted() {
             text += " UNION ALL SELECT 'l',HEX(\(name)),IS_USED_LOCK(\(name))<=>CONNECTION_ID(),'',''"
         }
+        for name in textVariables {
+            text += " UNION ALL SELECT 'o','\(name.hexUTF8)','',COLLATION(@\(MySQLText.identifier(name))),''"
+        }
         if !unreported.isEmpty {
             text += """
                  UNION ALL SELECT 's',HEX(VARIABLE_NAME),HEX(VARIABLE_VALUE),'','' \
@@ -201,7 +204,21 @@ extension MySQLClientSession {
         names.sorted().map { MySQLText.value($0, of: $0) + "," }.joined() + "NULL"
     }
 
+    /// A session with more text variables than this is pinned.
+    private static let textVariablesMost = 100
+
+    private static func name(in row: [String?]) -> String { row[1].flatMap(MySQLText.unhex)?.lowercased() ?? "" }
+
     func readAudit(_ backend: MySQLBackendSession) {
+        let rows = backend.internalRows.filter { $0.count == 5 }
+        let asked = Set(textVariables)
+        textVariables = rows.filter { $0[0] == "v" && $0[2] != nil && $0[3] == "VARCHAR" }
+            .prefix(Self.textVariablesMost).map(Self.name)
+        guard asked.isSuperset(of: textVariables) else {
+            needsAudit = true
+            return
+        }
+        let collations = Dictionary(rows.filter { $0[0] == "o" }.map { (Self.name(in: $0), $0[3] ?? "") }) { $1 }
         (hasCalled, hasCallFailed) = (false, false)
         unreported = []
         guard backend.internalError == nil else {
@@ -212,8 +229,8 @@ extension MySQLClientSession {
         }
         var variables: [String: String] = [:]
         var held = false
-        for row in backend.internalRows where row.count == 5 {
-            let name = row[1].flatMap(MySQLText.unhex)?.lowercased() ?? ""
+        for row in rows where row[0] != "o" {
+            let name = Self.name(in: row)
             var setting: String { MySQLText.value(row[2].flatMap(MySQLText.unhex) ?? "", of: name) }
             switch row[0] {
             case "l": held = held || row[2] == "1"
@@ -224,7 +241,8 @@ extension MySQLClientSession {
                 if setting != variables[name] ?? settings.content.variables[name] { pin(.unknownSetting) }
             default:
                 guard let value = row[2] else { continue }
-                let literal = MySQLText.literal(hex: value, type: row[3] ?? "", characterSet: row[4] ?? "")
+                let literal = MySQLText.literal(
+                    hex: value, type: row[3] ?? "", characterSet: row[4] ?? "", collation: collations[name] ?? "")
                 if let literal { variables["@" + name] = literal } else { pin(.userVariable) }
             }
         }
@@ -262,7 +280,7 @@ extension MySQLText {
     }
 
     /// An expression that reproduces the variable's value and type; nil if that cannot be guaranteed.
-    static func literal(hex: String, type: String, characterSet: String) -> String? {
+    static func literal(hex: String, type: String, characterSet: String, collation: String) -> String? {
         guard let text = unhex(hex) else { return nil }
         let isNumber = !text.isEmpty && text.utf8.allSatisfy { "+-.0123456789eE".utf8.contains($0) }
         switch type.uppercased() {
@@ -270,12 +288,12 @@ extension MySQLText {
         case "DOUBLE": return isNumber ? (text.lowercased().contains("e") ? text : text + "e0") : nil
         default:
             // The table shows text as three-byte UTF-8, replaces other characters with a question mark, and truncates
-            // at 2048 characters.
+            // at 2048 characters. Binary strings have no such collation.
             let name = characterSet.lowercased()
-            guard name != "binary", !name.isEmpty, !text.contains("?"), text.unicodeScalars.count < 2048 else {
+            guard collation.hasPrefix(name + "_"), !text.contains("?"), text.unicodeScalars.count < 2048 else {
                 return nil
             }
-            return "CONVERT(_utf8mb3 x'\(hex)' USING \(name))"
+            return "CONVERT(_utf8mb3 x'\(hex)' USING \(name)) COLLATE \(collation)"
         }
     }
 }

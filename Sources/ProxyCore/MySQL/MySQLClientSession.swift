@@ -121,6 +121,8 @@ public final class MySQLClientSession {
     var needsAudit = false
     /// System variables that the audit must read back.
     var unreported: Set<String> = []
+    /// User variables that held text at the last audit. No table lists collations, so the audit asks for them by name.
+    var textVariables: [String] = []
     /// The session changed in a way that no statement text explains. This pins unless the audit finds a variable.
     var suspicious = false
     /// A procedure may have made a temporary table: the audit asks whether any was made on this connection.
