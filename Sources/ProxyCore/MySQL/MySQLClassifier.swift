@@ -514,6 +514,8 @@ extension MySQLClassifier {
         let name = assignment.name
         switch name {
         case "timestamp" where ["default", "0"].contains(assignment.constant?.lowercased()):
+            guard effects.timestampReset == nil else { return }
+            effects.timestampReset = effects.changes.count
             effects.changes.append(.forget(name))
         case "last_insert_id", "identity": effects.flags.insert(.changesInsertID)
         case "insert_id", "rand_seed1", "rand_seed2", "gtid_seq_no": effects.flags.insert(.oneShot)
@@ -522,7 +524,7 @@ extension MySQLClassifier {
             if assignment.isUnscoped { effects.flags.insert(.setsTransaction) }
         case _ where name.hasPrefix("session_track"): effects.flags.insert(.changesTracking)
         default:
-            if name == "timestamp" { effects.changes.removeAll { $0 == .forget(name) } }
+            if name == "timestamp", let index = effects.timestampReset.take() { effects.changes.remove(at: index) }
             if assignment.isUnscoped || (MySQLSettings.isCoveredByNames(name) && effects.setsNames) {
                 effects.changes.append(.unreported(name))
             }
@@ -558,6 +560,7 @@ extension MySQLClassifier {
             let more = token == .symbol(UInt8(ascii: ","))
             if more || token == .end || token == .symbol(UInt8(ascii: ";")) {
                 effects.changes.append(.names(scanner.string(start..<end)))
+                effects.setsNames = true
                 return more
             }
             end = scanner.index

@@ -79,6 +79,9 @@ public struct MySQLEffects: Sendable, Equatable {
     public var shortcut: Shortcut?
     /// The text has several statements, so an error does not show which of `changes` happened.
     var isScript = false
+    var setsNames = false
+    /// The index in `changes` of a `SET timestamp = DEFAULT`, unless a later SET has overruled it.
+    var timestampReset: Int?
 
     public init() {}
 
@@ -87,8 +90,6 @@ public struct MySQLEffects: Sendable, Equatable {
         pins.insert(.tableLock)
         flags.remove(.unlocksTables)
     }
-
-    var setsNames: Bool { changes.contains { if case .names = $0 { true } else { false } } }
 
     /// There is nothing to record or query after the statement.
     public var isPlain: Bool { flags.isEmpty && pins.isEmpty && changes.isEmpty }
