@@ -95,7 +95,13 @@ struct LocalDataPlane: DataPlane {
         observed.promotionTier = instance.tier ?? 1
         observed.lagMilliseconds = instance.lagMs
         observed.replayed = instance.replayed
-        observed.phase = instance.state?.rawValue ?? ""
+        observed.phase =
+            switch instance.state {
+            case .attaching, .creating: .preparing
+            case .paused: .paused
+            case .stopped: .stopped
+            case .starting, .recovering, .available, .stopping, .failed, .waiting, .locked, .backtracking, nil: .running
+            }
         observed.enginePID = instance.pid
         observed.instanceClass = instance.class
         observed.endedByItself = instance.endedByItself ?? false

@@ -104,7 +104,7 @@ actor ScriptedPlane: DataPlane {
                     id: spec.id, generation: spec.generation, isAvailable: serves,
                     url: "postgresql://app:\(passwords[cluster.id] ?? "")@127.0.0.1:1/postgres", reason: obstacle)
                 instance.role = spec.id == members.first?.id ? .writer : .reader
-                instance.phase = !spec.isRunning ? "stopped" : isPaused ? "paused" : "available"
+                instance.phase = !spec.isRunning ? .stopped : isPaused ? .paused : .running
                 instance.promotionTier = spec.promotionTier
                 instance.host = "127.0.0.4"
                 return instance

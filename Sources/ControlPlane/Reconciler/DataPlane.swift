@@ -183,10 +183,9 @@ package struct ObservedCluster: Sendable {
         package var instanceClass: String?
         /// The PID of the engine's main process; nil while there is none.
         package var enginePID: Int32?
-        /// The phase shown by `borealis status`, such as `attaching`, `available` or `stopped`.
-        package var phase = ""
+        package var phase = Phase.running
         /// Whether the engine was stopped for being idle. Clients that connect are still served.
-        package var isPaused: Bool { phase == "paused" }
+        package var isPaused: Bool { phase == .paused }
         /// Whether the engine's last exit was unexpected.
         package var endedByItself = false
         /// Whether its local copy of the volume is encrypted; nil while it does not run.
@@ -203,6 +202,16 @@ package struct ObservedCluster: Sendable {
             self.url = url
             self.reason = reason
         }
+    }
+
+    /// What an instance is doing, as far as the reconciler distinguishes.
+    package enum Phase: Sendable {
+        /// Attaching or filling its volume, which has no time limit.
+        case preparing
+        /// Expected to have an engine.
+        case running
+        case paused
+        case stopped
     }
 
     /// The newest change of a cluster's writer.
@@ -237,7 +246,7 @@ package struct ObservedCluster: Sendable {
     package var instanceIDs: [String]
     /// Nil while the writer has no process.
     package var writer: Instance?
-    /// Sorted by name. Includes readers without a process, whose phase is `stopped` or `starting`.
+    /// Sorted by name. Includes readers without a process.
     package var readers: [Instance] = []
     package var failover: Failover?
     package var endpoints: [Endpoint] = []

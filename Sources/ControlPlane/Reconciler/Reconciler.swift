@@ -457,7 +457,7 @@ package actor Reconciler {
             }
             try await plane.ensureInstance(spec(instance, cluster, isRunning: false))
             crash.pass("instance-stopped")
-            guard let found, found.instance(instance.planeID).map({ $0.phase == "stopped" }) ?? true else { return }
+            guard let found, found.instance(instance.planeID).map({ $0.phase == .stopped }) ?? true else { return }
             try await settle(instance, .stopped, .instanceStopped) { _ in }
         case .deleting: try await remove(instance, cluster, found)
         case .stopped, .resettingMasterCredentials, .failingOver, .backtracking: break
@@ -621,7 +621,7 @@ package actor Reconciler {
         let since = failingSince[instance.id] ?? .now
         failingSince[instance.id] = since
         // An engine with a process may be recovering, and filling the volume may still succeed.
-        guard found.enginePID == nil, !["attaching", "creating"].contains(found.phase),
+        guard found.enginePID == nil, found.phase != .preparing,
             Timestamp.now.seconds - since.seconds > Self.failingSecondsMax
         else { return }
         try await settle(instance, .incompatibleParameters, .incompatibleParameters(reason)) { _ in }
