@@ -7,7 +7,7 @@ BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
 
 # Above the ports that regions use, and below Linux's ephemeral range, where an outgoing connection could take a port
 # before we listen on it.
-PORTS = itertools.islice(itertools.cycle(range(30000, 32768)), os.getpid() % 2768, None)
+PORTS = itertools.islice(itertools.cycle(range(30000, 32768)), os.getpid() * 397 % 2768, None)
 
 
 def free_port():

@@ -197,7 +197,6 @@ def test_the_metrics_port_disconnects_on_an_invalid_request(cluster):
         assert s.recv(100) == b""
         assert 8 < time.time() - began < 13
     with socket.create_connection(("127.0.0.1", cluster.metrics_port), timeout=15) as s:
-        s.sendall(b"GET /pools HTTP/1.1\r\n\r\n")
-        s.sendall(b"GET /pools HTTP/1.1\r\n\r\n")
+        s.sendall(b"GET /pools HTTP/1.1\r\n\r\n" * 2)
         answer = b"".join(iter(lambda: s.recv(1 << 16), b""))
         assert answer.count(b"HTTP/1.1 200") == 1
