@@ -124,7 +124,8 @@ class Maria:
         "SET SESSION TRANSACTION {READ ONLY|READ WRITE|ISOLATION LEVEL READ COMMITTED}",
         "SET @{a|b|A} {=|:=} {1|-2.50|1e3|'it''s'|'a\\\\b'|NULL|@a + 1|CONCAT('x', @b)|x'41'}",
         "{SELECT @a := 7|SELECT 8 INTO @b|DO @b := 'done'|BEGIN NOT ATOMIC SET @a = 9; END}",
-        "SET STATEMENT time_zone = '+03:00' FOR {SELECT @@time_zone|LOCK TABLES app.shared READ|CALL app.effects(1, @b)}",
+        "SET STATEMENT {time_zone = '+03:00'|max_statement_time = 9, sql_mode = ''} FOR "
+        "{SELECT @@time_zone|DO 1|SELECT * FROM missing|LOCK TABLES app.shared READ|CALL app.effects(1, @b)}",
         "USE {app|other|missing}",
         "{CREATE TEMPORARY TABLE app.scratch (n INT)|DROP TEMPORARY TABLE app.scratch|SELECT * FROM app.scratch}",
         "{PREPARE p FROM|PREPARE p FROM|EXECUTE IMMEDIATE} '{SELECT 1|SET @c = 3|SET autocommit = 0|SELEKT}'",

@@ -392,7 +392,7 @@ extension MySQLClassifier {
                     if assignments == 1 { effects.shortcut = .names }
                     return
                 }
-                if scanner.isWord("statement") { return skipStatementSettings(&scanner, &effects) }
+                if scanner.isWord("statement") { return statementVariables(&scanner, &effects) }
                 if scanner.isWord("password") || scanner.isWord("default") {
                     return body(&scanner, &effects)
                 }
@@ -446,12 +446,15 @@ extension MySQLClassifier {
     }
 
     /// Reads SET STATEMENT up to its FOR. The statement after that is classified next.
-    private func skipStatementSettings(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
-        while ![.end, MySQLClassifier.semicolon].contains(scanner.next()), !scanner.isWord("for") {}
-        // With a definition, the server reports a state change that would otherwise have no explanation.
-        var probe = scanner
-        if probe.next() == .word, probe.isWord("alter") || probe.isWord("create") || probe.isWord("drop") {
-            effects.flags.insert(.assignsVariables)
+    private func statementVariables(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
+        var previous = scanner.token
+        while true {
+            let token = scanner.next()
+            if token == .end || token == MySQLClassifier.semicolon || scanner.isWord("for") { return }
+            if token == .symbol(UInt8(ascii: "=")) || token == .assign {
+                effects.statementVariables.insert(MySQLClassifier.bareName(scanner.string(previous)))
+            }
+            previous = scanner.token
         }
     }
 

@@ -26,7 +26,14 @@ extension MySQLClientSession {
         if !effects.flags.isDisjoint(with: [.assignsVariables, .returnsVariables, .releasesLock]) { needsAudit = true }
         if effects.flags.contains(.changesInsertID) { needsInsertID = true }
         let before = settings
-        noteTrack(backend, ignoringNames: succeeded && effects.setsNames)
+        noteTrack(backend) { name in
+            effects.statementVariables.contains(name)
+                || (succeeded && effects.setsNames && MySQLSettings.isCoveredByNames(name))
+        }
+        if !effects.flags.isDisjoint(with: [.setsSystemVariable, .calls, .returnsVariables]) {
+            // Another statement of the text may have set the same variables for the session.
+            for name in effects.statementVariables { note(.unreported(name)) }
+        }
         if succeeded {
             settings = settings.changed { content in
                 if let database = current.database, report.track.schema == nil { content.database = database }
@@ -133,7 +140,7 @@ extension MySQLClientSession {
     }
 
     /// Variables and schema the server reported.
-    func noteTrack(_ backend: MySQLBackendSession, ignoringNames: Bool = false) {
+    func noteTrack(_ backend: MySQLBackendSession, ignoring isIgnored: (String) -> Bool = { _ in false }) {
         let track = backend.report.track
         if track.variables.isEmpty, track.schema == nil { return }
         settings = settings.changed { content in
@@ -143,9 +150,7 @@ extension MySQLClientSession {
                     position = value.filter { $0.isNumber || $0 == "-" || $0 == "," }
                     isMarked = true
                 }
-                if MySQLClientSession.isNotReplayed(name) || (ignoringNames && MySQLSettings.isCoveredByNames(name)) {
-                    continue
-                }
+                if MySQLClientSession.isNotReplayed(name) || isIgnored(name) { continue }
                 content.variables[name] = MySQLText.value(value, of: name)
             }
         }

@@ -80,6 +80,8 @@ public struct MySQLEffects: Sendable, Equatable {
     /// The text has several statements, so an error does not show which of `changes` happened.
     var isScript = false
     var setsNames = false
+    /// The variables of SET STATEMENT. The server reports their temporary values as if they were the session's.
+    var statementVariables: Set<String> = []
     /// The index in `changes` of a `SET timestamp = DEFAULT`, unless a later SET has overruled it.
     var timestampReset: Int?
 
