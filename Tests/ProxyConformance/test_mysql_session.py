@@ -498,3 +498,12 @@ def test_a_variable_keeps_its_collation(maria):
         churn(maria)
         assert (one(c, "SELECT COLLATION(@name)"), one(c, "SELECT @name = 'A'")) == ("utf8mb4_bin", 0)
         assert maria.no_pins()
+
+
+def test_statements_prepared_under_other_variables_are_not_shared(maria):
+    for collation in "utf8mb4_bin", "utf8mb4_unicode_ci":
+        with mysql.connector.connect(**maria.dsn(), autocommit=True, collation="utf8mb4_general_ci") as c:
+            run(c, f"SET collation_connection = {collation}")
+            with c.cursor(prepared=True) as cursor:
+                cursor.execute("SELECT COLLATION('a')")
+                assert cursor.fetchall() == [(collation,)]

@@ -58,9 +58,11 @@ public final class MySQLSettings: Sendable, Equatable {
         return copy == content ? self : MySQLSettings(copy)
     }
 
-    /// What a prepared statement's meaning depends on besides its text.
+    /// What a prepared statement's meaning and plan may depend on besides its text.
     public var parsingKey: String {
-        "\(content.database ?? "")\u{0}\(content.names ?? "")\u{0}\(content.variables["sql_mode"] ?? "")"
+        let variables = content.variables.filter { !$0.key.hasPrefix("@") && $0.key != "autocommit" }
+        return ([content.database ?? "", content.names ?? ""] + variables.map { "\($0)=\($1)" }.sorted())
+            .joined(separator: "\u{0}")
     }
 
     /// Whether `steps(from:)` resets a variable or deallocates a statement. NAMES always comes from the client.
