@@ -374,3 +374,14 @@ def test_a_backend_is_not_lent_inside_the_initial_querys_transaction(cluster):
         finally:
             cluster.reconfigure(text)
     assert "left a transaction open" in (cluster.directory / "proxy.log").read_text()
+
+
+def test_idle_backends_do_not_block_statements_on_their_database(cluster):
+    """The test runners of Django and Rails create, clone and drop a database in this way."""
+    with cluster.connect(user="postgres", password="pw") as admin:
+        admin.execute("CREATE DATABASE first")
+        for database, text in [("first", 'CREATE DATABASE "Second" TEMPLATE = first'),
+                               ("Second", 'DROP DATABASE IF EXISTS "Second"'), ("first", "DROP DATABASE first")]:
+            with cluster.connect(dbname=database) as c:
+                c.execute("SELECT 1")
+            admin.execute(text)

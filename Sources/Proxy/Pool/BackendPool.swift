@@ -473,7 +473,9 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             if let connection = connections[id] { remove(connection) }
         }
         // A reader pool's `clients` includes the writer's pool, which lives as long as the reader pool has connections.
-        if (writers ?? self).clients > 0, machine.total < group.configuration.pool.minConnections {
+        if (writers ?? self).clients == 0 {
+            if group.shared.isVacated(key.database, now: now) { closeIdle { _ in true } }
+        } else if machine.total < group.configuration.pool.minConnections {
             _ = openOne()
         }
     }

@@ -328,6 +328,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             return
         }
         if let bytes = toBackend.take() {
+            if let database = session.databaseToVacate.take() { group.shared.vacate(database, now: Clock.now()) }
             noteSent()
             backend.send(bytes)
             if !backend.isWritable { pauseReads() }

@@ -47,6 +47,11 @@ final class GroupShared: Sendable {
     /// For MySQL clients that send a password without TLS; generated on first use.
     private let knownKeyPair = Mutex<PasswordEncryption.KeyPair?>(nil)
     private let salted = Mutex<[SaltKey: [UInt8]]>([:])
+    /// Databases that should have no unused backends, and until when.
+    private let vacated = Mutex<[String: Int64]>([:])
+    private static let vacatedMost = 100
+    /// How long PostgreSQL waits for other sessions to leave a database (`CountOtherDBBackends`).
+    private static let vacateNanoseconds: Int64 = 5_000_000_000
 
     private struct SaltKey: Hashable {
         var credentials: BackendCredentials
@@ -61,6 +66,16 @@ final class GroupShared: Sendable {
     func learn(_ greeting: MySQLGreeting) { knownGreeting.withLock { $0 = greeting } }
 
     func learn(status: MySQLStatus) { knownGreeting.withLock { $0?.status = status } }
+
+    /// Makes the pools of all loops close their backends on a database, unless they have clients.
+    func vacate(_ database: String, now: Int64) {
+        vacated.withLock { vacated in
+            vacated = vacated.filter { $0.value > now }
+            if vacated.count < Self.vacatedMost { vacated[database] = now + Self.vacateNanoseconds }
+        }
+    }
+
+    func isVacated(_ database: String, now: Int64) -> Bool { vacated.withLock { $0[database] ?? 0 > now } }
 
     func keyPair() -> PasswordEncryption.KeyPair? {
         knownKeyPair.withLock { known in

@@ -47,6 +47,8 @@ public struct StatementEffect: Equatable, Sendable {
     public var customNames: [String] = []
     /// If the statement pins, its query text without constants. The text itself is gone by the time the pin is set.
     public var fingerprint = ""
+    /// A database that may have to be free of sessions for the statement to succeed.
+    public var vacates: String?
 
     public init(_ kind: Kind, pins: PinReasons = [], needsAudit: Bool = false, changesParsing: Bool = false) {
         self.kind = kind
@@ -177,13 +179,13 @@ public struct PostgresClassifier {
             if scanner.spells(verb, "close") { return finish(&scanner, .plain, needsAudit: true) }
         case UInt8(ascii: "a"):
             if scanner.spells(verb, "abort") { return rollback(&scanner) }
-            if scanner.spells(verb, "alter") { return finish(&scanner, .definition) }
+            if scanner.spells(verb, "alter") { return change(&scanner, needsAudit: false) }
         case UInt8(ascii: "d"):
             if scanner.spells(verb, "delete") { return body(&scanner, StatementEffect(.plain)) }
             if scanner.spells(verb, "discard") { return discard(&scanner) }
             if scanner.spells(verb, "deallocate") { return deallocate(&scanner) }
             if scanner.spells(verb, "declare") { return declare(&scanner) }
-            if scanner.spells(verb, "drop") { return finish(&scanner, .definition, needsAudit: true) }
+            if scanner.spells(verb, "drop") { return change(&scanner, needsAudit: true) }
             if scanner.spells(verb, "do") { return anonymousBlock(&scanner) }
         case UInt8(ascii: "l"):
             if scanner.spells(verb, "listen") { return finish(&scanner, .plain, pins: .listen) }
@@ -420,10 +422,32 @@ public struct PostgresClassifier {
         return effect
     }
 
+    /// ALTER or DROP.
+    private func change(_ scanner: inout PostgresScanner, needsAudit: Bool) -> StatementEffect {
+        var database: String?
+        if Self.skip("database", &scanner) {
+            _ = Self.skip("if", &scanner) && Self.skip("exists", &scanner)
+            database = Self.name(after: scanner)
+        }
+        var effect = finish(&scanner, .definition, needsAudit: needsAudit)
+        effect.vacates = database
+        return effect
+    }
+
+    /// The identifier that comes next, after an optional equals sign.
+    private static func name(after scanner: PostgresScanner) -> String? {
+        var probe = scanner
+        var token = probe.next()
+        if token == .symbol(UInt8(ascii: "=")) { token = probe.next() }
+        return token == .word || token == .quotedName ? probe.name(probe.tokenStart..<probe.index) : nil
+    }
+
     private func create(_ scanner: inout PostgresScanner) -> StatementEffect {
         var effect = StatementEffect(.definition)
         var words = 0
         var isTable = false
+        let isDatabase = Self.skip("database", &scanner)
+        if isDatabase { effect.vacates = "template1" }
         while true {
             let token = scanner.next()
             if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
@@ -440,6 +464,7 @@ public struct PostgresClassifier {
             if scanner.spells(word, "commit"), Self.skip("drop", &scanner) { effect.pins = [] }
             // A function's body may be several statements only inside quotes or BEGIN ATOMIC.
             if scanner.spells(word, "begin"), Self.skip("atomic", &scanner) { return atomicBody(&scanner, effect) }
+            if isDatabase, scanner.spells(word, "template") { effect.vacates = Self.name(after: scanner) }
             if words <= 3, scanner.spells(word, "table") { isTable = true }
             guard isTable, scanner.spells(word, "as") else { continue }
             if Self.skip("execute", &scanner) {

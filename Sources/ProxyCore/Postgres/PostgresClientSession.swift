@@ -93,6 +93,8 @@ public final class PostgresClientSession {
     public internal(set) var pinnedBy = ""
     /// The session's state must be queried before the backend is released.
     var needsAudit = false
+    /// A database whose idle backends would block the latest statement. The driver closes them and clears this.
+    public var databaseToVacate: String?
 
     // MARK: The current transaction
 
