@@ -15,7 +15,7 @@ SEEDS ?= 1..2000
 MINUTES ?= 10
 ENGINE ?= postgres
 
-.PHONY: run setup build build-tests shim test test-long unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
+.PHONY: run setup build build-tests shim test test-long test-upstream unit integration sim fuzz soak torture terraform bench bench-failover bench-proxy bench-api lint format down clean
 
 ## Install what is missing, build, start a region with a cluster of each engine, print a psql and a mysql line.
 run: setup build
@@ -50,6 +50,10 @@ test-long: setup build
 	Tests/Integration/run mariadb --long
 	Tests/ControlPlane/run-api .
 	BOREALIS_DIFFERENTIAL_SEEDS=1000 Tests/ProxyConformance/run-conformance test_differential.py
+
+## The engines' own test suites, downloaded from Debian, on a volume and through the proxy.
+test-upstream: setup build
+	Tests/Upstream/run $(ARGS)
 
 ## Only the unit tests and a short simulator run: make unit ARGS="--filter SnapshotTests"
 unit: build-tests
