@@ -32,10 +32,12 @@ class Server:
 
     def start(self, *options):
         log = open(str(self.data) + ".log", "a")
+        # Regions use ROW too. Under MIXED, the proxy's own queries can switch a session with temporary tables to it.
         self.process = subprocess.Popen(
             ["/usr/sbin/mariadbd", "--no-defaults", f"--datadir={self.data}", f"--port={self.port}",
              "--bind-address=127.0.0.1", f"--socket={self.data}/s", f"--server-id={self.number}", "--log-bin=binlog",
-             "--gtid-strict-mode=ON", "--log-slave-updates=ON", "--innodb-flush-log-at-trx-commit=0",
+             "--binlog-format=ROW", "--gtid-strict-mode=ON", "--log-slave-updates=ON",
+             "--innodb-flush-log-at-trx-commit=0",
              "--innodb-buffer-pool-size=64M", "--max-allowed-packet=128M", *(["--plugin-load-add=auth_ed25519"] if HAS_ED25519 else []),
              "--innodb-log-file-size=64M", *([f"--user={ENGINE_USER}"] if os.getuid() == 0 else []), *options],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log)

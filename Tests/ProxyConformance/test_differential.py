@@ -137,7 +137,8 @@ class Maria:
         "{SAVEPOINT s|ROLLBACK TO s|SET TRANSACTION READ ONLY|LOCK TABLES app.shared READ|UNLOCK TABLES}",
         "SELECT * FROM {app.|}shared",
         "CALL app.effects({1|2|3|4|5|6|7}, @b)",
-        "{RENAME TABLE app.scratch TO app.other|DROP TABLE IF EXISTS app.scratch|SELECT * FROM app.other}",
+        "{RENAME TABLE app.scratch TO app.other|ALTER TABLE app.scratch RENAME app.other}",
+        "{DROP TABLE IF EXISTS app.scratch|SELECT * FROM app.other}",
     ]
     setup = ["CREATE OR REPLACE TABLE shared (n INT)", """CREATE OR REPLACE PROCEDURE effects(n INT, OUT result INT)
         CASE n WHEN 1 THEN SET result = 1;
