@@ -73,8 +73,8 @@ def test_a_serverless_instance_is_paused(lazy):
     assert lazy.cluster(name)["ServerlessV2ScalingConfiguration"] == {
         "MinCapacity": 0.0, "MaxCapacity": 1.0, "SecondsUntilAutoPause": 300}
     region.wait("the pause timeout is set", lambda status: find(status, name).get("pauseSeconds") == 300, 30)
-    # The same order that the control plane sends, but with a shorter delay than the API allows.
-    assert region.order("setPause", cluster=name, pauseSeconds=1)
+    # The same command that the control plane sends, but with a shorter delay than the API allows.
+    assert region.perform("setPause", cluster=name, pauseSeconds=1)
     wait_paused(region, name)
 
     def told(message):

@@ -318,8 +318,8 @@ def test_older_metadata(make_region, tmp_path):
 
     def remove(name):
         def is_gone():
-            region.order("removeInstance", instance=f"{name}-1")
-            return region.order("removeCluster", cluster=name)
+            region.perform("removeInstance", instance=f"{name}-1")
+            return region.perform("removeCluster", cluster=name)
         until(f"{name} is gone", is_gone)
         until(f"the backups of {name} are gone", lambda: name not in backed_up())
     make("kept")

@@ -38,8 +38,8 @@ def clone(region, name, source="demo"):
 
 def remove(region, name):
     def is_gone():
-        region.order("removeInstance", instance=f"{name}-1")
-        return region.order("removeCluster", cluster=name)
+        region.perform("removeInstance", instance=f"{name}-1")
+        return region.perform("removeCluster", cluster=name)
     until(f"{name} is gone", is_gone)
 
 
@@ -235,7 +235,7 @@ def test_an_order_does_not_wait_for_a_backtrack(region):
         try:
             backtrack = pool.submit(go_back, region, "--to", then)
             until("the backtrack stops the engines", lambda: is_paused(region))
-            assert region.order("ensureInstance", cluster="demo", instance="meanwhile")
+            assert region.perform("ensureInstance", cluster="demo", instance="meanwhile")
             assert is_paused(region)
         finally:
             kill(backend, signal.SIGCONT)
@@ -251,7 +251,7 @@ def test_the_writer_of_a_paused_cluster_can_be_removed(make_region):
     region = make_region(arguments=["--no-api"])
     region.up()
     region.command("instance", "add")
-    assert region.order("setPause", cluster="demo", pauseSeconds=5)
+    assert region.perform("setPause", cluster="demo", pauseSeconds=5)
     until("the cluster is paused", lambda: is_paused(region) and region.writer_pid() is None)
     region.command("instance", "remove", "demo-1")
     assert region.cluster()["instances"] == ["demo-2"]

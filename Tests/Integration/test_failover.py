@@ -292,10 +292,10 @@ def test_a_target_that_is_stopped_during_the_failover_stays_stopped(make_region)
     region = make_region(arguments=["--no-api"])
     region.up("--readers", 1)
     target = {"cluster": "demo", "instance": wait_all(region, 2)["readers"][0]["id"]}
-    assert region.order("failover", **target)
-    assert region.order("ensureInstance", **target, isRunning=False)
-    # The new writer's order is resent after five seconds.
+    assert region.perform("failover", **target)
+    assert region.perform("ensureInstance", **target, isRunning=False)
+    # The new writer's command is resent after five seconds.
     time.sleep(7)
     region.wait("the writer is stopped", lambda s: s["clusters"][0]["status"] == "stopped")
-    assert region.order("ensureInstance", **target)
+    assert region.perform("ensureInstance", **target)
     assert wait_all(region, 2)["writer"]["id"] == target["instance"]

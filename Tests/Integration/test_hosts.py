@@ -314,6 +314,6 @@ def test_a_host_reports_that_its_path_is_too_long_for_an_instance(make_region):
         region.directory = pathlib.Path(str(region.directory).ljust(next(lengths), "x"))
         return region
     region = Machines(make).region
-    assert region.order("ensureInstance", cluster="demo", instance="far", zone="b")
+    assert region.perform("ensureInstance", cluster="demo", instance="far", zone="b")
     region.wait("the reason is given", lambda status: any(
         "too long for Unix sockets" in (process.get("reason") or "") for process in status["processes"]))

@@ -222,7 +222,7 @@ def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
     region = with_twin(make_region, layout)
 
     def has_no_instance():
-        region.order("removeInstance", instance="twin-1")
+        region.perform("removeInstance", instance="twin-1")
         return not (region.directory / "instances/twin-1").exists()
     until("twin has no instance", has_no_instance)
     region.down()

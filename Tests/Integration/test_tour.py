@@ -540,7 +540,7 @@ def test_no_demo_cluster_is_added_beside_existing_clusters(make_region):
     """For example, when a machine restarts after a restore into a region created with --no-demo."""
     region = make_region(arguments=["--no-api"])
     region.up("--no-demo")
-    assert region.order(
+    assert region.perform(
         "ensureCluster", cluster="shop", engine="postgres", port=5432, superuser="app", password="correct-horse")
     region.down()
     region.up()

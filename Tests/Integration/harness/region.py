@@ -164,9 +164,9 @@ class Region:
             with client.makefile() as answers:
                 return json.loads(answers.readline())
 
-    def order(self, action, **order):
-        """Gives an order as the control plane does. Returns whether it was carried out."""
-        return self.ask({"command": "cluster", "cluster": {"action": action, **order}}, timeout=60)["ok"]
+    def perform(self, action, **fields):
+        """Sends a cluster command as the control plane does. Returns whether it was carried out."""
+        return self.ask({"command": "cluster", "cluster": {"action": action, **fields}}, timeout=60)["ok"]
 
     def status(self):
         """The output of `status --json`, or None while nothing responds.

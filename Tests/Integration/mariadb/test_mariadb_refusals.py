@@ -20,7 +20,7 @@ def test_a_missing_program_is_named(make_maria, tmp_path):
 def test_an_api_cluster_without_its_engine_says_why(make_region):
     region = make_region(arguments=["--no-demo", "--no-api"])
     region.up()
-    assert region.order(
+    assert region.perform(
         "ensureCluster", cluster="shop", engine="mariadb", port=free_port(), superuser="app", password="long-enough")
     region.down()
     result = region.up(environment={"BOREALIS_MARIADB_BIN": "/nowhere/at/all"})
