@@ -538,6 +538,16 @@ private enum Server {
         #expect(relay.releases == 1)
     }
 
+    @Test(arguments: [true, false])
+    func `losing unread variables is fatal only if their statement succeeded`(succeeds: Bool) throws {
+        let relay = Relay()
+        try relay.say(.query, "SELECT SQL_CALC_FOUND_ROWS 1 INTO @a")
+        try relay.answer(Server.packets([succeeds ? Server.ok() : Server.error(1053)]))
+        var out = RelayOutput()
+        let loss = relay.client.backendLost(MySQLServerError(code: 2013, state: "HY000", message: "no"), toClient: &out)
+        #expect(loss == (succeeds ? .fatal : .unnoticed))
+    }
+
     @Test(arguments: [(2047, false), (2048, true)])
     func `a variable that the server may have truncated pins the session`(length: Int, pins: Bool) throws {
         let relay = Relay()

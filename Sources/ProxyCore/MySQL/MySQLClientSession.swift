@@ -335,7 +335,9 @@ public final class MySQLClientSession {
         var nothing = RelayOutput()
         endDetour(&nothing)
         let owed = backend.queue.contains { !$0.swallowed }
-        let fatal = isPinned || backend.isInTransaction || hasPassingState || needsAudit
+        // A client does not rely on the variables of a statement that failed, as one does when its server shuts down.
+        let losesVariables = needsAudit && backend.report.error == nil
+        let fatal = isPinned || backend.isInTransaction || hasPassingState || losesVariables
         let cut = owed && !backend.isAtPacketBoundary
         if owed || backend.isInTransaction { isMarked = false }
         if backend.takesFile, !fileEnded {
