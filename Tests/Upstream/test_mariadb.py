@@ -34,7 +34,7 @@ DIFFERENT_THROUGH_PROXY = {
 # What the expected results assume.
 SERVER_OPTIONS = ["--skip-log-bin", "--debug-no-sync", "--max-allowed-packet=16M", "--default-storage-engine=MyISAM",
                   "--sort-buffer-size=256K", "--max-heap-table-size=1M", "--key-buffer-size=1M",
-                  "--histogram-type=JSON_HB"]
+                  "--histogram-type=JSON_HB", "--binlog-format=MIXED"]
 SKIPPED = 62
 
 
