@@ -20,7 +20,7 @@ def install_db(data):
     options = [f"--user={ENGINE_USER}"] if os.getuid() == 0 else []
     if os.getuid() == 0:
         shutil.chown(data, ENGINE_USER)
-    subprocess.run(["mariadb-install-db", "--no-defaults", f"--datadir={data}", "--skip-test-db",
+    subprocess.run(["mariadb-install-db", "--no-defaults", f"--datadir={data}", "--skip-test-db", f"--tmpdir={data}",
                     "--auth-root-authentication-method=normal", *options], check=True, stdout=subprocess.DEVNULL,
                    stderr=subprocess.DEVNULL, timeout=120)
 
@@ -37,7 +37,7 @@ class Server:
             ["/usr/sbin/mariadbd", "--no-defaults", f"--datadir={self.data}", f"--port={self.port}",
              "--bind-address=127.0.0.1", f"--socket={self.data}/s", f"--server-id={self.number}", "--log-bin=binlog",
              "--binlog-format=ROW", "--gtid-strict-mode=ON", "--log-slave-updates=ON",
-             "--innodb-flush-log-at-trx-commit=0",
+             "--innodb-flush-log-at-trx-commit=0", f"--tmpdir={self.data.parent}",
              "--innodb-buffer-pool-size=64M", "--max-allowed-packet=128M", *(["--plugin-load-add=auth_ed25519"] if HAS_ED25519 else []),
              "--innodb-log-file-size=64M", *([f"--user={ENGINE_USER}"] if os.getuid() == 0 else []), *options],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
