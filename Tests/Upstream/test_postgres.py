@@ -15,11 +15,11 @@ from proxied import Proxied
 
 LIBRARIES = pathlib.Path(PG_BIN).parent / "lib"
 
-# Each of these meets a limitation that docs/proxy.md lists.
+# Each of these notices that backends are shared.
 DIFFERENT_THROUGH_PROXY = {
     "guc": "reads pg_prepared_statements", "plancache": "reads pg_prepared_statements",
     "prepare": "reads pg_prepared_statements", "partition_prune": "runs EXECUTE inside a function",
-    "stats": "expects a new backend after reconnecting", "temp": "sets temp_buffers",
+    "stats": "expects a new backend after reconnecting", "temp": "expects a new backend after reconnecting",
 }
 
 
