@@ -69,9 +69,9 @@ extension LayerStore {
     /// What is wrong with a layer's header or index, which makes all of it unreadable.
     private func wholeDamage(_ live: LiveLayer) -> String? {
         if let what = live.file.damage { return what }
-        let path = directory.file(LayerFormat.name(live.layer.number))
         do throws(LayerStoreError) {
-            guard try LayerFile.readIndex(path, live.layer, [live.file.identity], sealer).rows == live.file.rows else {
+            let index = try LayerFile.readIndex(directory, live.layer, [live.file.identity], sealer)
+            guard index.rows == live.file.rows else {
                 throw .damaged(layer: live.layer.number, chunk: nil, what: "index changed")
             }
             return nil

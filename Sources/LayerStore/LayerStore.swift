@@ -59,8 +59,8 @@ package final class LayerStore: Sendable {
     ///   - onStep: for tests
     /// - Throws: `badManifest`, `system`
     package init(
-        directory path: String, identity: SegmentID, sealer: Sealer, cache: ChunkCache,
-        limits: CompactionLimits = CompactionLimits(), onStep: StepHook? = nil
+        directory path: String, on disk: any Disk = BlockingDisk(), identity: SegmentID, sealer: Sealer,
+        cache: ChunkCache, limits: CompactionLimits = CompactionLimits(), onStep: StepHook? = nil
     ) throws {
         self.identity = identity
         self.limits = limits
@@ -68,12 +68,12 @@ package final class LayerStore: Sendable {
         self.cache = cache
         self.onStep = onStep
         cacheNumber = cache.register()
-        let directory = try StoreDirectory(path)
+        let directory = try StoreDirectory(path, on: disk)
         self.directory = directory
         let names = try directory.names()
         // The manifest is written before the first layer. If it is missing, keep the layers in case it is restored.
         let isNew = !names.contains { $0 == Manifest.name || $0.hasPrefix("layer-") }
-        let manifest = try isNew ? Manifest() : Manifest(readingFrom: path, identity)
+        let manifest = try isNew ? Manifest() : Manifest(readingFrom: path, on: disk, identity)
         let listed = Set(manifest.layers.map { LayerFormat.name($0.number) })
         for name in names {
             let isLayer = name.hasPrefix("layer-") && !listed.contains(name)
@@ -89,8 +89,10 @@ package final class LayerStore: Sendable {
 
     /// Whether a directory holds an intact manifest of the segment whose layers reach `lsn`. Unlike opening the store,
     /// this changes nothing.
-    package static func hasValidManifest(of identity: SegmentID, in directory: String, reaching lsn: LSN) -> Bool {
-        guard let manifest = try? Manifest(readingFrom: directory, identity) else { return false }
+    package static func hasValidManifest(
+        of identity: SegmentID, in directory: String, on disk: any Disk, reaching lsn: LSN
+    ) -> Bool {
+        guard let manifest = try? Manifest(readingFrom: directory, on: disk, identity) else { return false }
         return manifest.layeredLSN >= lsn
     }
 

@@ -12,6 +12,7 @@ internal import VolumeModel
 extension StorageHost {
     /// Replays the journal, opens the port, starts the background work.
     package func start() throws {
+        for node in nodes { watchDisk(of: node) }
         sweep(nodes)
         try loadLineage()
         let report = try device.withLock { device throws(StorageFailure) in

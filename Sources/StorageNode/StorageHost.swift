@@ -32,6 +32,7 @@ package final class StorageHost: Sendable {
         /// The nodes of this host, sorted, and those that keep their segments in a directory of their own.
         var nodes: [NodeID] = []
         var directories: [NodeID: String] = [:]
+        var disks: [NodeID: WatchedDisk] = [:]
         var segments: [SegmentID: HostedSegment] = [:]
         /// Segments that gossip at every tick: a superset of those that are not settled.
         var restless: [HostedSegment] = []
@@ -193,10 +194,11 @@ package final class StorageHost: Sendable {
     func openLayers(_ id: SegmentID) throws -> LayerStore {
         let dataKey = try keys.dataKey(volume: id.volume)
         let directory = segmentDirectory(id, nodeDirectory(id.node))
-        try makeDirectory(directory)
+        let disk = disk(of: id.node)
+        try disk.makeDirectory(directory)
         return try LayerStore(
-            directory: directory, identity: id, sealer: Sealer(dataKey: dataKey, purpose: id.sealingPurpose),
-            cache: cache,
+            directory: directory, on: disk, identity: id,
+            sealer: Sealer(dataKey: dataKey, purpose: id.sealingPurpose), cache: cache,
             onStep: configuration.onLayerStep)
     }
 

@@ -70,6 +70,8 @@ package struct StorageHostConfiguration: Sendable {
     /// How often a directory that is written to begins a generation of its `Lineage`. A shorter rollback may go
     /// unnoticed.
     package var generationMilliseconds: Int32 = 10_000
+    /// A node on a disk of its own is taken out if one file operation takes this long.
+    package var diskTimeoutSeconds = 20
     /// Size of one journal file.
     package var journalFileBytes = Journal.fileBytes
     /// The most journal files retained for nodes that are out or for idle groups.

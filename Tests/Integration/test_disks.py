@@ -10,7 +10,8 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, transfers
-from harness.region import amcheck
+from harness.image import Image
+from harness.region import DEADLINE, amcheck
 
 # More than a layer's worth of log.
 BALLAST = "SELECT i, repeat(md5(random()::text), 40) AS body FROM generate_series(1, 24000) i"
@@ -74,20 +75,45 @@ class BrokenDisk:
         pass
 
 
+class HungDisk:
+    """A file system that is frozen, so that every write to it blocks and cannot be interrupted. Needs root."""
+
+    state = "failed"
+    says = "Timed out"
+
+    def __init__(self, directory, megabytes):
+        self.image = Image(directory.with_suffix(".image"), directory)
+        self.megabytes = megabytes
+
+    def mount(self):
+        self.image.create(self.megabytes)
+
+    def break_it(self):
+        subprocess.run(["fsfreeze", "--freeze", self.image.directory], check=True)
+
+    def mend_it(self):
+        subprocess.run(["fsfreeze", "--unfreeze", self.image.directory], capture_output=True)
+
+    def close(self):
+        self.mend_it()
+        self.image.remove()
+
+
 # The layout, what breaks, and the affected nodes. In `zones`, a process's whole disk fills up, including its journal.
 CASES = {
     "full-compact": (FullDisk, "compact", "storage/storage/b2", 96, ["b2"]),
     "full-zones": (FullDisk, "zones", "storage/storage-b", 320, ["b1", "b2"]),
     "failing-compact": (BrokenDisk, "compact", "storage/storage/b2", 0, ["b2"]),
+    "hung-compact": (HungDisk, "compact", "storage/storage/b2", 512, ["b2"]),
 }
 
 
-@pytest.mark.long("full-compact")
+@pytest.mark.long("full-compact", "hung-compact")
 @pytest.mark.parametrize("case", CASES)
 def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
     """The volume stays up and clients keep committing. The node recovers automatically when its disk does."""
     kind, layout, path, megabytes, nodes = CASES[case]
-    if kind is FullDisk and os.geteuid() != 0:
+    if kind is not BrokenDisk and os.geteuid() != 0:
         pytest.skip("needs root to mount a small file system; failing-compact covers this case")
     region = make_region(layout=layout)
     region.up("--no-demo")
@@ -124,6 +150,31 @@ def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
             assert region.command("volume", "verify").returncode == 0
     finally:
         region.destroy(keep=True)
+        disk.close()
+
+
+@pytest.mark.long
+def test_a_node_with_a_hung_disk_is_replaced(make_region):
+    """The other nodes of its process cut and merge far more layers than fit in memory. The disk never recovers."""
+    region = make_region()
+    region.up("--no-demo")
+    region.down()
+    disk = HungDisk(region.directory / "storage/storage/a1", 512)
+    disk.mount()
+    try:
+        region.up()
+        with region.connect() as connection:
+            connection.execute(f"CREATE TABLE ballast AS {BALLAST}")
+            disk.break_it()
+            load = "".join(f"INSERT INTO ballast {BALLAST};" for _ in range(9))
+            subprocess.run(["psql", region.url, "-qc", load], check=True, timeout=DEADLINE)
+        region.wait_nodes("failed", ["a1"])
+        region.command("volume", "replace", "a1")
+        region.command("volume", "verify")
+        region.command("volume", "detach-cache")
+        with region.connect() as connection:
+            assert connection.execute("SELECT count(*) FROM ballast").fetchone() == (240000,)
+    finally:
         disk.close()
 
 

@@ -62,7 +62,7 @@ struct Manifest: Hashable, Sendable {
     /// Replaces the directory's manifest. Durable once the directory is synced.
     func write(to directory: StoreDirectory, _ identity: SegmentID, onStep: LayerStore.StepHook? = nil) throws {
         do {
-            let file = try StoreFile(directory.file(Self.temporaryName), create: true)
+            let file = try directory.open(Self.temporaryName, .create)
             try file.write(encode(identity), at: 0)
             try onStep?(.manifestWritten)
             try file.sync()
@@ -76,8 +76,8 @@ struct Manifest: Hashable, Sendable {
 
     init() {}
 
-    init(readingFrom directory: String, _ identity: SegmentID) throws(LayerStoreError) {
-        let file = try StoreFile("\(directory)/\(Self.name)")
+    init(readingFrom directory: String, on disk: any Disk, _ identity: SegmentID) throws(LayerStoreError) {
+        let file = try StoreFile.open("\(directory)/\(Self.name)", on: disk)
         guard let bytes = try file.read(at: 0, count: Int(try file.length)) else {
             throw .badManifest("file is truncated")
         }

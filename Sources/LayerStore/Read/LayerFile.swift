@@ -22,21 +22,17 @@ final class LayerFile: Sendable {
     /// The chunks of each kind, in the order of `ChunkKind.allCases`.
     private let ranges: [Range<Int>]
     /// Nil if the file could not be opened.
-    private let path: String?
-    private let keptOpen = Mutex<Holder?>(nil)
+    private let directory: StoreDirectory?
+    private let name: String
+    private let keptOpen = Mutex<StoreFile?>(nil)
     /// The sealer for this layer's key.
     private let sealer: Sealer?
     private let trouble: Mutex<String?>
 
-    /// A class, since a Swift class cannot hold an optional of a non-copyable type in a `let` that is `Sendable`.
-    private final class Holder: Sendable {
-        let file: StoreFile
-        init(_ file: consuming StoreFile) { self.file = file }
-    }
-
     /// A layer just written.
     init(
-        _ path: String, _ identity: SegmentID, _ number: UInt32, _ rows: [LayerFormat.Row], _ sealer: Sealer
+        _ directory: StoreDirectory, _ identity: SegmentID, _ number: UInt32, _ rows: [LayerFormat.Row],
+        _ sealer: Sealer
     ) {
         self.identity = identity
         self.number = number
@@ -46,7 +42,8 @@ final class LayerFile: Sendable {
             let first = rows.firstIndex { $0.kind == kind } ?? rows.count
             return first..<(rows[first...].firstIndex { $0.kind != kind } ?? rows.count)
         }
-        self.path = path
+        self.directory = directory
+        name = LayerFormat.name(number)
         self.sealer = sealer
         trouble = Mutex(nil)
     }
@@ -58,7 +55,8 @@ final class LayerFile: Sendable {
         index = .interning([])
         ranges = ChunkKind.allCases.map { _ in 0..<0 }
         entryCount = 0
-        path = nil
+        directory = nil
+        name = LayerFormat.name(number)
         sealer = nil
         trouble = Mutex(what)
     }
@@ -72,11 +70,10 @@ final class LayerFile: Sendable {
         _ layer: LayerDescriptor, _ directory: StoreDirectory, _ identity: SegmentID, origins: [VolumeID],
         _ sealer: Sealer
     ) throws(LayerStoreError) -> LayerFile {
-        let path = directory.file(LayerFormat.name(layer.number))
         do {
             let identities = [identity] + origins.map { identity.inVolume($0) }
-            let (rows, writer, own) = try readIndex(path, layer, identities, sealer)
-            return LayerFile(path, writer, layer.number, rows, own)
+            let (rows, writer, own) = try readIndex(directory, layer, identities, sealer)
+            return LayerFile(directory, writer, layer.number, rows, own)
         } catch .damaged(_, _, let what) {
             return LayerFile(damaged: layer.number, identity, what)
         } catch {
@@ -88,10 +85,10 @@ final class LayerFile: Sendable {
     /// Validates the header and footer and reads the index from disk. Also returns which of `identities` the layer was
     /// written for, and its sealer.
     static func readIndex(
-        _ path: String, _ layer: LayerDescriptor, _ identities: [SegmentID], _ sealer: Sealer
+        _ directory: StoreDirectory, _ layer: LayerDescriptor, _ identities: [SegmentID], _ sealer: Sealer
     ) throws(LayerStoreError) -> (rows: [LayerFormat.Row], writer: SegmentID, sealer: Sealer) {
         func damaged(_ what: String) -> LayerStoreError { .damaged(layer: layer.number, chunk: nil, what: what) }
-        let file = try StoreFile(path)
+        let file = try directory.open(LayerFormat.name(layer.number))
         let length = try file.length
         guard length == layer.bytes, length >= UInt64(LayerFormat.headerBytes + LayerFormat.footerBytes) else {
             throw damaged("length \(length)")
@@ -134,11 +131,11 @@ final class LayerFile: Sendable {
     /// Like `chunk`, but without decompressing.
     func storedChunk(_ index: Int) throws(LayerStoreError) -> StoredChunk {
         if let what = damage { throw .damaged(layer: number, chunk: nil, what: what) }
-        guard let path, let sealer else { throw .damaged(layer: number, chunk: nil, what: "not open") }
-        let (file, row) = (try open(path), rows[index])
+        guard let directory, let sealer else { throw .damaged(layer: number, chunk: nil, what: "not open") }
+        let (file, row) = (try open(in: directory), rows[index])
         let sealed: ByteBuffer?
         do throws(LayerStoreError) {
-            sealed = try file.file.read(at: row.offset, count: Int(row.length))
+            sealed = try file.read(at: row.offset, count: Int(row.length))
         } catch {
             throw .damaged(layer: number, chunk: UInt32(index), what: "\(error)")
         }
@@ -151,22 +148,22 @@ final class LayerFile: Sendable {
             kind: row.kind, first: row.first, flags: row.flags, bytes: plain)
     }
 
-    func forgetPages() { if let path { try? open(path).file.forgetPages() } }
+    func forgetPages() { if let directory { try? open(in: directory).forgetPages() } }
 
     /// To be called before the file is unlinked.
     /// - Returns: false if no descriptor is available, in which case unlinking would break remaining readers
     func keepOpen() -> Bool {
-        guard let path else { return true }
+        guard let directory else { return true }
         do {
-            let holder = Holder(try StoreFile(path))
-            keptOpen.withLock { $0 = holder }
+            let file = try directory.open(name)
+            keptOpen.withLock { $0 = file }
             return true
         } catch { return error.shortage == nil }
     }
 
-    private func open(_ path: String) throws(LayerStoreError) -> Holder {
+    private func open(in directory: StoreDirectory) throws(LayerStoreError) -> StoreFile {
         // Try the path before `keptOpen`, because the file may be unlinked in between. Names are never reused.
-        do { return Holder(try StoreFile(path)) } catch {
+        do { return try directory.open(name) } catch {
             if let kept = keptOpen.withLock({ $0 }) { return kept }
             if let errno = error.shortage { throw .shortage(errno: errno) }
             throw .damaged(layer: number, chunk: nil, what: "\(error)")

@@ -103,7 +103,7 @@ package final class ArchiveWriter {
         let identity = ArchivedSegment.identity(volume, group)
         self.layer = layer
         writer = try LayerWriter(
-            number, directory: StoreDirectory(directory), identity: identity,
+            number, directory: StoreDirectory(directory, on: BlockingDisk()), identity: identity,
             sealer: Sealer(dataKey: dataKey, purpose: identity.sealingPurpose), onStep: nil)
     }
 

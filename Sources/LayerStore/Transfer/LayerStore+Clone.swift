@@ -20,7 +20,7 @@ extension LayerStore {
     ///   directory then holds no valid segment
     package func clone(to volume: VolumeID, in path: String, at lsn: LSN) throws {
         let target = identity.inVolume(volume)
-        let directory = try StoreDirectory(path)
+        let directory = try StoreDirectory(path, on: self.directory.disk)
         let set = try withFiles { set in
             try Self.check(set, at: lsn)
             for live in set.all where live.layer.end <= lsn {

@@ -35,11 +35,11 @@ final class LayerWriter {
         self.onStep = onStep
         self.number = number
         temporaryName = LayerFormat.name(number) + ".tmp"
-        file = try StoreFile(directory.file(temporaryName), create: true)
+        file = try directory.open(temporaryName, .create)
         pending.reserveCapacity(PageWriter.stageBytes + 2 * PlainChunk.target)
         pending.writeRepeatingByte(0, count: LayerFormat.headerBytes)
         do {
-            pages = try PageWriter(directory.file(temporaryName))
+            pages = try PageWriter(temporaryName, in: directory)
             try onStep?(.layerCreated)
         } catch {
             directory.remove(temporaryName)
@@ -95,7 +95,7 @@ final class LayerWriter {
         try directory.rename(temporaryName, to: name)
         do {
             try onStep?(.layerRenamed)
-            let file = LayerFile(directory.file(name), identity, number, rows, sealer)
+            let file = LayerFile(directory, identity, number, rows, sealer)
             isFinished = true
             return LiveLayer(layer: layer, file: file)
         } catch {

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import CBorealis
-internal import Glibc
 internal import NIOCore
 
 /// Writes a file with direct I/O, one staging buffer at a time.
@@ -18,39 +16,24 @@ final class PageWriter {
     /// No device or file system asks for more.
     private static let alignment = 4096
 
-    private let path: String
-    private let descriptor: CInt
-    private let stage: UnsafeMutableRawPointer
+    private let file: StoreFile
+    private var stage = ByteBufferAllocator().buffer(capacity: stageBytes + alignment)
 
     /// Opens a file that exists.
-    init(_ path: String) throws(LayerStoreError) {
-        let descriptor = bx_open_direct(path, O_WRONLY | O_CLOEXEC)
-        guard descriptor >= 0, let stage = aligned_alloc(Self.alignment, Self.stageBytes) else {
-            let reason = errno
-            if descriptor >= 0 { close(descriptor) }
-            throw .system(call: "open", path: path, errno: reason)
-        }
-        self.path = path
-        self.descriptor = descriptor
-        self.stage = stage
-    }
-
-    deinit {
-        close(descriptor)
-        free(stage)
+    init(_ name: String, in directory: StoreDirectory) throws(LayerStoreError) {
+        file = try directory.open(name, .direct)
     }
 
     /// Writes `stageBytes` bytes. Not durable before the file is synced.
     /// - Parameter offset: a multiple of `stageBytes`
     func write(_ bytes: ByteBuffer, at offset: UInt64) throws(LayerStoreError) {
         precondition(bytes.readableBytes == Self.stageBytes && offset % UInt64(Self.stageBytes) == 0)
-        bytes.withUnsafeReadableBytes { stage.copyMemory(from: $0.baseAddress!, byteCount: $0.count) }
-        var done = 0
-        while done < Self.stageBytes {
-            let count = pwrite(descriptor, stage + done, Self.stageBytes - done, off_t(offset) + off_t(done))
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw .system(call: "write", path: path, errno: count == 0 ? EIO : errno) }
-            done += count
-        }
+        // This moves the storage if the last write's thread still holds it, so the padding is computed every time.
+        stage.clear()
+        let padding = stage.withUnsafeReadableBytes { -Int(bitPattern: $0.baseAddress) & (Self.alignment - 1) }
+        stage.moveWriterIndex(to: padding)
+        stage.moveReaderIndex(to: padding)
+        stage.writeImmutableBuffer(bytes)
+        try file.write(stage, at: offset)
     }
 }

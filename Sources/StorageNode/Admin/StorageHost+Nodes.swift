@@ -28,12 +28,13 @@ extension StorageHost {
             state.directories[node] = path
             state.nodes = (state.nodes + [node]).sorted()
         }
+        watchDisk(of: node)
         logger.notice("node added", metadata: ["node": "\(node)", "directory": "\(path)"])
     }
 
     /// Removes a node that has left all memberships, and its data on disk. Idempotent.
     package func removeNode(_ node: NodeID) {
-        let path = nodeDirectory(node)
+        let (path, disk) = (nodeDirectory(node), disk(of: node))
         let wasHosted = creating.withLock { _ in
             state.withLock { state in
                 guard state.nodes.contains(node) else { return false }
@@ -49,10 +50,12 @@ extension StorageHost {
         }
         closeLayers(of: node)
         // A user may have chosen the directory and put other files there since.
-        for name in (try? listDirectory(path)) ?? [] where VolumeID(text: name) != nil || name == "probe" {
-            removeTree("\(path)/\(name)")
+        for name in disk.names(in: path) where VolumeID(text: name) != nil || name == "probe" {
+            disk.removeTree("\(path)/\(name)")
         }
-        rmdir(path)
+        _ = disk.perform { rmdir(path) }
+        // A repeated removal must not wait for a hung disk either.
+        if disk.lacks(path) { state.withLock { $0.disks[node] = nil } }
         if wasHosted { logger.notice("node removed", metadata: ["node": "\(node)"]) }
     }
 

@@ -119,8 +119,9 @@ extension StorageHost {
     package func statusWithFreeSpace() -> [NodeStatus] {
         status().map { node in
             var node = node
-            let paths = [configuration.directory, nodeDirectory(node.node)]
-            node.freeBytes = paths.compactMap { DiskSpace(at: $0)?.free }.min()
+            let directory = nodeDirectory(node.node)
+            let layers = disk(of: node.node).perform { DiskSpace(at: directory) } ?? nil
+            node.freeBytes = [DiskSpace(at: configuration.directory), layers].compactMap { $0?.free }.min()
             return node
         }
     }

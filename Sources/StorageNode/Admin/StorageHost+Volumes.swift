@@ -47,10 +47,10 @@ extension StorageHost {
             state.locked.remove(volume)
         }
         recycleJournal()
+        for node in nodes { disk(of: node).removeTree(volumeDirectory(volume, of: node)) }
         for node in nodes {
             let path = volumeDirectory(volume, of: node)
-            removeTree(path)
-            guard !exists(path) else {
+            guard disk(of: node).lacks(path) else {
                 throw StorageFailure("remove \(node)'s copy of \(volume)", path: path, errno: ENOTEMPTY)
             }
         }
@@ -70,17 +70,11 @@ extension StorageHost {
     /// Removes what is left of volumes that are gone.
     func sweep(_ nodes: [NodeID]) {
         for volume in state.withLock({ $0.removed }) {
-            for node in nodes { removeTree(volumeDirectory(volume, of: node)) }
+            for node in nodes { disk(of: node).removeTree(volumeDirectory(volume, of: node)) }
         }
     }
 
     func isRemoved(_ volume: VolumeID) -> Bool { state.withLock { $0.removed.contains(volume) } }
 
     private func volumeDirectory(_ volume: VolumeID, of node: NodeID) -> String { "\(nodeDirectory(node))/\(volume)" }
-
-    /// Also true on an I/O error, since the disk may still hold the path.
-    private func exists(_ path: String) -> Bool {
-        var info = stat()
-        return lstat(path, &info) == 0 || (errno != ENOENT && errno != ENOTDIR)
-    }
 }

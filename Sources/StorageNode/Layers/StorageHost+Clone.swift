@@ -65,8 +65,9 @@ extension StorageHost {
             // Another attempt may have created the segment, or the volume may have been removed.
             guard state.withLock({ $0.lacks(id) }) else { return }
             let path = segmentDirectory(id, nodeDirectory(id.node))
-            removeTree(path)
-            try makeDirectory(path)
+            let disk = disk(of: id.node)
+            disk.removeTree(path)
+            try disk.makeDirectory(path)
             try layers.clone(to: id.volume, in: path, at: floor.lsn)
             let made = try openLayers(id)
             try state.withLock { state in

@@ -34,8 +34,15 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
         return failure
     }
 
+    static func timeout(in path: String) -> StorageFailure {
+        StorageFailure("wait for the disk", path: path, errno: ETIMEDOUT)
+    }
+
     var isLoss: Bool { errno == ENOENT }
     package var isFull: Bool { errno == ENOSPC || errno == EDQUOT }
 
-    package var description: String { "\(action): \(path): \(String(cString: strerror(errno)))" }
+    package var description: String {
+        // The system's text for a timeout speaks of a connection.
+        "\(action): \(path): \(errno == ETIMEDOUT ? "Timed out" : String(cString: strerror(errno)))"
+    }
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
-internal import Glibc
 internal import LayerStore
 internal import Locks
 internal import Logging
@@ -82,7 +81,9 @@ extension StorageHost {
         let now = bx_monotonic_ns()
         let out = state.withLock { Set($0.failed.keys) }
         retries.forget(except: out, now: now)
-        for node in out.sorted() where retries.isDue(node, now: now) && isUsable(node) {
+        for node in out.sorted() where retries.isDue(node, now: now) {
+            watchDisk(of: node)
+            guard isUsable(node) else { continue }
             do {
                 try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
                 // Its segments may have failed to open.
@@ -96,21 +97,14 @@ extension StorageHost {
 
     /// Whether the node's directory holds what it should, and has room for some layers.
     private func isUsable(_ node: NodeID) -> Bool {
-        let directory = nodeDirectory(node)
+        let (directory, disk) = (nodeDirectory(node), disk(of: node))
         if let failure = state.withLock({ $0.failed[node] }), let id = failure.segment, !isRemoved(id.volume),
-            !LayerStore.hasValidManifest(of: id, in: failure.path, reaching: failure.floor)
+            !LayerStore.hasValidManifest(of: id, in: failure.path, on: disk, reaching: failure.floor)
         {
             return false
         }
-        do { try makeDirectory(directory) } catch { return false }
-        let path = "\(directory)/probe"
-        let fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard fd >= 0 else { return false }
-        defer {
-            close(fd)
-            unlink(path)
-        }
-        return posix_fallocate(fd, 0, off_t(2 * configuration.layerBytes)) == 0 && fsync(fd) == 0
+        do { try disk.makeDirectory(directory) } catch { return false }
+        return disk.hasRoom(for: 2 * configuration.layerBytes, at: "\(directory)/probe")
     }
 
     // MARK: - Lost layers
@@ -119,13 +113,14 @@ extension StorageHost {
     /// not copied back from a peer, because an unmounted disk looks the same. Such a node waits for its files or must
     /// be replaced.
     func checkLayers() {
-        state.withLock { state in
-            for id in state.segments.keys.sorted() {
-                guard let segment = state.segments[id], segment.lacksLayers, !state.isOut(id.node) else { continue }
-                let path = segmentDirectory(id, state.directories[id.node])
-                // The empty store that was just created must not be mistaken for the original.
-                if segment.layers.statistics.layers == 0 { removeTree(path) }
-                takeOut(id.node, .lostLayers(of: id, in: path, upTo: segment.machine.floor.lsn), in: &state)
+        let lacking = state.withLock { $0.segments.values.filter(\.lacksLayers).map { ($0, $0.machine.floor.lsn) } }
+        for (segment, floor) in lacking.sorted(by: { $0.0.id < $1.0.id }) {
+            let id = segment.id
+            let path = segmentDirectory(id, nodeDirectory(id.node))
+            // The empty store that was just created must not be mistaken for the original.
+            if segment.layers.statistics.layers == 0 { disk(of: id.node).removeTree(path) }
+            state.withLock { state in
+                if !state.isOut(id.node) { takeOut(id.node, .lostLayers(of: id, in: path, upTo: floor), in: &state) }
             }
         }
     }

@@ -19,6 +19,18 @@ class Image:
         with open(self.path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
             return content.find(text.encode()) >= 0
 
+    def create(self, megabytes):
+        """Makes an empty ext4 file system and mounts it."""
+        if os.geteuid() != 0:
+            pytest.skip("needs root to mount a file system")
+        self.directory.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", self.path, f"{megabytes}M"], capture_output=True, check=True)
+        self.mount()
+
+    def remove(self):
+        subprocess.run(["umount", "-l", self.directory], check=False)
+        self.path.unlink()
+
     def mount(self):
         if subprocess.run(["mount", "-o", "loop", self.path, self.directory]).returncode != 0:
             pytest.skip("needs a loop device")
@@ -39,11 +51,9 @@ def instances_on_image(region, megabytes=768):
     region.up("--no-demo")
     region.down()
     image = Image(region.directory.with_suffix(".ext4"), region.directory / "instances")
-    subprocess.run(["mkfs.ext4", "-q", "-b", "4096", image.path, f"{megabytes}M"], capture_output=True, check=True)
-    image.mount()
+    image.create(megabytes)
     try:
         yield image
     finally:
         region.destroy(keep=True)
-        subprocess.run(["umount", "-l", image.directory], check=False)
-        image.path.unlink()
+        image.remove()

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Glibc
+
+/// A segment's directory.
+struct StoreDirectory: Sendable {
+    let path: String
+    let disk: any Disk
+
+    /// Creates it if there is none.
+    init(_ path: String, on disk: any Disk) throws(LayerStoreError) {
+        self.path = path
+        self.disk = disk
+        try disk.check("mkdir", path) { mkdir(path, 0o700) == 0 || errno == EEXIST }
+    }
+
+    private func file(_ name: String) -> String { path + "/" + name }
+
+    func open(_ name: String, _ mode: StoreFile.Mode = .read) throws(LayerStoreError) -> StoreFile {
+        try .open(file(name), mode, on: disk)
+    }
+
+    func names() throws(LayerStoreError) -> [String] {
+        try disk.call("list", path) {
+            guard let handle = opendir(path) else { return nil }
+            defer { closedir(handle) }
+            var names: [String] = []
+            while true {
+                errno = 0
+                guard let entry = readdir(handle) else { return errno == 0 ? names : nil }
+                let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
+                    pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
+                }
+                if name != ".", name != ".." { names.append(name) }
+            }
+        }
+    }
+
+    func rename(_ from: String, to: String) throws(LayerStoreError) {
+        try disk.check("rename", file(from)) { Glibc.rename(file(from), file(to)) == 0 }
+    }
+
+    /// Hard-links a file from another directory on the same file system.
+    func link(_ name: String, of other: StoreDirectory) throws(LayerStoreError) {
+        try disk.check("link", file(name)) { Glibc.link(other.file(name), file(name)) == 0 }
+    }
+
+    /// A file that is not there is no error; one that stays is removed at the next open.
+    func remove(_ name: String) { _ = disk.perform { unlink(file(name)) } }
+
+    func sync() throws(LayerStoreError) { try StoreFile.open(path, on: disk).sync() }
+}
