@@ -1,17 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A file system image, whose raw bytes can be read like a stolen disk."""
+"""A file system image, whose raw bytes can be read like a stolen disk, and whose power can be cut."""
 
 import contextlib
+import fcntl
 import mmap
 import os
+import shutil
+import struct
 import subprocess
 
 import pytest
 
+from .region import until
+
+# The ioctl that stops all I/O of a file system (`FS_IOC_SHUTDOWN`), and its flag for not flushing anything first.
+SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
+
 
 class Image:
-    def __init__(self, path, directory):
-        self.path, self.directory = path, directory
+    def __init__(self, path, directory, file_system="ext4"):
+        self.path, self.directory, self.file_system = path, directory, file_system
 
     def has(self, text):
         """Whether the data appears anywhere in the image after a sync."""
@@ -20,12 +28,30 @@ class Image:
             return content.find(text.encode()) >= 0
 
     def create(self, megabytes):
-        """Makes an empty ext4 file system and mounts it."""
-        if os.geteuid() != 0:
-            pytest.skip("needs root to mount a file system")
+        """Makes an empty file system and mounts it."""
+        mkfs = f"mkfs.{self.file_system}"
+        if os.geteuid() != 0 or not shutil.which(mkfs):
+            pytest.skip(f"needs root and {mkfs}")
         self.directory.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", self.path, f"{megabytes}M"], capture_output=True, check=True)
+        with open(self.path, "wb") as file:
+            file.truncate(megabytes << 20)
+        options = ["-b", "4096"] if self.file_system == "ext4" else []
+        subprocess.run([mkfs, "-q", *options, self.path], capture_output=True, check=True)
         self.mount()
+
+    def cut_power(self):
+        """Drops everything that is not on the disk yet. All I/O fails until the next mount."""
+        directory = os.open(self.directory, os.O_RDONLY)
+        try:
+            fcntl.ioctl(directory, SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
+        except OSError as error:
+            pytest.skip(f"this kernel cannot shut {self.file_system} down: {error}")
+        finally:
+            os.close(directory)
+
+    def remount(self):
+        until("it is unmounted", lambda: subprocess.run(["umount", self.directory], capture_output=True).returncode == 0)
+        subprocess.run(["mount", "-o", "loop", self.path, self.directory], check=True)
 
     def remove(self):
         subprocess.run(["umount", "-l", self.directory], check=False)

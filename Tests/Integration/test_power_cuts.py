@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Power cuts on a real file system, under the whole data directory.
+
+`test_power.py` tears the storage nodes' writes. These tests cover everything else that must be synced: file names,
+metadata, keys, certificates, backups and the control plane's state. The kernel drops whatever was not.
+"""
+
+import pathlib
+import subprocess
+import time
+
+import psycopg
+import pytest
+
+from harness.image import Image
+from harness.region import is_alive, kill, title, until
+
+pytestmark = pytest.mark.long
+
+
+class Machine:
+    """A region on a disk of its own."""
+
+    def __init__(self, region, file_system):
+        self.region = region
+        self.image = Image(region.directory.with_suffix(".image"), region.directory, file_system)
+        self.image.create(8192)
+        region.directory /= "r"
+
+    def processes(self):
+        """The region's processes. Unlike its status, this also works while it starts."""
+        pids = (int(path.name) for path in pathlib.Path("/proc").glob("[0-9]*"))
+        return [pid for pid in pids if str(self.region.directory) in title(pid) and is_alive(pid)]
+
+    def cut_power(self):
+        memory = self.region.shared_memory()
+        self.image.cut_power()
+        until("all processes have exited", lambda: not [kill(pid) for pid in self.processes()])
+        for path in memory:
+            path.unlink(missing_ok=True)
+        self.image.remount()
+
+    def query(self, statement, cluster="demo"):
+        def url():
+            clusters = self.region.status()["clusters"]
+            return next((c["writer"]["url"] for c in clusters if c["id"] == cluster and c["status"] == "available"), None)
+        url = until(f"{cluster} is available", url, context=self.region.describe)
+        with psycopg.connect(url, autocommit=True) as connection:
+            cursor = connection.execute(statement)
+            return cursor.fetchone()[0] if cursor.description else None
+
+
+@pytest.fixture(params=["ext4", "xfs", "btrfs"])
+def machine(make_region, request):
+    machine = Machine(make_region(arguments=["--backup-days", 1]), request.param)
+    yield machine
+    machine.region.destroy(keep=True)
+    machine.image.remove()
+
+
+def test_what_was_acknowledged_survives(machine):
+    region = machine.region
+
+    def survive(result):
+        machine.cut_power()
+        region.up()
+        return result
+
+    survive(region.up())
+    survive(machine.query("CREATE TABLE kept AS SELECT generate_series(1, 100000)"))
+    survive(region.command("backup", "create", "first"))
+    survive(region.command("backup", "restore", "restored", "--snapshot", "first"))
+    survive(region.command("clone", "cloned", "--cluster", "demo"))
+    survive(region.command("volume", "replace", "b2"))
+    survive(region.command("instance", "add", "--cluster", "demo"))
+    survive(region.down())
+    for cluster in ["demo", "restored", "cloned"]:
+        assert machine.query("SELECT count(*) FROM kept", cluster) == 100000
+    assert "b3" in [node["id"] for node in region.status()["nodes"]]
+    assert sum(len(cluster["readers"]) for cluster in region.status()["clusters"]) == 1
+
+    key = survive(region.aws("kms").create_key())["KeyMetadata"]["KeyId"]
+    survive(region.aws("secretsmanager").create_secret(Name="kept", SecretString="secret", KmsKeyId=key))
+    survive(region.aws("iam").create_user(UserName="ada"))
+    assert region.aws("secretsmanager").get_secret_value(SecretId="kept")["SecretString"] == "secret"
+    assert region.aws("iam").get_user(UserName="ada")
+    trail = region.command("audit", "--changes").stdout
+    assert all(call in trail for call in ["CreateKey", "CreateSecret", "CreateUser"]), trail
+    region.command("audit", "verify")
+
+
+def test_the_first_start_can_be_repeated(machine, rng, is_long):
+    region = machine.region
+    for _ in range(12 if is_long else 3):
+        line = [region.program, "up", "--port", str(region.port), "--data", region.directory]
+        with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+            # From 20 ms to 5 s. Most files are created early.
+            time.sleep(0.02 * 250 ** rng.random())
+            machine.cut_power()
+        region.up()
+        assert machine.query("SELECT 1") == 1
+        region.aws().describe_db_clusters()
+        region.command("backup", "create", "first")
+        region.destroy()
+        machine.image.remount()
