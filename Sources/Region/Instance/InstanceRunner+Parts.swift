@@ -35,10 +35,7 @@ extension InstanceRunner {
     }
 
     /// Sleeps, but returns early if the instance is stopping.
-    func pause(_ duration: Duration) {
-        let end = ContinuousClock.now + duration
-        while ContinuousClock.now < end && !isStopping { usleep(10_000) }
-    }
+    func pause(_ duration: Duration) { waitUntil(timeout: duration) { isStopping } }
 
     func driverConfiguration() throws -> DriverConfiguration {
         let account = role.engine.account

@@ -159,8 +159,8 @@ extension InstanceRunner {
             if role.part == .reader || isSecondary, let seen = state.withLock({ $0.tending.lagAt }), seen >= began {
                 end = seen + Self.beatInterval - Self.pollLead
             }
-            while ContinuousClock.now < end && isOurs(process) && !state.withLock({ $0.tending.hasNews }) {
-                usleep(20_000)
+            waitUntil(timeout: end - .now, every: .milliseconds(20)) {
+                !isOurs(process) || state.withLock { $0.tending.hasNews }
             }
         }
     }
@@ -448,11 +448,8 @@ extension InstanceRunner {
     func awaitVerdict(isFenced: Bool = false) {
         // A writer that has never served is not reported as lost, so it would get no verdict.
         guard role.part == .writer, !isFenced || state.withLock({ $0.tending.answered != nil }) else { return }
-        let end = ContinuousClock.now + Self.verdictPatience
-        while isFenced || ContinuousClock.now < end, engine.settings.replication?.hasReaders == true, !isStopping,
-            !state.withLock({ $0.tending.mayGoOn })
-        {
-            usleep(5_000)
+        waitUntil(timeout: isFenced ? nil : Self.verdictPatience, every: .milliseconds(5)) {
+            engine.settings.replication?.hasReaders != true || isStopping || state.withLock { $0.tending.mayGoOn }
         }
     }
 

@@ -111,8 +111,7 @@ final class ChildKeeper: RoleKeeper {
             }
             let began = ContinuousClock.now
             runOnce()
-            let end = ContinuousClock.now + backoff.delay(afterRunOf: began.duration(to: .now))
-            while ContinuousClock.now < end && !state.withLock({ $0.isStopping }) { usleep(10_000) }
+            waitUntil(timeout: backoff.delay(afterRunOf: began.duration(to: .now))) { state.withLock { $0.isStopping } }
         }
     }
 

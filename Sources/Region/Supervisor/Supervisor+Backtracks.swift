@@ -180,7 +180,7 @@ extension Supervisor {
         try setup.saveFirstGroup(exchange.volume.id)
         if let writer = exchange.cluster.writer { settle(writer) }
         // The cluster cannot be resumed while it is in `pausing`.
-        while !memory.withLock({ $0.pausing.insert(id).inserted }) { usleep(5_000) }
+        waitUntil { memory.withLock { $0.pausing.insert(id).inserted } }
         do {
             defer { memory.withLock { _ = $0.pausing.remove(id) } }
             // If the cluster is already paused, a command that resumes it would deadlock with this thread.

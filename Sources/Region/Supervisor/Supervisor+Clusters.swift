@@ -331,7 +331,7 @@ extension Supervisor {
         }
         guard !isAwaited else { return }
         Thread.detachNewThread { [self] in
-            while !isEnding, keeper.pid == pid, !keeper.client.isListening { usleep(100_000) }
+            waitUntil(every: .milliseconds(100)) { isEnding || keeper.pid != pid || keeper.client.isListening }
             let missed = memory.withLock { $0.untold.removeValue(forKey: process) } ?? [:]
             for adoption in missed.values where !isEnding && keeper.pid == pid { tellAgain(adoption, to: keeper) }
         }

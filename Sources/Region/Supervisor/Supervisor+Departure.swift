@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import Glibc
 internal import Logging
 internal import Synchronization
 
@@ -50,7 +49,7 @@ extension Supervisor {
         }
         try failOver(cluster, to: target.id, reason: "its machine is shutting down", isPlanned: true)
         // The remaining readers must learn of the new writer while there is a supervisor to tell them.
-        try wait(Self.failoverTimeout) {
+        try waitUntil(timeout: Self.failoverTimeout) {
             try setup.metadata.clusters().first { $0.id == cluster.id }?.failover?.isComplete != false
         }
         for reader in remote where reader.id != target.id { follow(reader) }
@@ -60,11 +59,6 @@ extension Supervisor {
     func handOverState() {
         try? setup.saveCopies()
         sendHeartbeats()
-        wait(Self.copyTimeout) { setup.copies.carried == hosts.count }
-    }
-
-    private func wait(_ timeout: Duration, until condition: () throws -> Bool) rethrows {
-        let end = ContinuousClock.now + timeout
-        while try !condition(), ContinuousClock.now < end { usleep(10_000) }
+        waitUntil(timeout: Self.copyTimeout) { setup.copies.carried == hosts.count }
     }
 }

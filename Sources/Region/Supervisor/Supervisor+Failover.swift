@@ -113,7 +113,7 @@ extension Supervisor {
         guard isPlanned else { return Thread.detachNewThread { _ = try? client.send(sent, timeoutSeconds: 5) } }
         let end = ContinuousClock.now + .milliseconds(Self.handoverMilliseconds + 500)
         _ = try? client.send(sent, timeoutSeconds: Self.commandSeconds)
-        while heard(of: id) != nil && ContinuousClock.now < end { usleep(5_000) }
+        waitUntil(timeout: end - .now, every: .milliseconds(5)) { heard(of: id) == nil }
     }
 
     // MARK: - Completion

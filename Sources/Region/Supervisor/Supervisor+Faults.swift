@@ -207,8 +207,7 @@ extension Supervisor {
     /// Hands a fault to a process, which may take some seconds to start before it listens.
     private func tell(_ keeper: any RoleKeeper, _ fault: FaultCommand) throws {
         let client = keeper.client
-        let end = ContinuousClock.now + Self.startPatience
-        while !client.isListening && ContinuousClock.now < end && keeper.heldBy == nil { usleep(50_000) }
+        waitUntil(timeout: Self.startPatience, every: .milliseconds(50)) { client.isListening || keeper.heldBy != nil }
         guard keeper.heldBy == nil else {
             throw RegionError("the process \(keeper.role) is down", remedy: "bring it back with `borealis fault heal`")
         }

@@ -98,8 +98,7 @@ extension Supervisor {
 
     /// After the timeout, starts the primary clusters whose role is still unconfirmed.
     func watchAwaited() {
-        let end = ContinuousClock.now + Self.peerPatience
-        while !isEnding, !setup.awaited.isEmpty, ContinuousClock.now < end { usleep(100_000) }
+        waitUntil(timeout: Self.peerPatience, every: .milliseconds(100)) { isEnding || setup.awaited.isEmpty }
         for id in setup.awaited.removeAll() where !isEnding {
             logger.warning(
                 "starting a primary cluster without confirmation from other regions", metadata: ["cluster": "\(id)"])

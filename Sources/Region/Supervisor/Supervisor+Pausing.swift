@@ -141,7 +141,7 @@ extension Supervisor {
     func resume(_ id: String) throws -> Bool {
         guard try setup.metadata.clusters().contains(where: { $0.id == id && $0.isPaused }) else { return false }
         // The pause may still be sending stop commands to the instances.
-        while memory.withLock({ $0.pausing.contains(id) }), !isEnding { usleep(5_000) }
+        waitUntil { isEnding || !memory.withLock { $0.pausing.contains(id) } }
         guard try setup.metadata.setPaused(false, cluster: id) else { return false }
         logger.notice("resuming a paused cluster", metadata: ["cluster": "\(id)"])
         try startInstances(of: id)
@@ -167,30 +167,23 @@ extension Supervisor {
     /// The caller must not hold `commandLock`, under which the instances start.
     func awaken(_ id: String) throws {
         guard try resume(id) else { return }
-        let end = ContinuousClock.now + .seconds(EndpointService.holdSeconds)
-        while ContinuousClock.now < end, !isEnding {
-            let records = try setup.metadata.instances().filter { $0.cluster == id && $0.isRunning }
-            guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }),
-                !areServing(records, of: cluster)
-            else { return }
-            usleep(20_000)
+        try waitUntil(timeout: .seconds(EndpointService.holdSeconds), every: .milliseconds(20)) {
+            guard !isEnding, let cluster = try setup.metadata.clusters().first(where: { $0.id == id }) else {
+                return true
+            }
+            return areServing(try setup.metadata.instances().filter { $0.cluster == id && $0.isRunning }, of: cluster)
         }
     }
 
     private func startAgain(_ record: InstanceRecord) {
         // An exiting process accepts no commands.
         let role = "instance-\(record.id)"
-        while !isEnding, keepers.contains(where: { $0.role == role && $0.isEnding }) { usleep(10_000) }
+        waitUntil { isEnding || !keepers.contains { $0.role == role && $0.isEnding } }
         // Wait for the endpoint process to free the instance's address. If that process has exited, it is already free.
         let address = EndpointRecord.id(instance: record.id)
-        let end = ContinuousClock.now + Self.endpointPatience
-        while ContinuousClock.now < end, endpointReports.contains(where: { $0.id == address }) {
-            usleep(5_000)
-        }
+        waitUntil(timeout: Self.endpointPatience) { !endpointReports.contains { $0.id == address } }
         // After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
-        while !isEnding, Succession.isEnough(hosts.count - 1), !Succession.isEnough(setup.copies.carried) {
-            usleep(10_000)
-        }
+        waitUntil { isEnding || !Succession.isEnough(hosts.count - 1) || Succession.isEnough(setup.copies.carried) }
         memory.withLock { _ = $0.resuming.remove(record.id) }
         adoptCurrent(record.id, keyKnown: true)
     }
