@@ -117,13 +117,11 @@ import Testing
         let found = PostgresClassifier().classify("\(prefix) EXECUTE foo(1)").single
         #expect(found?.kind == .execute(name: "foo", at: start..<start + 3))
         #expect(found?.pins.contains(.temporaryObject) == prefix.contains("TEMP"))
+        #expect(found?.changesSchema == prefix.contains("CREATE"))
     }
 
     @Test(arguments: ["(atomic int)", "AS SELECT 1 AS execute FROM u"])
     func `a column named like a keyword does not hide the next statement`(definition: String) {
-        #expect(
-            effects("CREATE TABLE t \(definition); RESET ALL") == [
-                StatementEffect(.definition), StatementEffect(.resetAll),
-            ])
+        #expect(effects("CREATE TABLE t \(definition); RESET ALL").map(\.kind) == [.plain, .resetAll])
     }
 }

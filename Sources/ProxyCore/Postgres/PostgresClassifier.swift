@@ -22,15 +22,13 @@ public struct StatementEffect: Equatable, Sendable {
         case execute(name: String, at: Range<Int>)
         case deallocate(name: String, at: Range<Int>)
         case deallocateAll
-        /// CREATE, ALTER, DROP and the like: result types of prepared statements may change.
-        case definition
 
         fileprivate var changesParsing: Bool {
             switch self {
             case .set(let name, _), .reset(let name): SessionSettings.affectsParsing(name)
             case .resetAll, .discardAll: true
             case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .discardOther, .prepare,
-                .execute, .deallocate, .deallocateAll, .definition:
+                .execute, .deallocate, .deallocateAll:
                 false
             }
         }
@@ -43,6 +41,8 @@ public struct StatementEffect: Equatable, Sendable {
     public var needsAudit = false
     /// Statements parsed after this one may have a different meaning.
     public var changesParsing: Bool
+    /// CREATE, ALTER, DROP and the like: result types of prepared statements may change.
+    public var changesSchema = false
     /// Dotted parameters that the statement may set. No catalog lists them, so an audit must query them by name.
     public var customNames: [String] = []
     /// If the statement pins, its query text without constants. The text itself is gone by the time the pin is set.
@@ -63,10 +63,11 @@ public struct StatementEffect: Equatable, Sendable {
         pins.formUnion(other.pins)
         needsAudit = needsAudit || other.needsAudit
         changesParsing = changesParsing || other.changesParsing
+        changesSchema = changesSchema || other.changesSchema
         customNames += other.customNames
     }
 
-    var isPlain: Bool { kind == .plain && pins.isEmpty && !needsAudit && !changesParsing }
+    var isPlain: Bool { kind == .plain && pins.isEmpty && !needsAudit && !changesParsing && !changesSchema }
 
     /// The statement deallocates all prepared statements on the server.
     var forgetsStatements: Bool { kind == .discardAll || kind == .deallocateAll }
@@ -76,7 +77,7 @@ public struct StatementEffect: Equatable, Sendable {
         switch kind {
         case .prepare, .execute, .deallocate: true
         case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
-            .discardAll, .discardOther, .deallocateAll, .definition:
+            .discardAll, .discardOther, .deallocateAll:
             false
         }
     }
@@ -429,7 +430,8 @@ public struct PostgresClassifier {
             _ = Self.skip("if", &scanner) && Self.skip("exists", &scanner)
             database = Self.name(after: scanner)
         }
-        var effect = finish(&scanner, .definition, needsAudit: needsAudit)
+        var effect = finish(&scanner, .plain, needsAudit: needsAudit)
+        effect.changesSchema = true
         effect.vacates = database
         return effect
     }
@@ -443,7 +445,8 @@ public struct PostgresClassifier {
     }
 
     private func create(_ scanner: inout PostgresScanner) -> StatementEffect {
-        var effect = StatementEffect(.definition)
+        var effect = StatementEffect(.plain)
+        effect.changesSchema = true
         var words = 0
         var isTable = false
         let isDatabase = Self.skip("database", &scanner)

@@ -12,6 +12,7 @@ extension PostgresClientSession {
             needsAudit = true
             if !effect.customNames.isEmpty { customNames.formUnion(effect.customNames) }
         }
+        if effect.changesSchema { registry.schemaChanged() }
         switch effect.kind {
         case .plain, .transactionControl: break
         case .commit:
@@ -49,7 +50,6 @@ extension PostgresClientSession {
         case .deallocateAll:
             statements.removeAll()
             backend.forgetPrepared()
-        case .definition: registry.schemaChanged()
         }
     }
 

@@ -166,7 +166,7 @@ extension PostgresClientSession {
             statements.remove(Array(name.utf8))
             complete("DEALLOCATE", &out)
         case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .discardOther,
-            .prepare, .execute, .definition:
+            .prepare, .execute:
             return false
         }
         return true

@@ -64,7 +64,7 @@ extension PostgresClientSession {
                 backend.remember(statement)
             case .deallocateAll: isAllDeallocated = true
             case .plain, .transactionControl, .commit, .rollback, .rollbackToSavepoint, .set, .reset, .resetAll,
-                .discardAll, .discardOther, .definition:
+                .discardAll, .discardOther:
                 continue
             }
         }

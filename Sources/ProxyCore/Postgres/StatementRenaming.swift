@@ -55,11 +55,23 @@ struct StatementRenaming {
         return error
     }
 
+    /// Replaces whole words, because the quotes around a name depend on `lc_messages`.
     private func clientMessage(_ message: [UInt8]) -> [UInt8] {
-        let quote = UInt8(ascii: "\"")
-        let clientNames = Dictionary(names.map { ($0.server[...], $0.client[...]) }) { first, _ in first }
-        let parts = message.split(separator: quote, omittingEmptySubsequences: false)
-        return Array(parts.map { clientNames[$0] ?? $0 }.joined(separator: [quote]))
+        var result: [UInt8] = []
+        var rest = message[...]
+        while !rest.isEmpty {
+            let word = rest.prefix(max(1, rest.prefix(while: Self.isWordByte).count))
+            result += names.first { $0.server[...] == word }?.client[...] ?? word
+            rest = rest.dropFirst(word.count)
+        }
+        return result
+    }
+
+    private static func isWordByte(_ byte: UInt8) -> Bool {
+        switch Unicode.Scalar(byte) {
+        case "a"..."z", "A"..."Z", "0"..."9", "_": true
+        default: false
+        }
     }
 
     /// Positions count characters, from 1.
