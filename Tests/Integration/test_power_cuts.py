@@ -5,6 +5,7 @@
 metadata, keys, certificates, backups and the control plane's state. The kernel drops whatever was not.
 """
 
+import os
 import pathlib
 import subprocess
 import time
@@ -103,3 +104,20 @@ def test_the_first_start_can_be_repeated(machine, rng, is_long):
         region.command("backup", "create", "first")
         region.destroy()
         machine.image.remount()
+
+
+def test_a_stopped_cluster_distrusts_a_cache_whose_disk_lost_power(machine):
+    """Only the disk is cut, as when a network volume drops out. The machine does not reboot."""
+    region = machine.region
+    region.up()
+    machine.query("CREATE TABLE kept AS SELECT 1 AS n")
+    region.down()
+    region.up()
+    os.sync()
+    machine.query("UPDATE kept SET n = 2")
+    region.down()
+    # Writeback may reach the note that vouches for the cache before it reaches the cache.
+    subprocess.run(["sync", region.directory / "instances/demo-1/cache.json"], check=True)
+    machine.cut_power()
+    region.up()
+    assert machine.query("SELECT n FROM kept") == 2
