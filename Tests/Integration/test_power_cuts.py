@@ -13,7 +13,7 @@ import time
 import psycopg
 import pytest
 
-from harness.image import Image
+from harness.image import region_on_image
 from harness.region import is_alive, kill, title, until
 
 pytestmark = pytest.mark.long
@@ -22,11 +22,8 @@ pytestmark = pytest.mark.long
 class Machine:
     """A region on a disk of its own."""
 
-    def __init__(self, region, file_system):
-        self.region = region
-        self.image = Image(region.directory.with_suffix(".image"), region.directory, file_system)
-        self.image.create(8192)
-        region.directory /= "r"
+    def __init__(self, region, image):
+        self.region, self.image = region, image
 
     def processes(self):
         """The region's processes. Unlike its status, this also works while it starts."""
@@ -53,10 +50,9 @@ class Machine:
 
 @pytest.fixture(params=["ext4", "xfs", "btrfs"])
 def machine(make_region, request):
-    machine = Machine(make_region(arguments=["--backup-days", 1]), request.param)
-    yield machine
-    machine.region.destroy(keep=True)
-    machine.image.remove()
+    region = make_region(arguments=["--backup-days", 1])
+    with region_on_image(region, request.param) as image:
+        yield Machine(region, image)
 
 
 def test_what_was_acknowledged_survives(machine):

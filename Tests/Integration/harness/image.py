@@ -69,6 +69,19 @@ class Image:
 
 
 @contextlib.contextmanager
+def region_on_image(region, file_system):
+    """Puts the whole directory of a region that has never run on an image. The region is torn down with the image."""
+    image = Image(region.directory.with_suffix(".image"), region.directory, file_system)
+    image.create(8192)
+    region.directory /= "r"
+    try:
+        yield image
+    finally:
+        region.destroy(keep=True)
+        image.remove()
+
+
+@contextlib.contextmanager
 def instances_on_image(region, megabytes=768):
     """Puts a new region's instances on their own ext4 image, with encryption not yet enabled. The region is torn down
     with the image."""
