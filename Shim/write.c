@@ -48,6 +48,46 @@ static void return_buffers(struct buffers *buffers) {
     else munmap(buffers, sizeof *buffers);
 }
 
+// ---- Moving the end of a file that has absent blocks.
+
+static bool write_zeros(int fd, off_t from, off_t to) {
+    static const char zeros[65536];
+    while (from < to) {
+        size_t n = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
+        if (bx_pwrite_all(fd, zeros, n, from) != (ssize_t)n) return false;
+        from += (off_t)n;
+    }
+    return true;
+}
+
+// Makes the block present that `at` cuts in two, if any. The caller holds its range lock.
+static int complete_block(int fd, struct bx_fd *file, off_t at) {
+    return bx_make_present(fd, file, at & ~(off_t)(BX_HOLE - 1), at & (BX_HOLE - 1), true);
+}
+
+// Call before the end moves from `old` to `size`, with the range between them locked.
+static int prepare_end(int fd, struct bx_fd *file, off_t old, off_t size) {
+    // btrfs zeroes the rest of a partial last block. If the block was absent, it would then pass for present.
+    if (complete_block(fd, file, old < size ? old : size) != 0) return -1;
+    // A mount's truncations never reach the volume, so a fetch would fill a new hole with stale content.
+    if (bx_shipping() || !bx_may_have_holes(file) || write_zeros(fd, old, size)) return 0;
+    int error = errno;
+    bx_real.ftruncate(fd, old);
+    errno = error;
+    return -1;
+}
+
+// Returns the file's size, or -1. If the file ends before the locked range [from, to), the locks are widened to its end.
+static off_t lock_end(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t from, off_t to) {
+    for (;;) {
+        const off_t size = bx_size(fd);
+        if (size < 0 || size >= from) return size;
+        bx_unlock_span(set);
+        from = size;
+        bx_lock_span(set, file->inode, (uint64_t)from, (uint64_t)to);
+    }
+}
+
 // ---- One piece: at most BX_WRITE_MAX, within one aligned BX_WRITE_MAX.
 
 struct piece {
@@ -111,14 +151,13 @@ static bool restore(const struct piece *piece, size_t done) {
 }
 
 // Makes the blocks that the piece covers in part present; those it covers wholly are shipped whole.
-static int complete_edges(struct piece *piece) {
-    off_t end = piece->offset + (off_t)piece->length;
-    off_t first = piece->offset & ~(off_t)(BX_HOLE - 1), last = end & ~(off_t)(BX_HOLE - 1);
-    const off_t size = bx_size(piece->fd);
+static int complete_edges(struct piece *piece, struct bx_lock_set *set) {
+    const off_t end = piece->offset + (off_t)piece->length;
+    const off_t size = lock_end(set, piece->fd, piece->file, piece->offset, end);
     if (size < 0) return -1;
-    if (first != piece->offset && bx_make_present(piece->fd, piece->file, first, BX_HOLE, true) != 0) return -1;
-    if (last != end && end < size) return bx_make_present(piece->fd, piece->file, last, BX_HOLE, true);
-    return 0;
+    if (size < piece->offset) return prepare_end(piece->fd, piece->file, size, piece->offset);
+    if (complete_block(piece->fd, piece->file, piece->offset) != 0) return -1;
+    return end < size ? complete_block(piece->fd, piece->file, end) : 0;
 }
 
 static void compare(struct piece *piece) {
@@ -188,12 +227,12 @@ static bx_entry *describe(const struct piece *piece) {
 }
 
 // True, or false with errno.
-static bool write_piece(struct piece *piece) {
+static bool write_piece(struct piece *piece, struct bx_lock_set *set) {
     if (BX_UNLIKELY(bx_failed())) {
         errno = EIO;
         return false;
     }
-    if (BX_UNLIKELY(piece->holes) && complete_edges(piece) != 0) return false;
+    if (BX_UNLIKELY(piece->holes) && complete_edges(piece, set) != 0) return false;
     if (BX_UNLIKELY(!bx_shipping())) return store(piece) == piece->length;
 
     piece->count = 0;
@@ -301,7 +340,7 @@ valid:;
         struct bx_lock_set set;
         bx_lock_span(&set, file->inode, (uint64_t)piece.offset, (uint64_t)piece.offset + piece.length);
         piece.holes = bx_may_have_holes(file);
-        well = write_piece(&piece);
+        well = write_piece(&piece, &set);
         int error = errno;
         bx_unlock_span(&set);
         errno = error;
@@ -400,26 +439,6 @@ int bx_ship_content(int fd, uint64_t id, uint64_t size) {
 
 // ---- Size.
 
-static bool write_zeros(int fd, off_t from, off_t to) {
-    static const char zeros[65536];
-    while (from < to) {
-        size_t n = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
-        if (bx_pwrite_all(fd, zeros, n, from) != (ssize_t)n) return false;
-        from += (off_t)n;
-    }
-    return true;
-}
-
-// Extends the file like ftruncate, but without leaving a hole. The caller holds the range lock of the old end.
-static int grow_by_zeros(int fd, struct bx_fd *file, off_t old, off_t size) {
-    if (bx_make_present(fd, file, old & ~(off_t)(BX_HOLE - 1), old & (BX_HOLE - 1), true) != 0) return -1;
-    if (write_zeros(fd, old, size)) return 0;
-    int error = errno;
-    bx_real.ftruncate(fd, old);
-    errno = error;
-    return -1;
-}
-
 int bx_set_size(int fd, struct bx_fd *file, off_t size) {
     struct bx_lock_set set;
     bx_entry *entry = NULL;
@@ -435,20 +454,18 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
     const off_t old = bx_size(fd);
     if (old < 0) return -1;
     // Filling a truncated chunk would extend the file again.
-    bx_lock_span(&set, file->inode, (uint64_t)(size < old ? size : old), (uint64_t)old);
+    bx_lock_span(&set, file->inode, (uint64_t)(size < old ? size : old), (uint64_t)(size < old ? old : size));
     if (bx_failed()) {
         errno = EIO;
     } else if (size == old) {
         status = 0;
-    } else if (!bx_shipping() || (entry = bx_reserve(BX_OP_SIZE, 0))) {
+    } else if (prepare_end(fd, file, old, size) == 0 && (!bx_shipping() || (entry = bx_reserve(BX_OP_SIZE, 0)))) {
         if (entry) {
             entry->file = file->id;
             entry->offset = (uint64_t)size;
             bx_publish(entry);
         }
-        // A mount's truncations never reach the volume, so a fetch would fill a new hole with stale content.
-        bool fills = size > old && !bx_shipping() && bx_may_have_holes(file);
-        status = fills ? grow_by_zeros(fd, file, old, size) : bx_real.ftruncate(fd, size);
+        status = bx_real.ftruncate(fd, size);
         int error = errno;
         bx_finish(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
         errno = error;
@@ -497,12 +514,12 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
         return -1;
     }
     bx_lock_span(&set, file->inode, (uint64_t)offset, (uint64_t)end);
-    const off_t size = bx_size(fd);
+    const off_t size = lock_end(&set, fd, file, offset, end);
     if (size < 0) goto out;
     off_t inside = end < size ? end : size;
     bool grows = !keep_size && end > size, holes = bx_may_have_holes(file);
-    if (holes && (offset & (BX_HOLE - 1)) && bx_make_present(fd, file, offset & ~(off_t)(BX_HOLE - 1), BX_HOLE, true) != 0) goto out;
-    if (holes && (inside & (BX_HOLE - 1)) && bx_make_present(fd, file, inside & ~(off_t)(BX_HOLE - 1), BX_HOLE, true) != 0) goto out;
+    if (complete_block(fd, file, offset) != 0) goto out;
+    if ((grows ? prepare_end(fd, file, size, end) : complete_block(fd, file, inside)) != 0) goto out;
     if (bx_shipping()) {
         if (!(entry = bx_reserve(BX_OP_ZERO, 0))) goto out;
         entry->file = file->id;
