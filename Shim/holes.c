@@ -45,16 +45,16 @@ ssize_t bx_pwrite_all(int fd, const char *from, size_t length, off_t offset) {
 
 // Probes block by block. SEEK_HOLE would walk every extent or page up to the next hole, which in a fully fetched file
 // is its end.
-bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end) {
+int bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end) {
     for (off_t at = from; at < to; at = (at | (BX_HOLE - 1)) + 1) {
         const off_t data = bx_real.lseek(fd, at, SEEK_DATA);
         if (data == at) continue;
-        if (data < 0 && errno != ENXIO) return false;
+        if (data < 0 && errno != ENXIO) return -1;
         *begin = at;
         *end = data < 0 || data > to ? to : data;
-        return true;
+        return 1;
     }
-    return false;
+    return 0;
 }
 
 // Claims a free slot among the first `count`. NULL if there is none.
@@ -141,15 +141,15 @@ static int fill(struct bx_fd *file, int fd, off_t from, off_t to, off_t unit) {
     const off_t size = bx_size(fd);
     if (size < 0) return -1;
     if (to > size) to = size;
-    if (!bx_find_hole(fd, from, to, &begin, &end)) return 0;
+    int status = bx_find_hole(fd, from, to, &begin, &end);
+    if (status <= 0) return status;
     const off_t start = begin & ~(unit - 1);
     off_t limit = (to + unit - 1) & ~(unit - 1);
     if (limit > size) limit = size;
     bx_fetch *slot = ask(file, start, (uint32_t)(limit - start));
     if (!slot) return -1;
     const char *data = bx.fetch_data + (uint64_t)(slot - bx.fetches) * BX_FETCH_BYTES;
-    int status = 0;
-    for (off_t at = start; status == 0 && bx_find_hole(fd, at, limit, &begin, &end); at = end)
+    for (off_t at = start; status > 0 && (status = bx_find_hole(fd, at, limit, &begin, &end)) > 0; at = end)
         if (bx_pwrite_all(fd, data + (begin - start), (size_t)(end - begin), begin) != end - begin) status = -1;
     int error = errno;
     bx_store(&slot->state, BX_FETCH_FREE);
@@ -184,7 +184,10 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     // Fetch whole chunks for a scan and while the cache is filling. In a full cache, the rest of a random read's chunk
     // would only displace blocks that are just as likely to be needed.
     const off_t unit = follow_scan(fd, file, offset) || bx_evictions(file) == 0 ? BX_FETCH_BYTES : BX_BLOCK;
-    for (off_t at = offset, from, stop, to; bx_find_hole(own, at, end, &from, &stop); at = to) {
+    for (off_t at = offset, from, stop, to;; at = to) {
+        const int found = bx_find_hole(own, at, end, &from, &stop);
+        if (found < 0) return -1;
+        if (found == 0) break;
         const off_t size = bx_size(own), chunk = from & ~(off_t)(BX_FETCH_BYTES - 1);
         if (size < 0) return -1;
         if (from >= size) break;
@@ -214,7 +217,7 @@ void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
     if (end > size) end = size;
     for (off_t at = offset, chunk_end, begin, stop; at < end; at = chunk_end) {
         chunk_end = (at & ~(off_t)(BX_FETCH_BYTES - 1)) + (off_t)BX_FETCH_BYTES;
-        if (!bx_find_hole(own, at, chunk_end < end ? chunk_end : end, &begin, &stop)) continue;
+        if (bx_find_hole(own, at, chunk_end < end ? chunk_end : end, &begin, &stop) <= 0) continue;
         // Half of the slots are reserved for blocking fetches.
         bx_fetch *slot = claim_free_slot(bx.ring->fetch_slots / 2);
         if (!slot) break;

@@ -237,9 +237,9 @@ void bx_unlock_span(const struct bx_lock_set *set);
 // lock, or for as long as `bx_evictions` stays even and unchanged.
 bool bx_may_have_holes(struct bx_fd *file);
 uint32_t bx_evictions(struct bx_fd *file);
-// Finds the first hole in [from, to), or returns false. Everything past the end of the file counts as a hole. Moves the
-// descriptor's offset.
-bool bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);
+// Finds the first hole in [from, to). Returns 1, 0 if there is none, or -1 with errno. Everything past the end of the
+// file counts as a hole. Moves the descriptor's offset.
+int bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);
 // Makes [offset, offset + length) present. `locked`: the caller holds the range locks.
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked);
 // Tells the driver that [offset, offset + length) is about to be read. Does not wait, and the hint may be lost. A

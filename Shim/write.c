@@ -168,15 +168,11 @@ static void compare(struct piece *piece) {
         return;
     }
     int own = bx_private_descriptor(piece->fd, piece->file);
-    if (own < 0) { // absent blocks cannot be distinguished from zeros
-        ranges[piece->count++] = (bx_range){0, (uint32_t)piece->length};
-        piece->forced = true;
-        return;
-    }
     size_t at = 0;
     while (at < piece->length) {
-        off_t hole, data;
-        const bool has_hole = bx_find_hole(own, piece->offset + (off_t)at, piece->offset + (off_t)piece->old, &hole, &data);
+        // If holes cannot be told from zeros, all the rest counts as absent.
+        off_t hole = piece->offset + (off_t)at, data = piece->offset + (off_t)piece->length;
+        const bool has_hole = own < 0 || bx_find_hole(own, hole, piece->offset + (off_t)piece->old, &hole, &data) != 0;
         const size_t begin = has_hole ? (size_t)(hole - piece->offset) : piece->length;
         piece->count = bx_diff(copy, old, at, begin, ranges, piece->count);
         if (!has_hole) break;
@@ -239,20 +235,20 @@ static bool write_piece(struct piece *piece, struct bx_lock_set *set) {
     piece->forced = false;
     char *old = piece->buffers->old;
     ssize_t n = bx_real.pread(piece->fd, old, piece->length, piece->offset);
-    if (BX_UNLIKELY(n < 0)) {
-        // Write-only, and not ours to reopen: everything counts as changed.
+    if (n < (ssize_t)piece->length) {
         if ((piece->old_end = bx_size(piece->fd)) < 0) return false;
+        // A read also stops short at a bad sector.
+        if (piece->old_end > piece->offset + n) n = -1;
+    }
+    if (BX_UNLIKELY(n < 0)) {
+        // Unreadable, or write-only and not ours to reopen: everything counts as changed.
         off_t inside = piece->old_end - piece->offset;
         piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
         piece->buffers->ranges[piece->count++] = (bx_range){0, (uint32_t)piece->length};
     } else {
         piece->old = (size_t)n;
-        if (piece->old < piece->length) {
-            // Beyond the end there are zeros, so only what differs from zero is shipped.
-            memset(old + piece->old, 0, piece->length - piece->old);
-            piece->old_end = n > 0 ? piece->offset + n : bx_size(piece->fd);
-            if (piece->old_end < 0) return false;
-        }
+        // Beyond the end there are zeros, so only what differs from zero is shipped.
+        memset(old + piece->old, 0, piece->length - piece->old);
         compare(piece);
         if (piece->count == 0 && piece->old == piece->length) // nothing changes
             return piece->positioned || lseek(piece->fd, (off_t)piece->length, SEEK_CUR) >= 0;

@@ -102,7 +102,8 @@ extension VolumeDriver {
                     throw DriverError("the cached copy of \(item.path) has changed")
                 }
                 let isWhole = note?.sparse.contains(id.value) ?? false
-                let hadHoles = old?.hasHoles(inode: UInt64(info.st_ino)) ?? (!isWhole && hasHole(path))
+                let hadHoles =
+                    old?.hasHoles(inode: UInt64(info.st_ino)) ?? (!isWhole && hasHole(path, size: info.st_size))
                 try ring.enter(inode: UInt64(info.st_ino), file: id, holes: hadHoles || doubted.contains(id))
                 for doubt in inDoubt where doubt.file == id { try punch(path, doubt) }
             }
@@ -119,7 +120,7 @@ extension VolumeDriver {
                 var info = stat()
                 let path = "\(root)/\(item.path)"
                 guard case .file(let id) = item.entry, lstat(path, &info) == 0,
-                    ring?.hasHoles(inode: UInt64(info.st_ino)) == false, hasHole(path)
+                    ring?.hasHoles(inode: UInt64(info.st_ino)) == false, hasHole(path, size: info.st_size)
                 else { return }
                 found.insert(id.value)
             }
@@ -127,11 +128,11 @@ extension VolumeDriver {
         return found
     }
 
-    private func hasHole(_ path: String) -> Bool {
+    private func hasHole(_ path: String, size: off_t) -> Bool {
         let fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW)
         guard fd >= 0 else { return true }
         defer { close(fd) }
-        return hasHole(fd, 0, UInt64(clamping: lseek(fd, 0, SEEK_END)))
+        return hasHole(fd, 0, UInt64(size))
     }
 
     private func punch(_ path: String, _ doubt: InDoubt) throws(DriverError) {

@@ -105,13 +105,18 @@ extension VolumeDriver {
         return isWell
     }
 
-    func hasHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Bool { nextHole(fd, from, to) != nil }
+    /// Also true if the disk fails to say.
+    func hasHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Bool {
+        let hole = bx_next_hole(fd, Int64(from))
+        return hole < 0 ? errno != ENXIO : UInt64(hole) < to
+    }
 
-    /// The next hole in [from, to).
+    /// The next hole in [from, to). Nil if there is none, or if the disk fails to say where it starts and ends.
     private func nextHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Range<UInt64>? {
         let hole = bx_next_hole(fd, Int64(from))
         guard hole >= 0, UInt64(hole) < to else { return nil }
         let data = bx_next_data(fd, hole)
+        guard data >= 0 || errno == ENXIO else { return nil }
         return UInt64(hole)..<(data < 0 ? to : min(UInt64(data), to))
     }
 
