@@ -190,6 +190,12 @@ int64_t bx_next_data(int fd, int64_t offset) { return lseek(fd, offset, SEEK_DAT
 
 int64_t bx_next_hole(int fd, int64_t offset) { return lseek(fd, offset, SEEK_HOLE); }
 
+uint64_t bx_mount_id(const char *path) {
+    const unsigned unique = 0x4000; // STATX_MNT_ID_UNIQUE, which Debian 12's headers lack
+    struct statx found;
+    return statx(AT_FDCWD, path, 0, STATX_MNT_ID | unique, &found) == 0 ? found.stx_mnt_id : 0;
+}
+
 int bx_preallocate(int fd, int64_t offset, int64_t length) {
     int error;
     do error = posix_fallocate(fd, offset, length);

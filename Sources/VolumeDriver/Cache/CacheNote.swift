@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Foundation
 internal import Glibc
 internal import VolumeModel
@@ -7,14 +8,16 @@ internal import VolumeModel
 /// Written beside the local cache on a clean detach, to record that the cache matches the volume as of an LSN.
 ///
 /// The next attach removes the note first, so a later crash leaves none. It trusts the note only if nothing was written
-/// since and the machine has not rebooted: the cache is never flushed, so a power failure may have torn it. A copied
-/// cache is not trusted either: many tools fill holes with zeros, and only a hole marks a block as absent.
+/// since and the file system has stayed mounted: the cache is never flushed, so a power failure of the machine or the
+/// disk may have torn it. A copied cache is not trusted either: many tools fill holes with zeros, and only a hole marks
+/// a block as absent.
 struct CacheNote: Codable, Equatable {
     var volume: String
     var vdl: UInt64
     /// Account that owns the files.
     var owner: Int32
     var boot: String
+    var mount: UInt64
     /// When the note was written, in nanoseconds since 1970. A later `st_ctim` reveals a changed or copied file,
     /// because no tool can set it.
     var written: Int64
@@ -29,6 +32,7 @@ struct CacheNote: Codable, Equatable {
         volume = configuration.volume.description
         self.vdl = vdl.value
         owner = configuration.owner.uid
+        mount = bx_mount_id(configuration.directory)
         self.written = written
         self.sparse = sparse
         self.boot = boot.trimmingCharacters(in: .whitespacesAndNewlines)
