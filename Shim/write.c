@@ -50,8 +50,10 @@ static void return_buffers(struct buffers *buffers) {
 
 // ---- Moving the end of a file that has absent blocks.
 
-static bool write_zeros(int fd, off_t from, off_t to) {
+static bool write_zeros(int fd, struct bx_fd *file, off_t from, off_t to) {
     static const char zeros[65536];
+    // With O_APPEND, Linux ignores the offset of a pwrite.
+    if ((file->flags & BX_FD_APPEND) && (fd = bx_private_descriptor(fd, file)) < 0) return false;
     while (from < to) {
         size_t n = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
         if (bx_pwrite_all(fd, zeros, n, from) != (ssize_t)n) return false;
@@ -70,7 +72,7 @@ static int prepare_end(int fd, struct bx_fd *file, off_t old, off_t size) {
     // btrfs zeroes the rest of a partial last block. If the block was absent, it would then pass for present.
     if (complete_block(fd, file, old < size ? old : size) != 0) return -1;
     // A mount's truncations never reach the volume, so a fetch would fill a new hole with stale content.
-    if (bx_shipping() || !bx_may_have_holes(file) || write_zeros(fd, old, size)) return 0;
+    if (bx_shipping() || !bx_may_have_holes(file) || write_zeros(fd, file, old, size)) return 0;
     int error = errno;
     bx_real.ftruncate(fd, old);
     errno = error;
@@ -527,7 +529,7 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
     bool well = true, touched = false;
     if (offset < inside) {
         if (holes || bx_real.fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, inside - offset) != 0)
-            well = write_zeros(fd, offset, inside);
+            well = write_zeros(fd, file, offset, inside);
         touched = true;
     }
     if (well && grows) well = bx_real.ftruncate(fd, end) == 0;
@@ -643,6 +645,10 @@ static ssize_t copy(int from, off_t *from_offset, int to, off_t *to_offset, size
 
 ssize_t copy_file_range(int from, off64_t *from_offset, int to, off64_t *to_offset, size_t length, unsigned int flags) {
     if (!bx_file_at(from) && !bx_file_at(to)) return bx_real.copy_file_range(from, from_offset, to, to_offset, length, flags);
+    if (bx_real.fcntl(to, F_GETFL, NULL) & O_APPEND) {
+        errno = EBADF;
+        return -1;
+    }
     return copy(from, from_offset, to, to_offset, length);
 }
 ssize_t sendfile(int to, int from, off_t *offset, size_t length) {
