@@ -20,6 +20,7 @@ from harness.chaos import Torture
 FAILURES = [
     ("pwrite64", ["EIO", "ENOSPC"]),
     ("pread64", ["EIO"]),
+    ("lseek", ["EIO"]),
     ("fsync,fdatasync", ["EIO", "ENOSPC"]),
     ("openat", ["EIO", "ENOSPC", "EMFILE", "ENOMEM"]),
     ("/^(rename|link|mkdir|unlink|rmdir)", ["EIO", "ENOSPC"]),

@@ -47,7 +47,8 @@ class Fuzzer:
             connection.execute("CREATE TEMP TABLE output (line text)")
             connection.execute(f"COPY output FROM PROGRAM '{line}' (FORMAT csv, DELIMITER E'\\1', QUOTE E'\\2')")
             [result] = connection.execute("TABLE output").fetchone()
-            assert result == "same", result
+        if result != "same":
+            pytest.fail(result)
 
     def change(self, url, plain=None):
         self.run(url, self.rng.choice([20, 60, 300]), plain or self.plain)

@@ -77,9 +77,10 @@ def test_what_was_acknowledged_survives(machine):
     assert sum(len(cluster["readers"]) for cluster in region.status()["clusters"]) == 1
 
     key = survive(region.aws("kms").create_key())["KeyMetadata"]["KeyId"]
-    survive(region.aws("secretsmanager").create_secret(Name="kept", SecretString="secret", KmsKeyId=key))
+    survive(region.aws("secretsmanager").create_secret(Name="kept", SecretString="secret"))
     survive(region.aws("iam").create_user(UserName="ada"))
     assert region.aws("secretsmanager").get_secret_value(SecretId="kept")["SecretString"] == "secret"
+    assert region.aws("kms").encrypt(KeyId=key, Plaintext=b"text")
     assert region.aws("iam").get_user(UserName="ada")
     trail = region.command("audit", "--changes").stdout
     assert all(call in trail for call in ["CreateKey", "CreateSecret", "CreateUser"]), trail
@@ -107,13 +108,14 @@ def test_a_stopped_cluster_distrusts_a_cache_whose_disk_lost_power(machine):
     region = machine.region
     region.up()
     machine.query("CREATE TABLE kept AS SELECT 1 AS n")
-    region.down()
-    region.up()
+    table = machine.query("SELECT pg_relation_filepath('kept')")
+    machine.query("CHECKPOINT")
     os.sync()
     machine.query("UPDATE kept SET n = 2")
     region.down()
-    # Writeback may reach the note that vouches for the cache before it reaches the cache.
-    subprocess.run(["sync", region.directory / "instances/demo-1/cache.json"], check=True)
+    # Writeback reaches every file but the table's.
+    files = [path for path in region.directory.glob("instances/**/*") if path.is_file() and not path.match(table)]
+    subprocess.run(["sync", *files], check=True)
     machine.cut_power()
     region.up()
     assert machine.query("SELECT n FROM kept") == 2
