@@ -193,7 +193,15 @@ int64_t bx_next_hole(int fd, int64_t offset) { return lseek(fd, offset, SEEK_HOL
 uint64_t bx_mount_id(const char *path) {
     const unsigned unique = 0x4000; // STATX_MNT_ID_UNIQUE, which Debian 12's headers lack
     struct statx found;
-    return statx(AT_FDCWD, path, 0, STATX_MNT_ID | unique, &found) == 0 ? found.stx_mnt_id : 0;
+    return statx(AT_FDCWD, path, 0, unique, &found) == 0 && (found.stx_mask & unique) ? found.stx_mnt_id : 0;
+}
+
+int bx_sync_file_system(const char *directory) {
+    const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return -1;
+    const int status = syncfs(fd);
+    close(fd);
+    return status;
 }
 
 int bx_preallocate(int fd, int64_t offset, int64_t length) {

@@ -85,8 +85,10 @@ int bx_punch_hole(int fd, int64_t offset, int64_t length);
 /* The offset of the next data or hole at or after `offset`, or -1 if there is none. End of file counts as a hole. */
 int64_t bx_next_data(int fd, int64_t offset);
 int64_t bx_next_hole(int fd, int64_t offset);
-/* The id of the mount that holds a path; 0 if it is unknown. Linux before 6.8 reuses the ids of earlier mounts. */
+/* The id of the mount that holds a path, unique until a reboot. 0 if there is none, as before Linux 6.8. */
 uint64_t bx_mount_id(const char *path);
+/* Flushes the whole file system that holds a directory. Returns 0, or -1. */
+int bx_sync_file_system(const char *directory);
 /* Allocates disk space for a range of a file. Returns 0, or -1 with errno. */
 int bx_preallocate(int fd, int64_t offset, int64_t length);
 /* Whether the file has a writeback error that has not been reported yet. Flushes nothing. */

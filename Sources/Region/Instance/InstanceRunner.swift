@@ -149,6 +149,7 @@ package final class InstanceRunner: Sendable {
             process?.signal(engine.stopSignal)
             if milliseconds < Self.stopMilliseconds {
                 // A successor is waiting. Whatever the engine has not flushed is recovered from the log.
+                state.withLock { $0.dropsCache = true }
                 return hasEnded(within: patience) ? () : stop(.atOnce)
             }
         case .atOnce:
@@ -316,7 +317,7 @@ package final class InstanceRunner: Sendable {
         }
         defer {
             try? killLeftovers()
-            driver.detach()
+            driver.detach(keepingCache: !state.withLock { $0.dropsCache })
         }
         // An earlier stop found no driver to abandon, and an attach would fence the successor.
         guard !isStopping else { return }

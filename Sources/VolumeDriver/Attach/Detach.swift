@@ -92,7 +92,9 @@ extension VolumeDriver {
 
     /// Drains the ring, waits for durability and stops. The engine must have exited. Also valid after a failed attach,
     /// or without one.
-    package func detach() {
+    ///
+    /// - Parameter keepingCache: whether the next attach may reuse the cache, which can take seconds to arrange
+    package func detach(keepingCache: Bool = true) {
         stopKeeper()
         stopServing()
         endHints()
@@ -100,7 +102,7 @@ extension VolumeDriver {
             let inDoubt = core.withLock { core in settleRing(&core) }
             if !awaitDurable(milliseconds: 10_000) {
                 logger.warning("detached before all of the log was durable")
-            } else if inDoubt?.isEmpty == true {
+            } else if keepingCache, inDoubt?.isEmpty == true {
                 CacheNote(configuration, vdl: core.withLock { $0.vdl }, sparse: sparseFiles())?
                     .leave(in: configuration.directory)
             }

@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import Foundation
 internal import Glibc
+internal import StorageNode
 internal import VolumeModel
 
 /// Written beside the local cache on a clean detach, to record that the cache matches the volume as of an LSN.
@@ -17,6 +18,7 @@ struct CacheNote: Codable, Equatable {
     /// Account that owns the files.
     var owner: Int32
     var boot: String
+    /// 0 if the kernel cannot tell mounts apart. The cache is then flushed before the note is written.
     var mount: UInt64
     /// When the note was written, in nanoseconds since 1970. A later `st_ctim` reveals a changed or copied file,
     /// because no tool can set it.
@@ -55,9 +57,16 @@ struct CacheNote: Codable, Equatable {
 
     /// A note that cannot be written costs a cold cache and nothing else.
     func leave(in directory: String) {
-        guard let bytes = try? JSONEncoder().encode(self) else { return }
+        guard mount != 0 || Self.flush(directory), let bytes = try? JSONEncoder().encode(self) else { return }
         _ = FileManager.default.createFile(
             atPath: Self.path(directory), contents: bytes, attributes: [.posixPermissions: 0o600])
+    }
+
+    /// Gives up well before a stop would, because the file system may hold gigabytes of other dirty pages.
+    private static func flush(_ directory: String) -> Bool {
+        let isFlushed = Latch()
+        startThread("flush") { if bx_sync_file_system(directory) == 0 { isFlushed.open() } }
+        return isFlushed.wait(.seconds(5))
     }
 }
 
