@@ -125,9 +125,16 @@ extension StorageHost {
 }
 
 /// A node or volume that has entries in the journal, and no segments in memory that could put them into layers.
-enum Absentee: Hashable {
+enum Absentee: Hashable, CustomStringConvertible {
     case node(NodeID)
     case volume(VolumeID)
+
+    var description: String {
+        switch self {
+        case .node(let node): node.description
+        case .volume(let volume): volume.description
+        }
+    }
 }
 
 extension StorageHost.State {
