@@ -163,7 +163,7 @@ static int create(int dir, const char *path, const char *relative, int flags, in
     }
     int error = errno;
     if (entry && fd >= 0) entry->offset = st.st_mode & 07777;
-    bx_finish(entry, fd >= 0 ? BX_COMMITTED : BX_ABANDONED);
+    bx_end(entry, fd >= 0 ? BX_COMMITTED : BX_ABANDONED);
     if (fd >= 0) bx_count(creates, 1);
     errno = error;
     return fd;

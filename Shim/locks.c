@@ -48,6 +48,17 @@ void bx_unlock(uint32_t index) {
     if (__atomic_exchange_n(word, 0, __ATOMIC_ACQ_REL) & CONTENDED) bx_futex_rouse(word, 1);
 }
 
+static BX_THREAD unsigned names_depth;
+
+void bx_lock_names(void) {
+    if (names_depth++ == 0) bx_lock(0);
+}
+
+void bx_unlock_names(void) {
+    if (names_depth == 1) bx_unlock(0);
+    names_depth--;
+}
+
 void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64_t to) {
     memset(set, 0, sizeof *set);
     uint64_t first = from / BX_FETCH_BYTES, last = to > from ? (to - 1) / BX_FETCH_BYTES : first;

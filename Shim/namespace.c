@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Names: rename, link, unlink, directories, modes. Each reserves an entry, performs the call, then commits or abandons.
+// One lock covers all three steps, so that the log has racing calls in the order in which they took effect.
 #include "exports.h"
 
 #include <limits.h>
@@ -15,23 +16,23 @@ struct named {
     uint64_t id;
 };
 
-static void hold(struct named *named, int dir, const char *path) {
+// Fails also if the process is out of descriptors, when the call itself would succeed. It must not be made unrecorded.
+static int hold(struct named *named, int dir, const char *path) {
     uint32_t slot;
     named->id = 0;
     named->fd = bx_real.openat(dir, path, O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
-    if (named->fd < 0) return;
-    if (fstat(named->fd, &named->st) != 0) {
-        bx_real.close(named->fd);
-        named->fd = -1;
-    } else if (S_ISREG(named->st.st_mode)) {
-        named->id = bx_table_find(named->st.st_ino, &slot);
-    }
+    if (named->fd < 0 || fstat(named->fd, &named->st) != 0) return -1;
+    if (S_ISREG(named->st.st_mode)) named->id = bx_table_find(named->st.st_ino, &slot);
+    return 0;
 }
 
+// Call after `bx_unlock_names`, because this may free a large file. Keeps errno.
 static void let_go(struct named *named, bool removed) {
     if (named->fd < 0) return;
+    const int error = errno;
     if (removed && S_ISREG(named->st.st_mode) && named->st.st_nlink == 1) bx_table_remove(named->st.st_ino, named->id);
     bx_real.close(named->fd);
+    errno = error;
 }
 
 static bool recorded(const struct named *named) {
@@ -41,7 +42,7 @@ static bool recorded(const struct named *named) {
 // Ends an entry according to the real call's result, which it returns; errno survives.
 static int conclude(bx_entry *entry, int status, int saved) {
     int error = errno;
-    bx_finish(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
+    bx_end(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
     errno = status == 0 ? saved : error;
     return status;
 }
@@ -56,7 +57,8 @@ static int cross(const char *what, const char *path) {
 // cache cannot hold it, EXDEV makes programs such as mv copy it instead.
 static int make_whole(const char *path) {
     struct stat st;
-    if (lstat(path, &st) != 0 || !S_ISREG(st.st_mode)) return 0;
+    if (lstat(path, &st) != 0) return -1;
+    if (!S_ISREG(st.st_mode)) return 0;
     int fd = bx_open_any(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0), status = 0;
     if (fd < 0) return -1;
     struct bx_fd *file = bx_file_at(fd);
@@ -94,7 +96,7 @@ static int import(int from_dir, const char *from, struct named *source, const st
     uint64_t id = __atomic_fetch_add(&bx.ring->next_file_id, 1, __ATOMIC_RELAXED);
     int status = bx_begin(&made, BX_OP_CREATE, id, source->st.st_mode & 07777, name, NULL);
     if (status == 0) {
-        bx_finish(made, BX_COMMITTED);
+        bx_end(made, BX_COMMITTED);
         if (bx_shipping()) status = bx_ship_content(fd, id, (uint64_t)source->st.st_size);
         if (status == 0) status = bx_table_insert(source->st.st_ino, id, &slot);
         // Last, because a reserved entry that nobody concludes blocks the ring.
@@ -110,9 +112,21 @@ static int import(int from_dir, const char *from, struct named *source, const st
 static void undo_import(struct named *source, const struct bx_place *target) {
     char name[BX_PATH_MAX];
     bx_entry *entry;
+    const int error = errno;
     snprintf(name, sizeof name, "%s.bx-import", target->relative);
     bx_table_remove(source->st.st_ino, source->id);
-    if (bx_begin(&entry, BX_OP_UNLINK, source->id, 0, name, NULL) == 0) bx_finish(entry, BX_COMMITTED);
+    if (bx_begin(&entry, BX_OP_UNLINK, source->id, 0, name, NULL) == 0) bx_end(entry, BX_COMMITTED);
+    errno = error;
+}
+
+// To the volume, a file that leaves it is unlinked.
+static int export(const struct named *source, const struct bx_place *place, bx_entry **entry) {
+    if (S_ISDIR(source->st.st_mode)) return cross("rename", place->path);
+    return make_whole(place->path) == 0 ? bx_begin(entry, BX_OP_UNLINK, source->id, 0, place->relative, NULL) : -1;
+}
+
+static bool is_same(const struct named *source, const struct named *target) {
+    return target->fd >= 0 && source->st.st_ino == target->st.st_ino && source->st.st_dev == target->st.st_dev;
 }
 
 static int rename_any(int from_dir, const char *from, int to_dir, const char *to, unsigned flags) {
@@ -126,36 +140,22 @@ static int rename_any(int from_dir, const char *from, int to_dir, const char *to
         errno = EINVAL;
         return -1;
     }
-    struct named source, target;
-    hold(&source, from_dir, from);
-    hold(&target, to_dir, to);
-    bool same = source.fd >= 0 && target.fd >= 0 && source.st.st_ino == target.st.st_ino && source.st.st_dev == target.st.st_dev;
-    if (source.fd < 0 || same || !recorded(&source)) {
-        // It fails, does nothing, or concerns something the volume does not know.
-        let_go(&source, false);
-        let_go(&target, false);
-        return plain_rename(from_dir, from, to_dir, to, flags);
-    }
+    struct named source, target = {.fd = -1};
+    bx_lock_names();
+    int status = hold(&source, from_dir, from);
+    if (status == 0 && hold(&target, to_dir, to) != 0 && errno != ENOENT) status = -1;
+    // Otherwise it has failed, does nothing, or concerns something that the volume does not know.
+    const bool moves = status == 0 && !is_same(&source, &target) && recorded(&source);
+    const uint64_t known = source.id;
     bx_entry *entry = NULL;
-    bool imports = a.where != BX_VOLUME;
-    int status;
-    if (imports) status = import(from_dir, from, &source, &b, &entry);
-    else if (b.where == BX_VOLUME) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);
-    else if (S_ISDIR(source.st.st_mode)) status = cross("rename", a.path);
-    else if (make_whole(a.path) != 0) status = -1;
-    else status = bx_begin(&entry, BX_OP_UNLINK, source.id, 0, a.relative, NULL);
-    if (status == 0) {
-        status = conclude(entry, plain_rename(from_dir, from, to_dir, to, flags), saved);
-        if (status != 0 && imports) {
-            int error = errno;
-            undo_import(&source, &b);
-            errno = error;
-        }
-    }
-    int error = errno;
-    let_go(&target, status == 0 && b.where == BX_VOLUME);
-    let_go(&source, status == 0 && b.where != BX_VOLUME);
-    errno = error;
+    if (moves && a.where != BX_VOLUME) status = import(from_dir, from, &source, &b, &entry);
+    else if (moves && b.where != BX_VOLUME) status = export(&source, &a, &entry);
+    else if (moves) status = bx_begin(&entry, BX_OP_RENAME, source.id, 0, a.relative, b.relative);
+    if (status == 0) status = conclude(entry, plain_rename(from_dir, from, to_dir, to, flags), saved);
+    if (status != 0 && source.id != known) undo_import(&source, &b);
+    bx_unlock_names();
+    let_go(&target, moves && status == 0 && b.where == BX_VOLUME);
+    let_go(&source, moves && status == 0 && b.where != BX_VOLUME);
     return status;
 }
 
@@ -179,13 +179,13 @@ static int link_any(int from_dir, const char *from, int to_dir, const char *to, 
     if (b.where != BX_VOLUME) return bx_real.linkat(from_dir, from, to_dir, to, flags);
     if (a.where != BX_VOLUME) return cross("link", b.path);
     struct named source;
-    hold(&source, AT_FDCWD, a.path);
     bx_entry *entry = NULL;
-    int status = bx_begin(&entry, BX_OP_LINK, source.id, 0, a.relative, b.relative);
+    bx_lock_names();
+    int status = hold(&source, AT_FDCWD, a.path);
+    if (status == 0) status = bx_begin(&entry, BX_OP_LINK, source.id, 0, a.relative, b.relative);
     if (status == 0) status = conclude(entry, bx_real.linkat(from_dir, from, to_dir, to, flags), saved);
-    int error = errno;
+    bx_unlock_names();
     let_go(&source, false);
-    errno = error;
     return status;
 }
 int link(const char *from, const char *to) { return link_any(AT_FDCWD, from, AT_FDCWD, to, 0); }
@@ -227,17 +227,13 @@ static int remove_any(int dir, const char *path, int flags) {
     if (place.where == BX_OUTSIDE || place.where == BX_LOCAL || !*place.relative) return bx_real.unlinkat(dir, path, flags);
     struct named named;
     bx_entry *entry = NULL;
-    hold(&named, dir, path);
-    int status;
-    if (named.fd < 0 || !recorded(&named)) {
-        status = bx_real.unlinkat(dir, path, flags);
-    } else {
+    bx_lock_names();
+    int status = hold(&named, dir, path);
+    if (status == 0 && recorded(&named))
         status = bx_begin(&entry, flags & AT_REMOVEDIR ? BX_OP_RMDIR : BX_OP_UNLINK, named.id, 0, place.relative, NULL);
-        if (status == 0) status = conclude(entry, bx_real.unlinkat(dir, path, flags), saved);
-    }
-    int error = errno;
+    if (status == 0) status = conclude(entry, bx_real.unlinkat(dir, path, flags), saved);
+    bx_unlock_names();
     let_go(&named, status == 0);
-    errno = error;
     return status;
 }
 int unlink(const char *path) { return remove_any(AT_FDCWD, path, 0); }

@@ -134,6 +134,9 @@ static int canonical(int dir, const char *path, int flags, char *to, size_t room
     return status;
 }
 
+// Whether the last error is not the path's fault, so that the caller's own call might succeed.
+static bool is_transient(void) { return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO; }
+
 int bx_place_exactly(int dir, const char *path, struct bx_place *place) {
     if (bx_place_lexically(dir, path, place) != 0) return -1;
     if (!path || !*path) return 0;
@@ -152,7 +155,8 @@ int bx_place_exactly(int dir, const char *path, struct bx_place *place) {
         parent[start] = 0;
     }
     char found[4096];
-    if (canonical(dir, parent, O_DIRECTORY, found, sizeof found) != 0) return 0; // the real call fails the same way
+    if (canonical(dir, parent, O_DIRECTORY, found, sizeof found) != 0)
+        return is_transient() && place->where != BX_LOCAL ? -1 : 0;
     size_t n = strlen(found);
     if (n + name + 2 > sizeof place->path) {
         errno = ENAMETOOLONG;

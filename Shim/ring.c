@@ -160,8 +160,12 @@ int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, cons
     }
     if (!bx_shipping()) return 0;
     size_t first = strlen(path) + 1, second = other ? strlen(other) + 1 : 0;
+    bx_lock_names();
     bx_entry *made = bx_reserve(op, (uint32_t)(first + second));
-    if (!made) return -1;
+    if (!made) {
+        bx_unlock_names();
+        return -1;
+    }
     made->file = file;
     made->offset = offset;
     char *body = (char *)(made + 1);
@@ -170,6 +174,12 @@ int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, cons
     bx_publish(made);
     *entry = made;
     return 0;
+}
+
+void bx_end(bx_entry *entry, uint32_t state) {
+    if (!entry) return;
+    bx_finish(entry, state);
+    bx_unlock_names();
 }
 
 static bool is_durable(void *target) {

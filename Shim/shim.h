@@ -192,6 +192,8 @@ void bx_publish(bx_entry *entry);
 void bx_finish(bx_entry *entry, uint32_t state);
 // An entry that names one or two paths, published. `*entry` is NULL when nothing is shipped. -1 with errno on failure.
 int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, const char *path, const char *other);
+// Finishes an entry from `bx_begin`. The names are locked in between.
+void bx_end(bx_entry *entry, uint32_t state);
 int bx_wait_durable(void);
 // Announces that the caller is about to wait for all published entries. If it was also the last thread to wait, the
 // driver wakes up while the last entry is still being written.
@@ -226,6 +228,9 @@ struct bx_lock_set {
 };
 void bx_lock(uint32_t index);
 void bx_unlock(uint32_t index);
+// Orders changes to names, and appends. Taken before any range lock. May be nested, also by a signal handler.
+void bx_lock_names(void);
+void bx_unlock_names(void);
 void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64_t to);
 void bx_unlock_span(const struct bx_lock_set *set);
 

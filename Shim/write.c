@@ -318,7 +318,7 @@ valid:;
     yield_to_eviction();
     if (append) {
         // Prevents other appends between reading the size and writing.
-        bx_lock(0);
+        bx_lock_names();
         offset = bx_size(fd);
     } else if (!positioned) {
         offset = lseek(fd, 0, SEEK_CUR);
@@ -345,7 +345,7 @@ valid:;
         if (well) done += piece.length;
     }
     int error = errno;
-    if (append) bx_unlock(0);
+    if (append) bx_unlock_names();
     return_buffers(buffers);
     errno = error;
     if (done == 0) return -1;

@@ -11,8 +11,9 @@
 //
 // Order. An entry is *reserved* (its header published with BX_RESERVED) before the operation touches the
 // local file and *committed* after it did. Happens-before between two engine processes (a lock, a fork)
-// therefore orders their entries. The consumer stops at the first entry that is not committed; if its
-// producer is dead, the entry is *in doubt*, and the header says which bytes of which file that concerns.
+// therefore orders their entries. Racing operations that conflict hold a common lock (`bx_lock_index`).
+// The consumer stops at the first entry that is not committed; if its producer is dead, the entry is
+// *in doubt*, and the header says which bytes of which file that concerns.
 //
 // Positions are monotonic 64-bit byte counts; (position & (log_bytes - 1)) is the place in the log area.
 // Entries are BX_ALIGN-aligned and never wrap: a BX_OP_PAD entry fills the rest of the area. The consumer
@@ -120,8 +121,8 @@ static inline uint64_t bx_file_hash(uint64_t inode) {
     return inode ^ (inode >> 32);
 }
 
-// The range lock of the BX_FETCH_BYTES-aligned chunk that holds `offset`. Lock 0 is the append lock, which no chunk
-// maps to. Multiple locks must be taken in ascending order.
+// The range lock of the BX_FETCH_BYTES-aligned chunk that holds `offset`. Lock 0 is for names and appends: no chunk
+// maps to it. Multiple locks must be taken in ascending order.
 static inline uint32_t bx_lock_index(uint64_t inode, uint64_t offset) {
     return 1 + (uint32_t)(bx_file_hash(inode * 31 + offset / BX_FETCH_BYTES) % (BX_LOCKS - 1));
 }
