@@ -48,7 +48,7 @@ static void return_buffers(struct buffers *buffers) {
     else munmap(buffers, sizeof *buffers);
 }
 
-// ---- Moving the end of a file that has absent blocks.
+// ---- The end of a file. It moves only under the range lock of the chunk that it is in.
 
 static bool write_zeros(int fd, struct bx_fd *file, off_t from, off_t to) {
     static const char zeros[65536];
@@ -79,14 +79,24 @@ static int prepare_end(int fd, struct bx_fd *file, off_t old, off_t size) {
     return -1;
 }
 
-// Returns the file's size, or -1. If the file ends before the locked range [from, to), the locks are widened to its end.
-static off_t lock_end(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t from, off_t to) {
+// Locks [from, to), starting earlier if the file ends before it. Returns the size, or -1; the caller unlocks either way.
+static off_t lock_range(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t from, off_t to) {
     for (;;) {
+        bx_lock_span(set, file->inode, (uint64_t)from, (uint64_t)to);
         const off_t size = bx_size(fd);
         if (size < 0 || size >= from) return size;
         bx_unlock_span(set);
         from = size;
-        bx_lock_span(set, file->inode, (uint64_t)from, (uint64_t)to);
+    }
+}
+
+// Like `lock_range`, for everything between the end of the file and `size`.
+static off_t lock_end(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t size) {
+    for (off_t last = size;;) {
+        const off_t old = lock_range(set, fd, file, size, last + 1);
+        if (old <= last) return old;
+        bx_unlock_span(set);
+        last = old;
     }
 }
 
@@ -102,7 +112,7 @@ struct piece {
     bool holes;      // some of the old content may be absent
     bool awaited;    // a sync is likely to follow
     size_t old;      // number of bytes before the old end of the file
-    off_t old_end;   // the old end of the file, if it is before the piece's end
+    off_t old_end;   // the old end of the file
     size_t count;    // number of ranges
     bool forced;     // some ranges are included because the old content is absent
 };
@@ -153,10 +163,8 @@ static bool restore(const struct piece *piece, size_t done) {
 }
 
 // Makes the blocks that the piece covers in part present; those it covers wholly are shipped whole.
-static int complete_edges(struct piece *piece, struct bx_lock_set *set) {
-    const off_t end = piece->offset + (off_t)piece->length;
-    const off_t size = lock_end(set, piece->fd, piece->file, piece->offset, end);
-    if (size < 0) return -1;
+static int complete_edges(struct piece *piece) {
+    const off_t end = piece->offset + (off_t)piece->length, size = piece->old_end;
     if (size < piece->offset) return prepare_end(piece->fd, piece->file, size, piece->offset);
     if (complete_block(piece->fd, piece->file, piece->offset) != 0) return -1;
     return end < size ? complete_block(piece->fd, piece->file, end) : 0;
@@ -225,30 +233,24 @@ static bx_entry *describe(const struct piece *piece) {
 }
 
 // True, or false with errno.
-static bool write_piece(struct piece *piece, struct bx_lock_set *set) {
+static bool write_piece(struct piece *piece) {
     if (BX_UNLIKELY(bx_failed())) {
         errno = EIO;
         return false;
     }
-    if (BX_UNLIKELY(piece->holes) && complete_edges(piece, set) != 0) return false;
+    if (BX_UNLIKELY(piece->holes) && complete_edges(piece) != 0) return false;
     if (BX_UNLIKELY(!bx_shipping())) return store(piece) == piece->length;
 
     piece->count = 0;
     piece->forced = false;
     char *old = piece->buffers->old;
-    ssize_t n = bx_real.pread(piece->fd, old, piece->length, piece->offset);
-    if (n < (ssize_t)piece->length) {
-        if ((piece->old_end = bx_size(piece->fd)) < 0) return false;
-        // A read also stops short at a bad sector.
-        if (piece->old_end > piece->offset + n) n = -1;
-    }
-    if (BX_UNLIKELY(n < 0)) {
-        // Unreadable, or write-only and not ours to reopen: everything counts as changed.
-        off_t inside = piece->old_end - piece->offset;
-        piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
+    const off_t inside = piece->old_end - piece->offset;
+    piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
+    const bool readable = piece->old == 0 || bx_real.pread(piece->fd, old, piece->old, piece->offset) == (ssize_t)piece->old;
+    if (BX_UNLIKELY(!readable)) {
+        // A bad sector, or write-only and not ours to reopen: everything counts as changed.
         piece->buffers->ranges[piece->count++] = (bx_range){0, (uint32_t)piece->length};
     } else {
-        piece->old = (size_t)n;
         // Beyond the end there are zeros, so only what differs from zero is shipped.
         memset(old + piece->old, 0, piece->length - piece->old);
         compare(piece);
@@ -264,7 +266,7 @@ static bool write_piece(struct piece *piece, struct bx_lock_set *set) {
         return true;
     }
     int error = errno;
-    if (done > 0 && (n < 0 || !restore(piece, done))) {
+    if (done > 0 && (!readable || !restore(piece, done))) {
         bx_complain("cannot undo a failed write (descriptor %d); the volume no longer accepts writes", piece->fd);
         bx_fail_volume();
     }
@@ -317,7 +319,7 @@ valid:;
     int saved = errno;
     yield_to_eviction();
     if (append) {
-        // Prevents other appends between reading the size and writing.
+        // Keeps other appends from coming between the pieces.
         bx_lock_names();
         offset = bx_size(fd);
     } else if (!positioned) {
@@ -333,16 +335,22 @@ valid:;
         uint64_t room = BX_WRITE_MAX - (uint64_t)piece.offset % BX_WRITE_MAX;
         piece.length = total - done < room ? total - done : room;
         piece.awaited = is_log && done + piece.length == total;
-        while (parts->iov_len == skip) parts++, skip = 0;
-        gather(buffers->copy, piece.length, &parts, &skip);
         struct bx_lock_set set;
-        bx_lock_span(&set, file->inode, (uint64_t)piece.offset, (uint64_t)piece.offset + piece.length);
-        piece.holes = bx_may_have_holes(file);
-        well = write_piece(&piece, &set);
+        piece.old_end = lock_range(&set, fd, file, piece.offset, piece.offset + (off_t)piece.length);
+        // Until now, another thread could move the end of the file or the descriptor's offset.
+        const off_t at = append ? piece.old_end : positioned ? piece.offset : lseek(fd, 0, SEEK_CUR);
+        offset += at - piece.offset;
+        well = piece.old_end >= 0 && at >= 0;
+        if (well && at == piece.offset) {
+            while (parts->iov_len == skip) parts++, skip = 0;
+            gather(buffers->copy, piece.length, &parts, &skip);
+            piece.holes = bx_may_have_holes(file);
+            well = write_piece(&piece);
+            if (well) done += piece.length;
+        }
         int error = errno;
         bx_unlock_span(&set);
         errno = error;
-        if (well) done += piece.length;
     }
     int error = errno;
     if (append) bx_unlock_names();
@@ -437,7 +445,7 @@ int bx_ship_content(int fd, uint64_t id, uint64_t size) {
 
 // ---- Size.
 
-int bx_set_size(int fd, struct bx_fd *file, off_t size) {
+static int resize(int fd, struct bx_fd *file, off_t size, bool may_shrink) {
     struct bx_lock_set set;
     bx_entry *entry = NULL;
     int status = -1;
@@ -449,13 +457,11 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
         errno = EFBIG;
         return -1;
     }
-    const off_t old = bx_size(fd);
-    if (old < 0) return -1;
     // Filling a truncated chunk would extend the file again.
-    bx_lock_span(&set, file->inode, (uint64_t)(size < old ? size : old), (uint64_t)(size < old ? old : size));
-    if (bx_failed()) {
+    const off_t old = may_shrink ? lock_end(&set, fd, file, size) : lock_range(&set, fd, file, size, size + 1);
+    if (old < 0 || bx_failed()) {
         errno = EIO;
-    } else if (size == old) {
+    } else if (size == old || (size < old && !may_shrink)) {
         status = 0;
     } else if (prepare_end(fd, file, old, size) == 0 && (!bx_shipping() || (entry = bx_reserve(BX_OP_SIZE, 0)))) {
         if (entry) {
@@ -474,6 +480,8 @@ int bx_set_size(int fd, struct bx_fd *file, off_t size) {
     return status;
 }
 
+int bx_set_size(int fd, struct bx_fd *file, off_t size) { return resize(fd, file, size, true); }
+
 static int truncate_descriptor(int fd, off_t size) {
     struct bx_fd *file = bx_file_at(fd);
     if (!file) return bx_real.ftruncate(fd, size);
@@ -484,8 +492,9 @@ static int truncate_descriptor(int fd, off_t size) {
 
 static int truncate_path(const char *path, off_t size) {
     struct bx_place place;
-    if (!bx_active() || bx_place_following(AT_FDCWD, path, &place) != 0 || place.where != BX_VOLUME)
-        return bx_real.truncate(path, size);
+    if (!bx_active()) return bx_real.truncate(path, size);
+    if (bx_place_following(AT_FDCWD, path, &place) != 0) return -1;
+    if (place.where != BX_VOLUME) return bx_real.truncate(path, size);
     int fd = bx_open_any(AT_FDCWD, path, O_RDWR | O_CLOEXEC, 0);
     if (fd < 0) return -1;
     int status = truncate_descriptor(fd, size), error = errno;
@@ -511,8 +520,7 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
         errno = EIO;
         return -1;
     }
-    bx_lock_span(&set, file->inode, (uint64_t)offset, (uint64_t)end);
-    const off_t size = lock_end(&set, fd, file, offset, end);
+    const off_t size = lock_range(&set, fd, file, offset, end);
     if (size < 0) goto out;
     off_t inside = end < size ? end : size;
     bool grows = !keep_size && end > size, holes = bx_may_have_holes(file);
@@ -549,7 +557,6 @@ out:;
 }
 
 static int allocate(int fd, struct bx_fd *file, int mode, off_t offset, off_t length) {
-    off_t size;
     if (offset < 0 || length <= 0) {
         errno = EINVAL;
         return -1;
@@ -566,8 +573,7 @@ static int allocate(int fd, struct bx_fd *file, int mode, off_t offset, off_t le
     switch (mode) {
     case 0:
         // Room in the local cache is not worth reserving.
-        if ((size = bx_size(fd)) < 0) return -1;
-        status = offset + length > size ? bx_set_size(fd, file, offset + length) : 0;
+        status = resize(fd, file, offset + length, false);
         break;
     case FALLOC_FL_KEEP_SIZE:
         return 0;
