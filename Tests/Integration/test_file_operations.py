@@ -31,6 +31,17 @@ def region(make_region, request):
             yield region
 
 
+def shell(url, line):
+    """Runs a command under the shim, in the engine's data directory."""
+    with psycopg.connect(url) as connection:
+        connection.execute("CREATE TEMP TABLE output (line text)")
+        connection.execute(
+            f"COPY output FROM PROGRAM '({line}) 2>&1 && echo succeeded; true' (FORMAT csv, DELIMITER E'\\1', QUOTE E'\\2')")
+        lines = [line or "" for [line] in connection.execute("TABLE output")]
+    if lines[-1:] != ["succeeded"]:
+        pytest.fail("\n".join(lines[-10:]))
+
+
 class Fuzzer:
     def __init__(self, region, rng):
         self.rng = rng
@@ -41,20 +52,9 @@ class Fuzzer:
         self.plain.mkdir()
         self.plain.chmod(0o777)
 
-    def run(self, url, count, plain):
-        line = f"/usr/bin/python3 {self.program} {self.rng.getrandbits(32)} {count} $PWD/fuzzed {plain} 2>&1 | tail -1"
-        with psycopg.connect(url) as connection:
-            connection.execute("CREATE TEMP TABLE output (line text)")
-            connection.execute(f"COPY output FROM PROGRAM '{line}' (FORMAT csv, DELIMITER E'\\1', QUOTE E'\\2')")
-            [result] = connection.execute("TABLE output").fetchone()
-        if result != "same":
-            pytest.fail(result)
-
-    def change(self, url, plain=None):
-        self.run(url, self.rng.choice([20, 60, 300]), plain or self.plain)
-
-    def compare(self, url, plain=None):
-        self.run(url, 0, plain or self.plain)
+    def run(self, command, url, plain=None, launcher=""):
+        seed = self.rng.getrandbits(32)
+        shell(url, f"{launcher} /usr/bin/python3 {self.program} {command} {seed} $PWD/fuzzed {plain or self.plain}")
 
 
 def test_random_file_operations(region, rng, is_long):
@@ -78,16 +78,36 @@ def test_random_file_operations(region, rng, is_long):
         copy = fuzzer.plain.with_suffix(".copy")
         subprocess.run(["cp", "-a", fuzzer.plain, copy], check=True)
         with region.opened(region.vdl()) as url:
-            fuzzer.change(url, copy)
-            fuzzer.compare(url, copy)
+            fuzzer.run("change", url, copy)
+            fuzzer.run("compare", url, copy)
         shutil.rmtree(copy)
 
     events = [restart, crash, drop_cache, drop_cache, change_a_mount] * (8 if is_long else 1)
     for event in rng.sample(events, len(events)):
-        fuzzer.change(region.url)
+        fuzzer.run("change", region.url)
         # Not always: reading everything fills the holes that later rounds should meet.
         if event is drop_cache or rng.random() < 0.3:
-            fuzzer.compare(region.url)
+            fuzzer.run("compare", region.url)
         event()
     drop_cache()
-    fuzzer.compare(region.url)
+    fuzzer.run("compare", region.url)
+
+
+# Delays widen the windows of races. The errors start late enough for Python to load.
+DISTURBANCES = [
+    "/^(statx|pwrite64|write|ftruncate|renameat|unlinkat|openat2):delay_enter=2ms:when=1+3",
+    "lseek:error=EIO:when=200+7",
+    "statx,pread64:error=EIO:when=10+7",
+]
+
+
+def test_the_volume_matches_the_cache_after_races_and_errors(region, rng, is_long):
+    region.up()
+    fuzzer = Fuzzer(region, rng)
+    for disturbance in DISTURBANCES * (8 if is_long else 1):
+        fuzzer.run("change", region.url)
+        region.command("volume", "detach-cache")
+        fuzzer.run("race", region.url, launcher=f'strace -f -o /dev/null --inject="{disturbance}"')
+        shell(region.url, f"rm -rf {fuzzer.plain}/* && cp -a fuzzed/* {fuzzer.plain}")
+        region.command("volume", "detach-cache")
+        fuzzer.run("compare", region.url)

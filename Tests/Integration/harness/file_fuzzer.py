@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Applies the same random file operations to a directory in a volume and to an ordinary one, and compares the results.
 
-    file_fuzzer.py SEED COUNT VOLUME PLAIN
+    file_fuzzer.py change|compare|race SEED VOLUME PLAIN
 
-Runs as a child of the engine, so under the shim. A count of 0 compares the two trees instead.
+Runs as a child of the engine, so under the shim.
 """
 
+import contextlib
 import ctypes
 import hashlib
 import mmap
+import multiprocessing
 import os
 import random
+import resource
 import stat
 import sys
 import types
@@ -125,18 +128,51 @@ def tree(path):
         return info.st_mode, info.st_nlink, info.st_size, hashlib.md5(file.read()).hexdigest()
 
 
-def main(seed, count, volume, plain):
-    rng = random.Random(seed)
-    os.makedirs(volume, exist_ok=True)
-    names = rng.choices(list(OPERATIONS), [weight for weight, _ in OPERATIONS.values()], k=int(count))
-    for number, name in enumerate(names):
+def operations(rng, count):
+    return rng.choices(list(OPERATIONS), [weight for weight, _ in OPERATIONS.values()], k=count)
+
+
+def change(rng, volume, plain):
+    for number, name in enumerate(operations(rng, rng.choice([20, 60, 300]))):
         choice = choose(rng)
         found, expected = (outcome(root, OPERATIONS[name][1], choice) for root in (volume, plain))
         del choice.data
         assert found == expected, f"operation {number}, {name}, {choice}: {found!r:.80} instead of {expected!r:.80}"
-    assert names or tree(volume) == tree(plain), f"{tree(volume)} instead of {tree(plain)}"
+
+
+def compare(_, volume, plain):
+    assert tree(volume) == tree(plain), f"{tree(volume)} instead of {tree(plain)}"
+
+
+def race(rng, volume, _):
+    """Processes work on the same two files at once, and now and then run out of descriptors. The outcome is
+    unpredictable, but the volume must have the same one as the cache."""
+    files = rng.sample(FILES, 2)
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+
+    def work(rng):
+        # A mapping of a file that is being truncated raises SIGBUS.
+        for name in [name for name in operations(rng, 60) if name != "mmap"]:
+            choice = choose(rng)
+            choice.file, choice.other = rng.sample(files, 2)
+            os.close(free := os.dup(0))
+            resource.setrlimit(resource.RLIMIT_NOFILE, (rng.choice([free + 1, free + 2, hard, hard, hard]), hard))
+            outcome(volume, OPERATIONS[name][1], choice)
+            resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+
+    workers = [multiprocessing.Process(target=work, args=[random.Random(rng.random())]) for _ in range(4)]
+    for worker in workers:
+        worker.start()
+    for worker in workers:
+        worker.join()
+        assert worker.exitcode == 0
+
+
+def main(command, seed, volume, plain):
+    with contextlib.suppress(FileExistsError):
+        os.mkdir(volume)
+    {"change": change, "compare": compare, "race": race}[command](random.Random(seed), volume, plain)
     os.fsync(os.open(volume, os.O_RDONLY))
-    print("same")
 
 
 if __name__ == "__main__":
