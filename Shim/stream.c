@@ -111,9 +111,21 @@ static int open_flags(const char *mode) {
     return flags;
 }
 
+// True, with errno, if the path may be in the volume.
+static bool refused(const char *what, const char *path) {
+    struct bx_place place;
+    if (!path || !bx_active()) return false;
+    if (bx_place_following(AT_FDCWD, path, &place) != 0) return true;
+    if (place.where != BX_VOLUME) return false;
+    bx_complain("%s of %s is not supported: move it out of the volume or list it in BOREALIS_LOCAL", what, path);
+    errno = EOPNOTSUPP;
+    return true;
+}
+
 static FILE *open_stream(const char *path, const char *mode) {
     int flags = open_flags(mode);
     struct bx_place place;
+    if (strchr(mode, ',') && refused("a wide-character stream", path)) return NULL;
     if (flags < 0 || strchr(mode, ',') || !bx_active()) return bx_real.fopen(path, mode);
     if (bx_place_lexically(AT_FDCWD, path, &place) != 0) return NULL;
     if (place.where == BX_LOCAL) return bx_real.fopen(path, mode);
@@ -139,16 +151,9 @@ FILE *fdopen(int fd, const char *mode) {
 }
 
 // freopen changes a stream in place, which cannot turn it into a cookie stream.
-static bool refused(const char *path) {
-    struct bx_place place;
-    if (!path || !bx_active() || bx_place_following(AT_FDCWD, path, &place) != 0 || place.where != BX_VOLUME) return false;
-    bx_complain("freopen of %s is not supported: move it out of the volume or list it in BOREALIS_LOCAL", path);
-    errno = EOPNOTSUPP;
-    return true;
-}
 FILE *freopen(const char *path, const char *mode, FILE *stream) {
     if (!path && bx_file_at(fileno(stream))) return stream; // only a mode change, such as to binary
-    return refused(path) ? NULL : bx_real.freopen(path, mode, reopenable(stream));
+    return refused("freopen", path) ? NULL : bx_real.freopen(path, mode, reopenable(stream));
 }
 FILE *freopen64(const char *path, const char *mode, FILE *stream) { return freopen(path, mode, stream); }
 

@@ -511,6 +511,7 @@ int main(int count, char **arguments) {
     f = fopen("stream", "a");
     MUST(f && fputs("appended\n", f) >= 0 && ftell(f) == 9 + 5000 * 13 + 9 && fclose(f) == 0);
     FAILS(!fopen("stream", "wx"), EEXIST);
+    FAILS(!fopen("stream", "w,ccs=UTF-8"), EOPNOTSUPP);
     FAILS(!fopen("nothing", "r"), ENOENT);
     fd = open("stream2", O_RDWR | O_CREAT, 0600);
     f = fdopen(fd, "w");
