@@ -22,7 +22,7 @@ package final class LocalKeyring: KeyProvider {
     /// - Parameter create: make a key ring with one master key if there is no file
     package init(path: String, create: Bool) throws {
         self.path = path
-        if !FileManager.default.fileExists(atPath: path) {
+        if PrivateFile.isAbsent(path) {
             guard create else {
                 throw KeyringError(
                     "there is no key ring at \(path)", remedy: "restore it: without it no volume can be read")

@@ -40,6 +40,11 @@ package enum PrivateFile {
         return try FileHandle(fileDescriptor: fd, closeOnDealloc: true).readToEnd() ?? Data()
     }
 
+    /// Whether nothing is at `path`. Unlike `FileManager.fileExists`, this does not take a disk error for absence.
+    package static func isAbsent(_ path: String) -> Bool {
+        access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR)
+    }
+
     /// Runs a read-modify-write of `path` under a lock that excludes other processes.
     package static func withLock<Result>(_ path: String, _ body: () throws -> Result) throws -> Result {
         let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)

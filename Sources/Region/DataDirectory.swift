@@ -105,7 +105,7 @@ package struct DataDirectory: Sendable {
     /// Refuses a directory that a newer program wrote, and notes the format in a new one.
     package func checkFormat() throws {
         let file = "\(path)/format"
-        guard exists else { return try PrivateFile.write(Data("\(Self.format)\n".utf8), to: file) }
+        if PrivateFile.isAbsent(file) { return try PrivateFile.write(Data("\(Self.format)\n".utf8), to: file) }
         guard let data = FileManager.default.contents(atPath: file) else {
             throw RegionError("cannot read \(file)", remedy: "run as the owner of \(path)")
         }

@@ -3,6 +3,7 @@
 internal import AWSProtocol
 internal import Crypto
 internal import Foundation
+internal import Keyring
 
 /// A file of a trail: `2026-12-20.001.jsonl`.
 package struct AuditFile: Comparable, Sendable {
@@ -50,7 +51,7 @@ package struct AuditLog: Sendable {
 
     /// Oldest first. Empty until the first API call is recorded.
     func files() throws -> [AuditFile] {
-        guard FileManager.default.fileExists(atPath: directory) else { return [] }
+        guard !PrivateFile.isAbsent(directory) else { return [] }
         return try FileManager.default.contentsOfDirectory(atPath: directory).compactMap { AuditFile($0) }.sorted()
     }
 
@@ -116,7 +117,7 @@ package struct AuditLog: Sendable {
             }
             read += 1
             // The oldest files may have been removed since the listing.
-            guard FileManager.default.fileExists(atPath: path(of: file)) else { return page }
+            guard !PrivateFile.isAbsent(path(of: file)) else { return page }
             let lines = try lines(of: file)
             let end = place.map { $0.file == file ? min($0.lines, lines.count) : lines.count } ?? lines.count
             for index in (0..<end).reversed() {

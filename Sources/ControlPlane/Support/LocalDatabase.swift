@@ -2,12 +2,13 @@
 
 internal import Foundation
 internal import GRDB
+internal import Keyring
 internal import Logging
 
 /// A local database for monitoring data. A crash may lose the latest data, which is not worth a disk flush.
 enum LocalDatabase {
     static func open(_ path: String, _ migrator: DatabaseMigrator) throws -> DatabaseQueue {
-        if !FileManager.default.fileExists(atPath: path) {
+        if PrivateFile.isAbsent(path) {
             _ = FileManager.default.createFile(atPath: path, contents: nil, attributes: [.posixPermissions: 0o600])
         }
         var configuration = Configuration()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Foundation
+internal import Keyring
 
 /// Identifies the region's supervisor. The number rises each time another machine takes over.
 package struct Term: Codable, Hashable, Sendable {
@@ -47,7 +48,7 @@ package struct TermStore {
 
     /// Nil if no term was ever saved. An unreadable file throws: a host that forgot its vote could vote twice.
     package func load() throws -> Term? {
-        guard FileManager.default.fileExists(atPath: file) else { return nil }
+        guard !PrivateFile.isAbsent(file) else { return nil }
         return try ConfigurationFile.load(file) as Term
     }
 

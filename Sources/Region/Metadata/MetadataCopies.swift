@@ -101,7 +101,7 @@ package final class MetadataCopies: Sendable {
             return try Data(contentsOf: URL(fileURLWithPath: copy))
         }
         var files: [String: Data] = [:]
-        if carriers.withLock({ !$0.isEmpty }), access(directory.controlStore, F_OK) == 0 {
+        if carriers.withLock({ !$0.isEmpty }), !PrivateFile.isAbsent(directory.controlStore) {
             files[Self.place(of: role, Self.controlName)] = try content(of: .reading(directory.controlStore))
         }
         files[Self.place(of: role)] = try content(of: metadata.database)
@@ -129,13 +129,13 @@ package final class MetadataCopies: Sendable {
     func restore(hasControlState: Bool = false) throws -> String? {
         if let best = newest() {
             let control = "\((best.path as NSString).deletingLastPathComponent)/\(Self.controlName)"
-            if hasControlState, access(control, F_OK) == 0 {
+            if hasControlState, !PrivateFile.isAbsent(control) {
                 try Self.put(.reading(control), in: directory.controlStore)
             }
             try Self.put(MetadataStore(path: best.path, isReadOnly: true).database, in: directory.metadata)
             return best.path
         }
-        let used = storageRoles().map(directory.storage).first { access("\($0)/journal", F_OK) == 0 }
+        let used = storageRoles().map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
         guard let used else { return nil }
         throw RegionError(
             "\(directory.metadata) is missing or empty, but \(used) holds volumes",

@@ -65,7 +65,7 @@ package struct LocalAuthority {
     /// Whether `directory` is known to hold no key and no certificate.
     static func isMissing(in directory: String) -> Bool {
         guard let names = try? FileManager.default.contentsOfDirectory(atPath: directory) else {
-            return !FileManager.default.fileExists(atPath: directory)
+            return PrivateFile.isAbsent(directory)
         }
         return !names.contains { $0.hasSuffix(".key") || $0.hasSuffix(".pem") }
     }

@@ -106,7 +106,7 @@ struct RegionSetup {
         // Opening the key ring validates it.
         let old = try LocalKeyring(path: keyring, create: false)
         // Never overwrite a key ring: it may be all that is left of a region, and the only way to open its backups.
-        if isNew, !FileManager.default.fileExists(atPath: directory.keyring) {
+        if isNew, PrivateFile.isAbsent(directory.keyring) {
             return try PrivateFile.write(Data(contentsOf: URL(fileURLWithPath: keyring)), to: directory.keyring)
         }
         guard try LocalKeyring(path: directory.keyring, create: false).hasAll(of: old) else {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Glibc
+internal import Keyring
 internal import LayerStore
 
 /// What the host does in a node's directory, outside the layer stores.
@@ -23,9 +24,7 @@ extension Disk {
     }
 
     /// False on an I/O error too, since the disk may still hold the path.
-    func lacks(_ path: String) -> Bool {
-        perform { access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR) } ?? false
-    }
+    func lacks(_ path: String) -> Bool { perform { PrivateFile.isAbsent(path) } ?? false }
 
     /// Whether a file of this size can be written at `path`. Removes it again.
     func hasRoom(for bytes: Int, at path: String) -> Bool {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Glibc
+internal import Keyring
 internal import NIOCore
 
 // Small POSIX helpers; each reports errno rather than throwing where a caller wants to go on.
@@ -52,7 +53,7 @@ func readFresh(_ path: String, count: Int, isPatched: Bool) throws(StorageFailur
     }
     defer { close(fd) }
     let buffer = try readDevice(fd, path, count: count, isPatched: isPatched)
-    return access(path, F_OK) == 0 ? buffer : nil
+    return PrivateFile.isAbsent(path) ? nil : buffer
 }
 
 /// Reads from the device, after dropping the file's cached pages.
