@@ -80,6 +80,11 @@ static int plain_rename(int from_dir, const char *from, int to_dir, const char *
     return flags ? bx_real.renameat2(from_dir, from, to_dir, to, flags) : bx_real.renameat(from_dir, from, to_dir, to);
 }
 
+// Unique, because a crash can leave the name behind. False if it is too long.
+static bool import_name(char name[BX_PATH_MAX], const struct bx_place *target, uint64_t id) {
+    return (size_t)snprintf(name, BX_PATH_MAX, "%s.bx-import-%llu", target->relative, (unsigned long long)id) < BX_PATH_MAX;
+}
+
 // A file that was local gets a name in the volume: it is created and filled under a temporary name there, so that the
 // target, which may exist, is replaced in one step as the engine expects.
 static int import(int from_dir, const char *from, struct named *source, const struct bx_place *target, bx_entry **entry) {
@@ -87,13 +92,13 @@ static int import(int from_dir, const char *from, struct named *source, const st
     uint32_t slot;
     bx_entry *made;
     if (!S_ISREG(source->st.st_mode)) return cross("rename", target->path);
-    if ((size_t)snprintf(name, sizeof name, "%s.bx-import", target->relative) >= sizeof name) {
+    uint64_t id = __atomic_fetch_add(&bx.ring->next_file_id, 1, __ATOMIC_RELAXED);
+    if (!import_name(name, target, id)) {
         errno = ENAMETOOLONG;
         return -1;
     }
     int fd = bx_real.openat(from_dir, from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
     if (fd < 0) return -1;
-    uint64_t id = __atomic_fetch_add(&bx.ring->next_file_id, 1, __ATOMIC_RELAXED);
     int status = bx_begin(&made, BX_OP_CREATE, id, source->st.st_mode & 07777, name, NULL);
     if (status == 0) {
         bx_end(made, BX_COMMITTED);
@@ -113,7 +118,7 @@ static void undo_import(struct named *source, const struct bx_place *target) {
     char name[BX_PATH_MAX];
     bx_entry *entry;
     const int error = errno;
-    snprintf(name, sizeof name, "%s.bx-import", target->relative);
+    import_name(name, target, source->id);
     bx_table_remove(source->st.st_ino, source->id);
     if (bx_begin(&entry, BX_OP_UNLINK, source->id, 0, name, NULL) == 0) bx_end(entry, BX_COMMITTED);
     errno = error;
@@ -182,7 +187,7 @@ static int link_any(int from_dir, const char *from, int to_dir, const char *to, 
     bx_entry *entry = NULL;
     bx_lock_names();
     int status = hold(&source, AT_FDCWD, a.path);
-    if (status == 0) status = bx_begin(&entry, BX_OP_LINK, source.id, 0, a.relative, b.relative);
+    if (status == 0 && recorded(&source)) status = bx_begin(&entry, BX_OP_LINK, source.id, 0, a.relative, b.relative);
     if (status == 0) status = conclude(entry, bx_real.linkat(from_dir, from, to_dir, to, flags), saved);
     bx_unlock_names();
     let_go(&source, false);

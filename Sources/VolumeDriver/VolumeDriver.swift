@@ -266,9 +266,10 @@ package final class VolumeDriver: Sendable {
     // MARK: - Failing
 
     /// The driver cannot go on: the engine gets EIO at its next operation and stops.
-    func fail(_ reason: String) {
-        core.withLock { core in
-            guard core.phase != .failed else { return }
+    func fail(_ reason: String) { core.withLock { fail(reason, in: &$0) } }
+
+    func fail(_ reason: String, in core: inout Core) {
+        if core.phase != .failed {
             core.phase = .failed
             core.failure = reason
             core.ring?.fail()

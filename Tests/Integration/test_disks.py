@@ -4,6 +4,7 @@
 
 import contextlib
 import os
+import shutil
 import subprocess
 
 import psycopg
@@ -189,6 +190,26 @@ def test_a_corrupt_cache(make_region):
     with open(region.directory / "instances/demo-1/volume/pgdata/global/pg_control", "r+b") as file:
         file.write(bytes(8192))
     region.fault("crash-writer")
+    with region.connect() as connection:
+        assert connection.execute("SELECT i FROM kept").fetchone() == (1,)
+
+
+@pytest.mark.long
+def test_nothing_is_acknowledged_in_a_directory_that_only_the_cache_has(make_region):
+    region = make_region()
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLESPACE space LOCATION ''")
+        [database] = connection.execute("SELECT oid FROM pg_database WHERE datname = current_database()").fetchone()
+        [space] = region.directory.glob("instances/demo-1/volume/pgdata/pg_tblspc/*/PG_*")
+        (space / str(database)).mkdir()
+        shutil.chown(space / str(database), space.stat().st_uid)
+        with pytest.raises(psycopg.OperationalError):
+            connection.execute("CREATE TABLE kept TABLESPACE space AS SELECT 1 AS i")
+    region.wait("the cache is rebuilt", lambda _: not (space / str(database)).exists())
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept TABLESPACE space AS SELECT 1 AS i")
+    region.command("volume", "detach-cache")
     with region.connect() as connection:
         assert connection.execute("SELECT i FROM kept").fetchone() == (1,)
 

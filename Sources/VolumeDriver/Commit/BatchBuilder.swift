@@ -54,6 +54,10 @@ final class BatchBuilder {
         parts = [Part(.namespace)]
     }
 
+    /// Why a name that the engine added to its cache cannot be added to the volume. The two must have differed before,
+    /// and what is written under that name would be lost. No later entry is accepted.
+    private(set) var conflict: NamespaceError?
+
     /// Bytes of records gathered since the last `take`.
     var bytes: Int { Int(position.value - start.value) }
     var isEmpty: Bool { position == start }
@@ -96,10 +100,10 @@ final class BatchBuilder {
 
     /// Adds one engine call. The entry's memory is not referred to afterwards.
     /// - Parameter size: of the entry with its body, bytes
-    /// - Returns: false, without adding anything, if the entry is malformed
+    /// - Returns: false if the entry is malformed or there is a `conflict`; it has no effect then
     func add(_ entry: UnsafeMutablePointer<bx_entry>, size: Int) -> Bool {
         let head = entry.pointee
-        guard isPossible(head) else { return false }
+        guard conflict == nil, isPossible(head) else { return false }
         let body = UnsafeRawBufferPointer(
             start: UnsafeRawPointer(entry) + MemoryLayout<bx_entry>.size,
             count: min(Int(head.body_length), size - MemoryLayout<bx_entry>.size))
@@ -120,7 +124,7 @@ final class BatchBuilder {
         default: return false
         }
         records += 1
-        return true
+        return conflict == nil
     }
 
     /// How far a new file's id may exceed the highest so far. Failed creations use up ids.
@@ -287,8 +291,13 @@ final class BatchBuilder {
         var decoder = RecordDecoder(bytes)
         guard let record = try? decoder.next() else { return }
         let doomed = doomedFile(record)
-        guard let orphan = try? namespace.apply(record) else { return }
-        if let doomed, doomed.id == orphan { drop(orphan, of: doomed.groups) }
+        do {
+            if let orphan = try namespace.apply(record), let doomed, doomed.id == orphan {
+                drop(orphan, of: doomed.groups)
+            }
+        } catch {
+            if [.create, .rename, .link, .makeDirectory, .symlink].contains(kind) { conflict = error }
+        }
     }
 
     /// The file whose last name the operation may remove, and the groups that hold its content.
