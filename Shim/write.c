@@ -524,6 +524,8 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
     if (size < 0) goto out;
     off_t inside = end < size ? end : size;
     bool grows = !keep_size && end > size, holes = bx_may_have_holes(file);
+    // Running out of descriptors later would count as a partial write.
+    if (holes && bx_private_descriptor(fd, file) < 0) goto out;
     if (complete_block(fd, file, offset) != 0) goto out;
     if ((grows ? prepare_end(fd, file, size, end) : complete_block(fd, file, inside)) != 0) goto out;
     if (bx_shipping()) {
