@@ -111,3 +111,12 @@ def test_the_volume_matches_the_cache_after_races_and_errors(region, rng, is_lon
         shell(region.url, f"rm -rf {fuzzer.plain}/* && cp -a fuzzed/* {fuzzer.plain}")
         region.command("volume", "detach-cache")
         fuzzer.run("compare", region.url)
+
+
+def test_an_absent_block_is_not_read_as_zeros_if_the_search_for_holes_fails(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    shell(region.url, "echo text >file && sync file")
+    region.command("volume", "detach-cache")
+    read = '/usr/bin/python3 -c "import os, sys; os.pread(os.open(sys.argv[1], os.O_RDONLY), 4, 0)" file'
+    shell(region.url, f"strace -o /dev/null -P file --inject=lseek:error=EIO {read} 2>&1 | grep Input/output")
