@@ -78,7 +78,7 @@ public struct Namespace: Sendable {
 }
 
 /// Why an operation was refused; the cases are those of `errno(3)`.
-public enum NamespaceError: Error, Hashable, Sendable {
+public enum NamespaceError: Error, Hashable, Sendable, CustomStringConvertible {
     /// ENOENT: a path or a part of it does not exist.
     case noEntry(String)
     /// No file has this id: it never existed or its last name is gone.
@@ -95,6 +95,19 @@ public enum NamespaceError: Error, Hashable, Sendable {
     case invalid(String)
     /// Bytes that are not a snapshot.
     case badSnapshot(String)
+
+    public var description: String {
+        switch self {
+        case .noEntry(let path): "a part of \(path) does not exist"
+        case .noFile(let file): "file \(file.value) does not exist"
+        case .exists(let path): "\(path) already exists"
+        case .notDirectory(let path): "a part of \(path) is not a directory"
+        case .isDirectory(let path): "\(path) is a directory"
+        case .notEmpty(let path): "\(path) is not empty"
+        case .invalid(let path): "the operation on \(path) is invalid"
+        case .badSnapshot(let reason): "the namespace snapshot is damaged: \(reason)"
+        }
+    }
 }
 
 // MARK: - Looking things up

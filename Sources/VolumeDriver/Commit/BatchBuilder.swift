@@ -54,9 +54,8 @@ final class BatchBuilder {
         parts = [Part(.namespace)]
     }
 
-    /// Why a name that the engine added to its cache cannot be added to the volume. The two must have differed before,
-    /// and what is written under that name would be lost. No later entry is accepted.
-    private(set) var conflict: NamespaceError?
+    /// Why an entry was refused. No later entry is accepted, because a log with a gap is not a crash state.
+    private(set) var refusal: String?
 
     /// Bytes of records gathered since the last `take`.
     var bytes: Int { Int(position.value - start.value) }
@@ -100,10 +99,16 @@ final class BatchBuilder {
 
     /// Adds one engine call. The entry's memory is not referred to afterwards.
     /// - Parameter size: of the entry with its body, bytes
-    /// - Returns: false if the entry is malformed or there is a `conflict`; it has no effect then
+    /// - Returns: false if there is a `refusal`; the entry has no effect then
     func add(_ entry: UnsafeMutablePointer<bx_entry>, size: Int) -> Bool {
+        if refusal == nil, !encode(entry, size: size) { refusal = "the engine's ring has a malformed entry" }
+        return refusal == nil
+    }
+
+    /// - Returns: false if the entry is malformed
+    private func encode(_ entry: UnsafeMutablePointer<bx_entry>, size: Int) -> Bool {
         let head = entry.pointee
-        guard conflict == nil, isPossible(head) else { return false }
+        guard isPossible(head) else { return false }
         let body = UnsafeRawBufferPointer(
             start: UnsafeRawPointer(entry) + MemoryLayout<bx_entry>.size,
             count: min(Int(head.body_length), size - MemoryLayout<bx_entry>.size))
@@ -124,7 +129,7 @@ final class BatchBuilder {
         default: return false
         }
         records += 1
-        return conflict == nil
+        return true
     }
 
     /// How far a new file's id may exceed the highest so far. Failed creations use up ids.
@@ -296,7 +301,9 @@ final class BatchBuilder {
                 drop(orphan, of: doomed.groups)
             }
         } catch {
-            if [.create, .rename, .link, .makeDirectory, .symlink].contains(kind) { conflict = error }
+            // The cache has gained a name that the volume cannot. What is written under it would be lost.
+            guard [.create, .rename, .link, .makeDirectory, .symlink].contains(kind) else { return }
+            refusal = "something other than the engine has changed the local cache: in the volume, \(error)"
         }
     }
 

@@ -132,15 +132,9 @@ extension VolumeDriver {
             case .empty, .reserved: break reading
             case .nothing(let entry): ring.advance(past: entry)
             case .committed(let entry):
-                let isAdded = core.builder!.add(entry, size: ring.size(of: entry))
-                if !isAdded, let conflict = core.builder!.conflict {
-                    fail("something other than the engine has changed the local cache: \(conflict)", in: &core)
+                if !core.builder!.add(entry, size: ring.size(of: entry)), let refusal = core.builder!.refusal {
+                    fail(refusal, in: &core)
                     return nil
-                }
-                if !isAdded, !ring.isFailed {
-                    // As after a write that could not be undone, the engine stops and restarts from the log.
-                    logger.error("the ring has a malformed entry: the engine gets EIO")
-                    ring.fail()
                 }
                 ring.advance(past: entry)
             }

@@ -28,16 +28,19 @@ import VolumeDriver
         Numbers(op: Int(BX_OP_LINK)),
         Numbers(op: Int(BX_OP_SYMLINK)),
     ])
-    func `an invalid entry fails only its engine's ring`(_ numbers: Numbers) throws {
+    func `an invalid entry fails its driver, and nothing after it is logged`(_ numbers: Numbers) throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
             let attachment = try driver.attach { _ in }
             var ring = try EngineRing(mapping: attachment.ringPath)
             defer { ring.unmap() }
+            let end = driver.status().end
             ring.enter(
                 numbers.op, file: numbers.file, offset: numbers.offset, length: numbers.length, ranges: numbers.ranges)
+            ring.create("later", as: 2, "text")
             try until { ring.isFailed }
-            #expect(driver.status().state == .attached)
+            #expect(driver.status().state == .failed)
+            #expect(driver.status().end == end)
         }
     }
 
