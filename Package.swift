@@ -79,6 +79,7 @@ let package = Package(
         .systemLibrary(name: "CLZ4", providers: [.apt(["liblz4-dev"])]),
         .systemLibrary(name: "COpenSSL", providers: [.apt(["libssl-dev"])]),
         .target(name: "Locks", dependencies: [nioLocks], swiftSettings: hotPath),
+        .target(name: "Files", swiftSettings: house),
         // Vocabulary.
         .target(name: "VolumeModel", swiftSettings: hotPath),
         .target(name: "NetworkModel", swiftSettings: house),
@@ -104,28 +105,30 @@ let package = Package(
                 nioHTTP1, logging, metrics, yams,
             ], swiftSettings: hotPath),
         .target(
-            name: "Keyring", dependencies: ["VolumeModel", "CLZ4", "COpenSSL", crypto, nioCore],
+            name: "Keyring", dependencies: ["VolumeModel", "CLZ4", "COpenSSL", "Files", crypto, nioCore],
             swiftSettings: hotPath),
         .target(
             name: "LayerStore",
             dependencies: [
-                "LayerCore", "NamespaceCore", "LogWire", "Keyring", "VolumeModel", "Locks", "CBorealis", nioCore,
+                "LayerCore", "NamespaceCore", "LogWire", "Keyring", "VolumeModel", "Locks", "CBorealis", "Files",
+                nioCore,
             ],
             swiftSettings: hotPath),
         .target(
             name: "StorageNode",
             dependencies: [
                 "SegmentCore", "LayerCore", "LayerStore", "NamespaceCore", "LogWire", "StorageWire", "Keyring",
-                "VolumeModel", "Locks", "CBorealis", "COpenSSL", nioCore, nioPosix, logging,
+                "VolumeModel", "Locks", "CBorealis", "COpenSSL", "Files", nioCore, nioPosix, logging,
             ], swiftSettings: hotPath),
         .target(
             name: "VolumeDriver",
             dependencies: [
                 "QuorumCore", "SegmentCore", "NamespaceCore", "LogWire", "StorageWire", "StorageNode", "LayerCore",
-                "LayerStore", "Keyring", "VolumeModel", "Locks", "CBorealis", nioCore, logging,
+                "LayerStore", "Keyring", "VolumeModel", "Locks", "CBorealis", "Files", nioCore, logging,
             ], swiftSettings: hotPath),
         .target(
-            name: "ObjectStore", dependencies: ["AWSProtocol", httpClient, crypto, nioCore, nioFoundation, nioHTTP1],
+            name: "ObjectStore",
+            dependencies: ["AWSProtocol", "Files", httpClient, crypto, nioCore, nioFoundation, nioHTTP1],
             swiftSettings: house),
         .target(
             name: "Backup",
@@ -135,7 +138,7 @@ let package = Package(
             ], swiftSettings: house),
         .target(
             name: "Engines",
-            dependencies: ["MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", crypto, logging],
+            dependencies: ["MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", "Files", crypto, logging],
             swiftSettings: house),
         .target(
             name: "Endpoints", dependencies: ["NetworkModel", "CBorealis", nioCore, nioPosix, logging],
@@ -145,7 +148,7 @@ let package = Package(
             dependencies: [
                 "AWSProtocol", "Backup", "ObjectStore", "Endpoints", "Engines", "StorageNode", "VolumeDriver",
                 "NamespaceCore", "LogWire", "Keyring", "PostgresWire", "ProxyCore", "VolumeModel", "NetworkModel",
-                "CBorealis", nioCore, x509, asn1, crypto, grdb, logging,
+                "CBorealis", "Files", nioCore, x509, asn1, crypto, grdb, logging,
             ], swiftSettings: management),
         .target(
             name: "SQLClient", dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "Engines", nioCore],
@@ -154,15 +157,15 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb, crypto,
-                nioCore, nioPosix, nioHTTP1, nioSSL, logging,
+                "Files", hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb,
+                crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
             ], swiftSettings: management),
         // Programs.
         .executableTarget(
             name: "borealis",
             dependencies: [
                 "Region", "Proxy", "ControlPlane", "Endpoints", "Engines", "StorageNode", "Keyring", "NetworkModel",
-                "VolumeModel", arguments, logging, metrics,
+                "VolumeModel", "Files", arguments, logging, metrics,
             ],
             swiftSettings: management),
         .target(
@@ -200,7 +203,7 @@ let package = Package(
             dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", "SimulationKit", nioCore]),
         .testTarget(name: "ProxyTests", dependencies: ["Proxy", "ProxyCore", "NetworkModel"]),
         .testTarget(name: "SimulationKitTests", dependencies: ["SimulationKit"]),
-        .testTarget(name: "KeyringTests", dependencies: ["Keyring", crypto, nioCore]),
+        .testTarget(name: "KeyringTests", dependencies: ["Keyring", "Files", crypto, nioCore]),
         .testTarget(
             name: "NamespaceCoreTests",
             dependencies: ["LogWire", "NamespaceCore", "SimulationKit", "VolumeModel", nioCore]),
@@ -216,15 +219,15 @@ let package = Package(
             name: "RegionTests",
             dependencies: [
                 "COpenSSL", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode", "VolumeDriver",
-                "VolumeModel", crypto, memoryLogging, logging, x509,
+                "VolumeModel", "Files", crypto, memoryLogging, logging, x509,
             ]),
         // The driver's tests run real storage nodes, so the two share a target and its fixtures.
         .testTarget(
             name: "VolumeTests",
             dependencies: [
                 "Backup", "CBorealis", "Keyring", "LayerCore", "LayerStore", "LogWire", "NamespaceCore", "ObjectStore",
-                "SegmentCore", "StorageNode", "StorageWire", "VolumeDriver", "VolumeModel", crypto, memoryLogging,
-                logging, nioCore,
+                "SegmentCore", "StorageNode", "StorageWire", "VolumeDriver", "VolumeModel", "Files", crypto,
+                memoryLogging, logging, nioCore,
             ]),
     ]
 )

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Synchronization
@@ -99,7 +100,7 @@ package final class ChildProcess: Sendable {
     ///
     /// NIO does not mark its sockets: an engine that outlives a storage process would keep that process's port.
     private static func closeDescriptorsOnExec() {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? []
+        let names = (try? Directory.names(in: "/proc/self/fd")) ?? []
         for fd in names.compactMap({ Int32($0) }) where fd > 2 { _ = fcntl(fd, F_SETFD, FD_CLOEXEC) }
     }
 

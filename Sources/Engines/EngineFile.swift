@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 package import Foundation
 internal import Glibc
 
@@ -62,7 +63,7 @@ package enum EngineFile {
     /// Removes what is in a directory of the account.
     static func emptyDirectory(_ path: String, of account: EngineAccount?) {
         account.withRights {
-            for name in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] {
+            for name in (try? Directory.names(in: path)) ?? [] {
                 try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
             }
         }

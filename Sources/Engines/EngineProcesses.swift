@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -52,7 +53,7 @@ package struct EngineProcesses: Sendable {
         let uid = account.map { uid_t($0.uid) } ?? getuid()
         let place = canonicalDirectory
         return account.withRights {
-            let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+            let names = (try? Directory.names(in: "/proc")) ?? []
             return names.compactMap { pid_t($0) }.filter { pid in
                 var status = stat()
                 guard pid != own, stat("/proc/\(pid)", &status) == 0, status.st_uid == uid else { return false }

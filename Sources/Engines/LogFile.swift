@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Synchronization
@@ -44,7 +45,7 @@ package enum LogFile {
     }
 
     private static func logs(in directory: String) -> [String] {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+        let names = (try? Directory.names(in: directory)) ?? []
         return names.filter { $0.hasSuffix(".log") }.map { "\(directory)/\($0)" }
     }
 

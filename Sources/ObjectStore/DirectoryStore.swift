@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 package import Foundation
 internal import Glibc
 
@@ -46,7 +47,7 @@ package struct DirectoryStore: ObjectStore {
         var found: [String] = []
         var pending = [folder]
         while let folder = pending.popLast() {
-            for name in try names(in: folder) {
+            for name in try Directory.namesIfPresent(in: path(folder)) {
                 let full = folder + name
                 if name.hasPrefix(Self.unfinished) { removeIfLeft(path(full)) }
                 // Skip unrelated entries such as `lost+found`, which may be unreadable.
@@ -65,25 +66,6 @@ package struct DirectoryStore: ObjectStore {
     private func removeIfLeft(_ path: String) {
         var info = stat()
         if lstat(path, &info) == 0, time(nil) - info.st_mtim.tv_sec > Self.unfinishedSecondsMax { unlink(path) }
-    }
-
-    /// Returns all names or throws, because data that no listed object references gets deleted. Foundation would
-    /// mistake a disk error for the end of the directory.
-    private func names(in folder: String) throws -> [String] {
-        var entries: UnsafeMutablePointer<UnsafeMutablePointer<dirent>?>?
-        let count = scandir(path(folder), &entries, nil, nil)
-        guard count >= 0 else {
-            if errno == ENOENT { return [] }
-            throw ObjectStoreError.system("list", path(folder))
-        }
-        defer { free(entries) }
-        return UnsafeBufferPointer(start: entries, count: Int(count)).compactMap { entry in
-            defer { free(entry) }
-            // An entry is allocated only as long as its name needs, so `d_name` must not be copied whole.
-            return UnsafeRawPointer(entry?.pointer(to: \.d_name)).map {
-                String(cString: $0.assumingMemoryBound(to: CChar.self))
-            }
-        }
     }
 
     package func remove(_ name: String) throws {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import VolumeDriver
@@ -65,7 +66,7 @@ extension DataDirectory {
     }
 
     static func names(in folder: String) -> [String] {
-        (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
+        (try? Directory.names(in: folder)) ?? []
     }
 
     /// The instance, proxy, mount or interrupted backup that a file belongs to. Their names contain no dot:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Keyring
@@ -126,7 +127,7 @@ package struct DataDirectory: Sendable {
     package func make() throws {
         if exists { try checkFormat() } else { try Self.checkCharacters(of: path, option: "--data") }
         if !exists, access(path, F_OK) == 0 {
-            guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
+            guard let names = try? Directory.names(in: path) else {
                 throw RegionError("cannot list \(path)", remedy: "run as its owner, or choose another --data")
             }
             guard names.allSatisfy(isOfFirstStart) else {
@@ -153,8 +154,7 @@ package struct DataDirectory: Sendable {
     /// Requires a user-supplied directory to be empty or absent, since existing files would be mistaken for ours. Call
     /// this before `make`, which changes the mode.
     static func checkUnused(_ path: String) throws {
-        guard FileManager.default.fileExists(atPath: path) else { return }
-        guard (try? FileManager.default.contentsOfDirectory(atPath: path))?.isEmpty == true else {
+        guard (try? Directory.namesIfPresent(in: path))?.isEmpty == true else {
             throw RegionError("\(path) is not an empty directory", remedy: "give --directory an empty or a new one")
         }
     }

@@ -2,6 +2,7 @@
 
 internal import ArgumentParser
 internal import CoreMetrics
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Logging
@@ -166,7 +167,7 @@ struct ProxyRole: ParsableCommand {
         private func configurations() throws -> [ProxyConfiguration] {
             if let config { return [try ProxyRole.load(config)] }
             let directory = try region.readableDirectory().run
-            let files = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+            let files = (try? Directory.names(in: directory)) ?? []
             let found = files.filter {
                 $0.hasPrefix("proxy-") && $0.hasSuffix(".json") && !$0.hasSuffix(".targets.json")
             }

@@ -2,8 +2,8 @@
 
 internal import ArgumentParser
 internal import ControlPlane
+internal import Files
 internal import Foundation
-internal import Keyring
 internal import Region
 
 /// Manages the SNS topic receivers that the region's operator configures.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Crypto
+import Files
 import Foundation
 import Keyring
 import Testing

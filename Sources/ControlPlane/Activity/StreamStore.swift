@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import AWSProtocol
+internal import Files
 package import Foundation
 internal import Glibc
-internal import Keyring
 package import Logging
 internal import Synchronization
 
@@ -148,11 +148,11 @@ package final class StreamStore: Sendable {
 
     // MARK: - Reading
 
-    private var streams: [String] { (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? [] }
+    private var streams: [String] { (try? Directory.names(in: directory)) ?? [] }
 
     private func parts(of stream: String) -> [Part] {
         let folder = "\(directory)/\(stream)"
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
+        let names = (try? Directory.names(in: folder)) ?? []
         return names.compactMap { Int($0) }.sorted().compactMap { start in
             let path = "\(folder)/\(start)"
             // The file may have been removed since the listing.

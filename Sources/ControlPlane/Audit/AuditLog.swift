@@ -2,8 +2,8 @@
 
 internal import AWSProtocol
 internal import Crypto
+internal import Files
 internal import Foundation
-internal import Keyring
 
 /// A file of a trail: `2026-12-20.001.jsonl`.
 package struct AuditFile: Comparable, Sendable {
@@ -51,8 +51,7 @@ package struct AuditLog: Sendable {
 
     /// Oldest first. Empty until the first API call is recorded.
     func files() throws -> [AuditFile] {
-        guard !PrivateFile.isAbsent(directory) else { return [] }
-        return try FileManager.default.contentsOfDirectory(atPath: directory).compactMap { AuditFile($0) }.sorted()
+        try Directory.namesIfPresent(in: directory).compactMap { AuditFile($0) }.sorted()
     }
 
     func size(of file: AuditFile) throws -> Int {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import Files
 internal import Foundation
 internal import Glibc
-internal import Keyring
 
 /// Appends records to a trail, starting a new file each day and whenever the current one is full.
 package struct AuditWriter: Sendable {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
-internal import Keyring
 internal import PostgresWire
 
 /// The regions that this one exchanges global clusters with, in a file that only its owner can read.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
-internal import Keyring
 
 /// Routes that the operator configures for SNS topics, in addition to their subscribers. Each topic can have one HTTP
 /// address, which needs no confirmation.

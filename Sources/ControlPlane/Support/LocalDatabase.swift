@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import GRDB
-internal import Keyring
 internal import Logging
 
 /// A local database for monitoring data. A crash may lose the latest data, which is not worth a disk flush.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -70,7 +71,7 @@ package struct MachineSample: Codable, Sendable {
         let others =
             access("/proc/\(list)", R_OK) == 0
             ? text(list).split(separator: " ").map(String.init)
-            : (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+            : (try? Directory.names(in: "/proc")) ?? []
         return Set(others.compactMap { Int32($0) } + [pid]).compactMap {
             ProcessTimes(pid: $0, stat: text("\($0)/stat"))
         }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
 
@@ -252,7 +253,7 @@ package struct MariaEngine: EngineAdapter {
         let base = baseDirectory ?? "/usr"
         let places = ["lib/mysql/plugin", "lib/plugin", "lib/mariadb/plugin"].map { "\(base)/\($0)" }
         let found = places.first { access($0, R_OK) == 0 }
-        let packaged = try found.map(FileManager.default.contentsOfDirectory(atPath:)) ?? []
+        let packaged = try found.map(Directory.names) ?? []
         let ed25519 = packaged.contains("auth_ed25519.so") ? [("plugin_load_add", "auth_ed25519")] : []
         // Keep the plugin directory if the user has overridden it or it is in an unusual location.
         guard let own = settings.verifier?.plugin, !isMySQL, settings.overrides["plugin_dir"] == nil,

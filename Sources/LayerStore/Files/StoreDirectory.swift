@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 
 /// A segment's directory.
@@ -22,17 +23,8 @@ struct StoreDirectory: Sendable {
 
     func names() throws(LayerStoreError) -> [String] {
         try disk.call("list", path) {
-            guard let handle = opendir(path) else { return nil }
-            defer { closedir(handle) }
-            var names: [String] = []
-            while true {
-                errno = 0
-                guard let entry = readdir(handle) else { return errno == 0 ? names : nil }
-                let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
-                    pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-                }
-                if name != ".", name != ".." { names.append(name) }
-            }
+            do throws(FileError) { return try Directory.names(in: path) } catch { errno = error.errno }
+            return nil
         }
     }
 

@@ -2,6 +2,7 @@
 
 internal import Endpoints
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 package import Logging
@@ -381,7 +382,7 @@ package final class HostAgent: Sendable {
 
     /// The instances that have a directory here, each with the volume that it has filled.
     private var instances: [String: String] {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: "\(directory.path)/instances")) ?? []
+        let names = (try? Directory.names(in: "\(directory.path)/instances")) ?? []
         return Dictionary(
             uniqueKeysWithValues: names.map { ($0, Milestone.volumeFilled.volume(in: directory.instance($0))) })
     }

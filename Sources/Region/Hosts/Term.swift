@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
-internal import Keyring
 
 /// Identifies the region's supervisor. The number rises each time another machine takes over.
 package struct Term: Codable, Hashable, Sendable {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 package import Engines
+internal import Files
 package import Foundation
 internal import Synchronization
 
@@ -93,7 +94,7 @@ package final class ActivitySpool: Sendable {
     }
 
     private func find() -> Files {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+        let names = (try? Directory.names(in: directory)) ?? []
         let files = names.compactMap { Int($0) }.sorted().map { number in
             let attributes = try? FileManager.default.attributesOfItem(atPath: "\(directory)/\(number)")
             return (name: "\(number)", bytes: attributes?[.size] as? Int ?? 0)

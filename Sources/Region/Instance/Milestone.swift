@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
-internal import Keyring
 
 /// One-time steps in a volume's life. The instance records each in a local file that holds the volume's id.
 ///

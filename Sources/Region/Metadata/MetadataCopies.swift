@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import GRDB
 internal import Glibc
-internal import Keyring
 package import Logging
 internal import StorageNode
 internal import Synchronization
@@ -152,7 +152,7 @@ package final class MetadataCopies: Sendable {
     private static func place(of role: String, _ name: String = name) -> String { "storage/\(role)/\(name)" }
 
     /// The storage processes that have a directory here. Does not access the directories' content.
-    private func storageRoles() -> [String] { (try? listDirectory("\(directory.path)/storage")) ?? [] }
+    private func storageRoles() -> [String] { (try? Directory.names(in: "\(directory.path)/storage")) ?? [] }
 
     private static func number(of metadata: MetadataStore) throws -> Int {
         try metadata.setting(revision).flatMap { Int($0) } ?? 0

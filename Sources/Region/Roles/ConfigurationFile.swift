@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
-internal import Keyring
 
 /// JSON files that only their owner can read: the settings of the region's processes, and user settings.
 package enum ConfigurationFile {

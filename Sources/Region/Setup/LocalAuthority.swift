@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Crypto
+internal import Files
 package import Foundation
-internal import Keyring
 internal import SwiftASN1
 internal import Synchronization
 internal import X509
@@ -43,7 +43,7 @@ package struct LocalAuthority {
         let base = "\(directory)/authority"
         if Self.isMissing(in: directory) { try Self.save(P256.Signing.PrivateKey(), to: base) }
         // A key without any certificate has never been used.
-        let isUsed = try FileManager.default.contentsOfDirectory(atPath: directory).contains { $0.hasSuffix(".pem") }
+        let isUsed = try Directory.names(in: directory).contains { $0.hasSuffix(".pem") }
         if try !isUsed || Self.isDue(Self.load(base).certificate, now: now()) {
             try Self.save(Self.makeAuthority(Self.loadKey(base), now: now()), to: base)
         }
@@ -64,9 +64,7 @@ package struct LocalAuthority {
 
     /// Whether `directory` is known to hold no key and no certificate.
     static func isMissing(in directory: String) -> Bool {
-        guard let names = try? FileManager.default.contentsOfDirectory(atPath: directory) else {
-            return PrivateFile.isAbsent(directory)
-        }
+        guard let names = try? Directory.namesIfPresent(in: directory) else { return false }
         return !names.contains { $0.hasSuffix(".key") || $0.hasSuffix(".pem") }
     }
 

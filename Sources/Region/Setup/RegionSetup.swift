@@ -2,6 +2,7 @@
 
 internal import Crypto
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Keyring
 internal import Logging

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
-internal import Keyring
 
 /// The shared library that is preloaded into engines.
 ///

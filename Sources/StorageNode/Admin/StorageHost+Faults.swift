@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import LayerCore
 internal import LayerStore
@@ -58,7 +59,7 @@ extension StorageHost {
         var files: [(path: String, bytes: Int)] = []
         for id in ids {
             let directory = segmentDirectory(id, nodeDirectory(node))
-            for name in try listDirectory(directory) where name.hasPrefix("layer") && !name.hasSuffix(".tmp") {
+            for name in try Directory.names(in: directory) where name.hasPrefix("layer") && !name.hasSuffix(".tmp") {
                 var info = stat()
                 let path = "\(directory)/\(name)"
                 if stat(path, &info) == 0, info.st_mode & S_IFMT == S_IFREG, info.st_size > 4096 {

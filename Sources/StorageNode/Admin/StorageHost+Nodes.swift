@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import LayerStore
 internal import Locks
@@ -21,7 +22,7 @@ extension StorageHost {
         guard !nodes.contains(node) else { return }
         let path = directory ?? "\(configuration.directory)/\(node)"
         try makeDirectory(path)
-        guard try listDirectory(path).isEmpty else {
+        guard try Directory.names(in: path).isEmpty else {
             throw StorageFailure("use the directory of a new node", path: path, errno: ENOTEMPTY)
         }
         state.withLock { state in

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
-internal import Keyring
 internal import LayerCore
 internal import LayerStore
 internal import Locks

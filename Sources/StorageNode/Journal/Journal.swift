@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import NIOCore
 internal import SegmentCore
@@ -342,7 +343,9 @@ package final class Journal {
     /// What there is at start-up, oldest first.
     private var found: [Extent] {
         get throws(StorageFailure) {
-            try listDirectory(directory).compactMap { name in
+            let names: [String]
+            do { names = try Directory.names(in: directory) } catch { throw StorageFailure(file: error) }
+            return names.compactMap { name in
                 guard name.hasPrefix("journal-"), let sequence = UInt64(name.dropFirst(8), radix: 16) else {
                     return nil
                 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import Synchronization
 
@@ -18,7 +19,7 @@ final class SpareFiles: Sendable {
     init(directory: String, fileBytes: Int) {
         self.directory = directory
         self.fileBytes = fileBytes
-        let found = ((try? listDirectory(directory)) ?? []).filter { $0.hasPrefix("spare-") }
+        let found = ((try? Directory.names(in: directory)) ?? []).filter { $0.hasPrefix("spare-") }
         for name in found where name.hasSuffix(".new") { unlink("\(directory)/\(name)") }
         state = Mutex(found.filter { !$0.hasSuffix(".new") }.map { "\(directory)/\($0)" })
     }

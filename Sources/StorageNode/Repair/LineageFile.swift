@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
-internal import Keyring
 internal import LogWire
 internal import NIOCore
 internal import SegmentCore

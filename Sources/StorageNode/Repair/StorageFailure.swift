@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
 internal import VolumeModel
 
@@ -18,6 +19,8 @@ package struct StorageFailure: Error, CustomStringConvertible, Sendable {
         self.path = path
         self.errno = errno
     }
+
+    init(file error: FileError) { self.init(error.action, path: error.path, errno: error.errno) }
 
     /// Layers that were there are not there any more.
     static func lostLayers(of id: SegmentID, in path: String, upTo floor: LSN = .zero) -> StorageFailure {

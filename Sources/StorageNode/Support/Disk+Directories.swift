@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
-internal import Keyring
 internal import LayerStore
 
 /// What the host does in a node's directory, outside the layer stores.
@@ -14,7 +14,7 @@ extension Disk {
     }
 
     /// Empty if the directory cannot be read.
-    func names(in path: String) -> [String] { perform { (try? listDirectory(path)) ?? [] } ?? [] }
+    func names(in path: String) -> [String] { perform { (try? Directory.names(in: path)) ?? [] } ?? [] }
 
     /// Removes a file, or a directory with everything in it. What cannot be removed stays.
     func removeTree(_ path: String) {

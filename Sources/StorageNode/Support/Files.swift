@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Glibc
-internal import Keyring
 internal import NIOCore
 
 // Small POSIX helpers; each reports errno rather than throwing where a caller wants to go on.
@@ -15,21 +15,6 @@ func makeDirectory(_ path: String) throws(StorageFailure) {
         guard error == 0 || error == EEXIST else { throw StorageFailure("create directory", path: child, errno: error) }
         parent = child + "/"
     }
-}
-
-/// Names in a directory, sorted, without the dot entries.
-package func listDirectory(_ path: String) throws(StorageFailure) -> [String] {
-    guard let stream = opendir(path) else { throw StorageFailure("list", path: path, errno: errno) }
-    defer { closedir(stream) }
-    var names: [String] = []
-    while true {
-        errno = 0
-        guard let entry = readdir(stream) else { break }
-        let name = withUnsafeBytes(of: entry.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
-        if name != "." && name != ".." { names.append(name) }
-    }
-    guard errno == 0 else { throw StorageFailure("list", path: path, errno: errno) }
-    return names.sorted()
 }
 
 /// The whole file, as it is on the device.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 internal import Locks
 internal import LogWire
@@ -42,7 +43,7 @@ extension VolumeDriver {
         guard lstat(root, &info) == 0, configuration.owner.uid >= 0, info.st_uid != uid_t(configuration.owner.uid)
         else { return }
         try asAccount((Int32(info.st_uid), Int32(info.st_gid))) {
-            for name in try listDirectory(root) { try removeTree("\(root)/\(name)") }
+            for name in try Directory.names(in: root) { try removeTree("\(root)/\(name)") }
         }
     }
 
@@ -163,7 +164,7 @@ extension VolumeDriver {
     /// Removes the rings that a killed process left for an instance's directory. Existing mappings stay valid.
     package static func removeRings(of directory: String) {
         let prefix = ringPrefix(of: directory)
-        for stale in (try? listDirectory("/dev/shm")) ?? [] where stale.hasPrefix(prefix) {
+        for stale in (try? Directory.names(in: "/dev/shm")) ?? [] where stale.hasPrefix(prefix) {
             Ring.removeIfLeft("/dev/shm/\(stale)")
         }
     }
@@ -205,7 +206,7 @@ extension VolumeDriver {
             // Its entries may have to be removed.
             chmod("\(root)/\(directory)", 0o700)
             let names: [String]
-            do { names = try listDirectory("\(root)/\(directory)") } catch { throw DriverError("\(error)") }
+            do { names = try Directory.names(in: "\(root)/\(directory)") } catch { throw DriverError("\(error)") }
             for name in names {
                 let relative = directory.isEmpty ? name : "\(directory)/\(name)"
                 let path = "\(root)/\(relative)"
@@ -290,7 +291,7 @@ extension VolumeDriver {
         if info.st_mode & S_IFMT == S_IFDIR {
             chmod(path, 0o700)
             let names: [String]
-            do { names = try listDirectory(path) } catch { throw DriverError("\(error)") }
+            do { names = try Directory.names(in: path) } catch { throw DriverError("\(error)") }
             for name in names { try removeTree(path + "/" + name) }
             guard rmdir(path) == 0 else { throw failed("remove", path) }
         } else {

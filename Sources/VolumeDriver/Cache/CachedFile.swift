@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 internal import StorageNode
 internal import Synchronization
@@ -41,7 +42,7 @@ extension VolumeDriver {
         var directories = [""]
         asOwner {
             while let directory = directories.popLast(), !keeper.isStopping {
-                for name in (try? listDirectory("\(root)/\(directory)")) ?? [] {
+                for name in (try? Directory.names(in: "\(root)/\(directory)")) ?? [] {
                     let path = directory + name
                     var info = stat()
                     guard lstat("\(root)/\(path)", &info) == 0 else { continue }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import CBorealis
+internal import Files
 internal import Glibc
 internal import Locks
 internal import StorageNode
@@ -34,7 +35,7 @@ extension VolumeDriver {
         guard let ring = core.withLock({ $0.ring }) else { return }
         var restNanoseconds: Int64 = 0
         asOwner {
-            for name in (try? listDirectory(trash)) ?? [] {
+            for name in (try? Directory.names(in: trash)) ?? [] {
                 var isGone = false
                 while !isGone {
                     let seen = reclaimerBell.value

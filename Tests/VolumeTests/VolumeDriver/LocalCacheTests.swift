@@ -2,6 +2,7 @@
 
 import CBorealis
 import Crypto
+import Files
 import Foundation
 import Keyring
 import Logging
@@ -75,7 +76,7 @@ import VolumeDriver
             try until { ring.isDrained }
             let handles = try urls.map(FileHandle.init(forReadingFrom:))
             _ = try driver.reattachAfterEngineExit(keepingCache: false)
-            try until { try listDirectory(attachment.root).count == urls.count }
+            try until { try Directory.names(in: attachment.root).count == urls.count }
             #expect(handles.count { Self.links($0) == 1 } == 128)
             #expect(try urls.allSatisfy { try Data(contentsOf: $0) == Data(count: 3) })
         }

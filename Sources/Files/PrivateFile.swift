@@ -13,30 +13,30 @@ package enum PrivateFile {
         let parent = (path as NSString).deletingLastPathComponent
         // Opened first, so that a failure to open it replaces nothing.
         let directory = open(parent.isEmpty ? "." : parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard directory >= 0 else { throw failure("write \(path)") }
+        guard directory >= 0 else { throw FileError("write", path) }
         defer { close(directory) }
         let temporary = "\(path).\(getpid()).new"
         unlink(temporary)
         let fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard fd >= 0 else { throw failure("create \(temporary)") }
+        guard fd >= 0 else { throw FileError("create", temporary) }
         defer { close(fd) }
         do {
             try data.withUnsafeBytes { try writeAll($0, to: fd, path: temporary) }
             guard fchmod(fd, mode) == 0, fsync(fd) == 0, rename(temporary, path) == 0 else {
-                throw failure("write \(path)")
+                throw FileError("write", path)
             }
         } catch {
             unlink(temporary)
             throw error
         }
-        guard fsync(directory) == 0 else { throw failure("make \(path) durable") }
+        guard fsync(directory) == 0 else { throw FileError("sync", path) }
     }
 
     /// The file's content, or nil if it does not exist. An unreadable file throws, so that it is not overwritten as new.
     package static func read(_ path: String) throws -> Data? {
         let fd = open(path, O_RDONLY | O_CLOEXEC)
         if fd < 0, errno == ENOENT { return nil }
-        guard fd >= 0 else { throw failure("read \(path)") }
+        guard fd >= 0 else { throw FileError("read", path) }
         return try FileHandle(fileDescriptor: fd, closeOnDealloc: true).readToEnd() ?? Data()
     }
 
@@ -48,18 +48,18 @@ package enum PrivateFile {
     /// Runs a read-modify-write of `path` under a lock that excludes other processes.
     package static func withLock<Result>(_ path: String, _ body: () throws -> Result) throws -> Result {
         let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-        guard lock >= 0 else { throw failure("lock \(path)") }
+        guard lock >= 0 else { throw FileError("lock", path) }
         defer { close(lock) }
-        guard flock(lock, LOCK_EX) == 0 else { throw failure("lock \(path)") }
+        guard flock(lock, LOCK_EX) == 0 else { throw FileError("lock", path) }
         return try body()
     }
 
     /// Makes the names in a directory durable.
     package static func syncDirectory(_ path: String) throws {
         let fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard fd >= 0 else { throw failure("open \(path)") }
+        guard fd >= 0 else { throw FileError("open", path) }
         defer { close(fd) }
-        guard fsync(fd) == 0 else { throw failure("make \(path) durable") }
+        guard fsync(fd) == 0 else { throw FileError("sync", path) }
     }
 
     private static func writeAll(_ bytes: UnsafeRawBufferPointer, to fd: Int32, path: String) throws {
@@ -67,15 +67,8 @@ package enum PrivateFile {
         while let base = rest.baseAddress, !rest.isEmpty {
             let count = Glibc.write(fd, base, rest.count)
             if count < 0 && errno == EINTR { continue }
-            guard count > 0 else { throw failure("write \(path)") }
+            guard count > 0 else { throw FileError("write", path) }
             rest = UnsafeRawBufferPointer(rebasing: rest[count...])
         }
-    }
-
-    private static func failure(_ what: String) -> KeyringError {
-        let code = errno
-        return KeyringError(
-            "cannot \(what): \(String(cString: strerror(code)))",
-            remedy: code == ENOSPC ? "make room on the disk" : "check the owner and mode of its directory")
     }
 }
