@@ -121,13 +121,13 @@ import Testing
         var next = 0
         while true {
             let page = try store.read("s", from: next, count: 2)
-            #expect(page.records.count <= 2 && (page.lag > 0 || page.next == store.range(of: "s").upperBound))
+            #expect(try page.records.count <= 2 && (page.lag > 0 || page.next == store.range(of: "s").upperBound))
             guard !page.records.isEmpty else { break }
             found += page.records
             next = page.next
         }
         #expect(found.map { String(decoding: $0.data, as: UTF8.self) } == texts + ["last"])
-        #expect(found[0].number == store.range(of: "s").lowerBound)
+        #expect(try found[0].number == store.range(of: "s").lowerBound)
         for record in found { #expect(try store.read("s", from: record.number, count: 1).records == [record]) }
         #expect(try store.number(at: .distantPast, in: "s") == found[0].number)
 
@@ -135,16 +135,16 @@ import Testing
         store = open(bytesMax: 100)
         try store.append([(key: "db-I", data: Data("new".utf8))], to: "s")
         let rest = try store.read("s", from: 0, count: 100).records
-        #expect(rest.count < 9 && store.range(of: "s").lowerBound > found[0].number)
+        #expect(try rest.count < 9 && store.range(of: "s").lowerBound > found[0].number)
 
         // An idle stream's records expire too, and its numbers continue.
         store = open()
-        let kept = store.range(of: "s")
+        let kept = try store.range(of: "s")
         store.expire(now: Date(timeIntervalSinceNow: 23 * 3600))
-        #expect(store.range(of: "s") == kept)
+        #expect(try store.range(of: "s") == kept)
         store.expire(now: Date(timeIntervalSinceNow: 25 * 3600))
-        #expect(store.range(of: "s") == kept.upperBound..<kept.upperBound)
+        #expect(try store.range(of: "s") == kept.upperBound..<kept.upperBound)
         store.keep([])
-        #expect(store.range(of: "s") == 0..<0)
+        #expect(try store.range(of: "s") == 0..<0)
     }
 }

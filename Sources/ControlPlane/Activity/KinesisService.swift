@@ -22,7 +22,7 @@ struct KinesisService: AWSService {
         case "ListStreams": return try listStreams(input)
         case "DescribeStream":
             var fields = try summary(input)
-            fields["Shards"] = .list([shard(of: try cluster(input))])
+            fields["Shards"] = .list([try shard(of: cluster(input))])
             fields["HasMoreShards"] = false
             return ["StreamDescription": .structure(fields)]
         case "DescribeStreamSummary":
@@ -32,7 +32,7 @@ struct KinesisService: AWSService {
             return ["StreamDescriptionSummary": .structure(fields)]
         case "ListShards":
             let isAfter = input.string("ExclusiveStartShardId").map { $0 >= Self.shard } ?? false
-            return ["Shards": isAfter ? [] : .list([shard(of: try cluster(input))])]
+            return ["Shards": isAfter ? [] : .list([try shard(of: cluster(input))])]
         case "GetShardIterator": return try await iterator(input)
         case "GetRecords": return try await records(input)
         default: throw AWSError.unavailable(operation)
@@ -97,14 +97,14 @@ struct KinesisService: AWSService {
         return fields
     }
 
-    private func shard(of cluster: ClusterRecord) -> AWSValue {
+    private func shard(of cluster: ClusterRecord) throws -> AWSValue {
         [
             "ShardId": .string(Self.shard),
             "HashKeyRange": [
                 "StartingHashKey": "0", "EndingHashKey": "340282366920938463463374607431768211455",
             ],
             "SequenceNumberRange": [
-                "StartingSequenceNumber": .string("\(store.range(of: cluster.streamName).lowerBound)")
+                "StartingSequenceNumber": .string("\(try store.range(of: cluster.streamName).lowerBound)")
             ],
         ]
     }
@@ -145,7 +145,7 @@ struct KinesisService: AWSService {
             throw fault("ResourceNotFoundException", "Stream \(name) has one shard, \(Self.shard).")
         }
         let store = store
-        let range = store.range(of: name)
+        let range = try store.range(of: name)
         let number: Int
         switch input.string("ShardIteratorType") {
         case "TRIM_HORIZON": number = range.lowerBound

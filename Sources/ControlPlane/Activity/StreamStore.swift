@@ -65,7 +65,7 @@ package final class StreamStore: Sendable {
     /// Appends records and makes them durable.
     package func append(_ records: [(key: String, data: Data)], to stream: String) throws {
         try current.withLock { current in
-            let parts = parts(of: stream)
+            let parts = try parts(of: stream)
             var path = current[stream]?.path
             if path != parts.last?.path || parts.last.map({ $0.bytes >= fileBytesMax }) ?? true
                 || current[stream].map({ $0.since.duration(to: .now) > Self.hour }) ?? true
@@ -110,7 +110,7 @@ package final class StreamStore: Sendable {
     package func expire(now: Date = Date()) {
         current.withLock { _ in
             for stream in streams {
-                guard let last = parts(of: stream).last, last.isExpired(now: now) else { continue }
+                guard let last = try? parts(of: stream).last, last.isExpired(now: now) else { continue }
                 // An empty successor keeps the sequence number. If it cannot be created, the next call tries again.
                 _ = try? begin(stream, after: last)
             }
@@ -120,7 +120,7 @@ package final class StreamStore: Sendable {
 
     /// Removes files whose newest record is too old, and those for which there is no room.
     private func removeOldest(now: Date = Date()) {
-        var files = streams.flatMap { parts(of: $0).dropLast() }.sorted { $0.changed < $1.changed }
+        var files = streams.flatMap { (try? parts(of: $0).dropLast()) ?? [] }.sorted { $0.changed < $1.changed }
         while let file = files.first, file.isExpired(now: now) {
             unlink(file.path)
             files.removeFirst()
@@ -150,28 +150,32 @@ package final class StreamStore: Sendable {
 
     private var streams: [String] { (try? Directory.names(in: directory)) ?? [] }
 
-    private func parts(of stream: String) -> [Part] {
+    /// All files or an error. If one were missed, readers would skip its records, and a new file could replace it.
+    private func parts(of stream: String) throws -> [Part] {
         let folder = "\(directory)/\(stream)"
-        let names = (try? Directory.names(in: folder)) ?? []
-        return names.compactMap { Int($0) }.sorted().compactMap { start in
+        return try Directory.namesIfPresent(in: folder).compactMap { Int($0) }.sorted().compactMap { start in
             let path = "\(folder)/\(start)"
-            // The file may have been removed since the listing.
-            guard let facts = try? FileManager.default.attributesOfItem(atPath: path) else { return nil }
-            return Part(
-                path: path, start: start, bytes: facts[.size] as? Int ?? 0,
-                changed: facts[.modificationDate] as? Date ?? .distantPast)
+            do {
+                let facts = try FileManager.default.attributesOfItem(atPath: path)
+                return Part(
+                    path: path, start: start, bytes: facts[.size] as? Int ?? 0,
+                    changed: facts[.modificationDate] as? Date ?? .distantPast)
+            } catch CocoaError.fileReadNoSuchFile {
+                // It has expired since the listing.
+                return nil
+            }
         }
     }
 
     /// The sequence numbers from the oldest stored record up to the next one to be written.
-    package func range(of stream: String) -> Range<Int> {
-        let parts = parts(of: stream)
+    package func range(of stream: String) throws -> Range<Int> {
+        let parts = try parts(of: stream)
         return (parts.first?.start ?? 0)..<(parts.last?.end ?? 0)
     }
 
     /// Reads records starting at `number`, or at the oldest record if that is later.
     package func read(_ stream: String, from number: Int, count: Int) throws -> Page {
-        let parts = parts(of: stream)
+        let parts = try parts(of: stream)
         var page = Page(next: max(number, parts.first?.start ?? 0))
         for part in parts where part.end > page.next {
             page.next = max(page.next, part.start)
@@ -202,7 +206,7 @@ package final class StreamStore: Sendable {
 
     /// The sequence number of the first record that arrived at or after `moment`.
     package func number(at moment: Date, in stream: String) throws -> Int {
-        let parts = parts(of: stream)
+        let parts = try parts(of: stream)
         guard let part = parts.first(where: { $0.changed >= moment }) else { return parts.last?.end ?? 0 }
         var next = part.start
         while next < part.end {

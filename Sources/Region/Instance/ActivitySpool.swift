@@ -13,7 +13,7 @@ package final class ActivitySpool: Sendable {
     /// The size limit of one response. A batch is at most half of it.
     private static let answerBytesMax = 1 << 20
 
-    private struct Files {
+    private struct Batches {
         /// The oldest first.
         var all: [(name: String, bytes: Int)]
         /// The newest batch's number: its creation time in microseconds since 1970.
@@ -23,7 +23,7 @@ package final class ActivitySpool: Sendable {
     private let directory: String
     private let bytesMax: Int
     /// Nil until it is used.
-    private let state = Mutex<Files?>(nil)
+    private let state = Mutex<Batches?>(nil)
 
     /// - Parameter bytesMax: the size above which the oldest batches are dropped
     package init(directory: String, bytesMax: Int = 256 << 20) {
@@ -77,7 +77,7 @@ package final class ActivitySpool: Sendable {
         }
     }
 
-    private func remove(_ names: [String], from state: inout Files) {
+    private func remove(_ names: [String], from state: inout Batches) {
         for name in names {
             guard let index = state.all.firstIndex(where: { $0.name == name }) else { continue }
             try? FileManager.default.removeItem(atPath: "\(directory)/\(name)")
@@ -85,20 +85,20 @@ package final class ActivitySpool: Sendable {
         }
     }
 
-    private func use<Result>(_ body: (inout Files) throws -> Result) throws -> Result {
+    private func use<Result>(_ body: (inout Batches) throws -> Result) throws -> Result {
         try state.withLock { state in
-            var known = state ?? find()
+            var known = try state ?? find()
             defer { state = known }
             return try body(&known)
         }
     }
 
-    private func find() -> Files {
-        let names = (try? Directory.names(in: directory)) ?? []
+    private func find() throws -> Batches {
+        let names = try Directory.namesIfPresent(in: directory)
         let files = names.compactMap { Int($0) }.sorted().map { number in
             let attributes = try? FileManager.default.attributesOfItem(atPath: "\(directory)/\(number)")
             return (name: "\(number)", bytes: attributes?[.size] as? Int ?? 0)
         }
-        return Files(all: files, last: files.last.flatMap { Int($0.name) } ?? 0)
+        return Batches(all: files, last: files.last.flatMap { Int($0.name) } ?? 0)
     }
 }
