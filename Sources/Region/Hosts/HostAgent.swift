@@ -384,7 +384,9 @@ package final class HostAgent: Sendable {
     private var instances: [String: String] {
         let names = (try? Directory.names(in: "\(directory.path)/instances")) ?? []
         return Dictionary(
-            uniqueKeysWithValues: names.map { ($0, Milestone.volumeFilled.volume(in: directory.instance($0))) })
+            uniqueKeysWithValues: names.map {
+                ($0, (try? Milestone.volumeFilled.volume(in: directory.instance($0))) ?? "")
+            })
     }
 
     /// For `borealis status` on this machine, which only knows its own processes.

@@ -39,7 +39,7 @@ struct LocalMachine: Machine {
     }
 
     func hasFilledVolume(_ instance: RoleConfiguration.Instance) throws -> Bool {
-        Milestone.volumeFilled.isReached(by: instance)
+        try Milestone.volumeFilled.isReached(by: instance)
     }
 
     /// The directory holds only a cache, configuration and logs. Everything else is in the volume.

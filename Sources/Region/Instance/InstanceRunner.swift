@@ -107,7 +107,6 @@ package final class InstanceRunner: Sendable {
         engine.verifier = responder.map { TokenVerifier(port: $0.port, plugin: ShimLibrary.loginPlugin(beside: shim)) }
         settings = Mutex(engine)
         state = Mutex(State(created: !role.mayCreate))
-        if Milestone.volumeFilled.isReached(by: role) { state.withLock { $0.created = true } }
     }
 
     package func start() {
@@ -303,6 +302,7 @@ package final class InstanceRunner: Sendable {
 
     /// From attach to detach. Returns when the instance stops or its cache is to be dropped; throws to trigger a retry.
     private func runAttachment() throws {
+        if role.mayCreate, try Milestone.volumeFilled.isReached(by: role) { state.withLock { $0.created = true } }
         enter(.attaching)
         try clearUpAfterFormerAccount()
         try killLeftovers()
@@ -321,8 +321,8 @@ package final class InstanceRunner: Sendable {
         }
         // An earlier stop found no driver to abandon, and an attach would fence the successor.
         guard !isStopping else { return }
-        let isMade = role.isCloned == true || Milestone.volumeMade.isReached(by: role)
-        if role.localAt == nil, !state.withLock({ $0.created }), !isMade {
+        let isNew = role.localAt == nil && role.isCloned != true && !state.withLock { $0.created }
+        if isNew, try !Milestone.volumeMade.isReached(by: role) {
             state.withLock { $0.progress = "creating the volume on its six nodes" }
             guard try driver.createVolume() else {
                 state.withLock { $0.isIncomplete = true }

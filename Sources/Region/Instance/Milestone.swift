@@ -16,11 +16,11 @@ enum Milestone: String {
     private func path(_ directory: String) -> String { "\(directory)/\(rawValue)" }
 
     /// The volume for which the instance in `directory` has reached this milestone; empty if none.
-    func volume(in directory: String) -> String {
-        String(decoding: FileManager.default.contents(atPath: path(directory)) ?? Data(), as: UTF8.self)
+    func volume(in directory: String) throws -> String {
+        String(decoding: try PrivateFile.read(path(directory)) ?? Data(), as: UTF8.self)
     }
 
-    func isReached(by role: RoleConfiguration.Instance) -> Bool { volume(in: role.directory) == role.volume }
+    func isReached(by role: RoleConfiguration.Instance) throws -> Bool { try volume(in: role.directory) == role.volume }
 
     func reach(_ role: RoleConfiguration.Instance) throws {
         try PrivateFile.write(Data(role.volume.utf8), to: path(role.directory))
