@@ -129,23 +129,29 @@ final class LoopContext {
     func unregister(_ number: UInt32) { clients[number] = nil }
 
     /// A cancel request for one of this loop's clients.
-    func cancel(_ number: UInt32, secret: [UInt8]) {
+    func cancel(_ number: UInt32, secret: [UInt8]) -> EventLoopFuture<Void> {
         metrics.cancelRequests += 1
         // MySQL clients are registered here too. They have no secret, because they cancel with KILL.
         guard let client = clients[number], !secret.isEmpty, PasswordDigests.equal(client.cancelSecret, secret) else {
-            return
+            return eventLoop.makeSucceededVoidFuture()
         }
-        client.cancelRequested()
+        return client.cancelRequested() ?? eventLoop.makeSucceededVoidFuture()
     }
 
     /// Handles a KILL of one of this loop's MySQL clients, issued by `user` of `group`.
-    func kill(_ number: UInt32, user: String, of group: GroupShared, admins: [String], queryOnly: Bool) -> KillOutcome {
-        guard let client = clients[number] as? MySQLClientConnection else { return .unknown }
-        guard client.user == user && client.group.shared === group || admins.contains(user) else { return .forbidden }
+    func kill(
+        _ number: UInt32, user: String, of group: GroupShared, admins: [String], queryOnly: Bool
+    ) -> EventLoopFuture<KillOutcome> {
+        guard let client = clients[number] as? MySQLClientConnection else {
+            return eventLoop.makeSucceededFuture(.unknown)
+        }
+        guard client.user == user && client.group.shared === group || admins.contains(user) else {
+            return eventLoop.makeSucceededFuture(.forbidden)
+        }
         metrics.cancelRequests += 1
-        client.cancelRequested()
+        let handled = client.cancelRequested() ?? eventLoop.makeSucceededVoidFuture()
         if !queryOnly { client.close() }
-        return .done
+        return handled.map { .done }
     }
 
     /// Counters, with gauges filled in, by endpoint and for everything else.

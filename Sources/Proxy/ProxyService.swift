@@ -77,7 +77,7 @@ actor RunningProxy {
         self.logger = logger
         self.threads = threads
         state = ProxyState(name: configuration.name)
-        router = ClientRouter(configuration, threads: threads)
+        router = ClientRouter(configuration)
     }
 
     func start() async throws {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cancel requests, queueing, lost backends, failover."""
-import asyncio, signal, socket, struct, subprocess, threading, time
+import asyncio, os, signal, socket, struct, subprocess, threading, time
 
 import asyncpg
 import psycopg
@@ -19,6 +19,17 @@ def test_cancel_reaches_the_right_backend(cluster):
     assert time.time() - began < 8
     assert bystander.execute("SELECT 1").fetchone()[0] == 1
     assert c.execute("SELECT 2").fetchone()[0] == 2
+
+
+def test_a_cancel_is_acknowledged_only_once_the_server_has_handled_it(cluster):
+    """Otherwise it can hit the next statement. Only the postmaster is frozen, so cancel requests wait."""
+    postmaster = int((cluster.primary.data / "postmaster.pid").read_text().split()[0])
+    with cluster.connect(autocommit=False) as c:
+        c.execute("SELECT 1")
+        os.kill(postmaster, signal.SIGSTOP)
+        threading.Timer(0.3, os.kill, [postmaster, signal.SIGCONT]).start()
+        c.cancel_safe()
+        c.execute("SELECT pg_sleep(0.6)")
 
 
 def test_clients_queue_and_time_out(cluster):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """KILL, queueing, lost backends and failover for MySQL clients."""
-import threading, time
+import contextlib, threading, time
 
 import pymysql
 import pytest
@@ -27,6 +27,17 @@ def test_kill_reaches_the_right_backend(maria, spell):
             run(c, "SELECT 1")
     assert time.time() - began < 8
     assert one(bystander, "SELECT 1") == 1
+
+
+def test_a_kill_never_hits_the_next_statement(maria):
+    with maria.connect() as c, maria.connect() as killer:
+        run(c, "BEGIN")
+        for _ in range(100):
+            c._execute_command(pymysql.constants.COMMAND.COM_QUERY, "SELECT SLEEP(0.0002)")
+            run(killer, f"KILL QUERY {c.thread_id()}")
+            with contextlib.suppress(pymysql.err.OperationalError):
+                c._read_query_result()
+            assert one(c, "SELECT SLEEP(0.005)") == 0
 
 
 def test_only_the_owner_can_kill_a_session(maria):

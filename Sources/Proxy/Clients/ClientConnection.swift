@@ -83,7 +83,8 @@ class ClientConnection: RelayEnd, ProxyClient {
     func checked(_ good: Bool) {}
     /// Releases the client's resources after it disconnects.
     func leave() {}
-    func cancelRequested() {}
+    /// Cancels the current request. If that involves the server, returns a future for its answer.
+    func cancelRequested() -> EventLoopFuture<Void>? { nil }
     func idledTooLong() { close() }
 
     // MARK: Opening and closing

@@ -6,15 +6,14 @@ import NIOCore
 /// Finds the client that a cancel request or a KILL is for, in this process or another.
 ///
 /// A client's number encodes its proxy and its event loop, so no shared table is needed.
+///
+/// A request completes only once the server has handled it. Drivers wait for that before they send their next
+/// statement, which it could otherwise hit.
 final class ClientRouter: Sendable {
     private let configuration: NIOLockedValueBox<ProxyConfiguration>
     private let loops: NIOLockedValueBox<[NIOLoopBound<LoopContext>]> = .init([])
-    private let threads: any EventLoopGroup
 
-    init(_ configuration: ProxyConfiguration, threads: any EventLoopGroup) {
-        self.configuration = NIOLockedValueBox(configuration)
-        self.threads = threads
-    }
+    init(_ configuration: ProxyConfiguration) { self.configuration = NIOLockedValueBox(configuration) }
 
     func attach(_ loops: [NIOLoopBound<LoopContext>]) { self.loops.withLockedValue { $0 = loops } }
 
@@ -24,19 +23,16 @@ final class ClientRouter: Sendable {
         loops.withLockedValue { $0[Int(number & (1 << 23 - 1)) % $0.count] }
     }
 
-    /// Routes a cancel request to the client with that number, if the secret matches.
-    func cancel(_ number: UInt32, secret: [UInt8]) {
+    /// Routes a cancel request to the client with that number, if the secret matches; completes on `eventLoop`.
+    func cancel(_ number: UInt32, secret: [UInt8], on eventLoop: any EventLoop) -> EventLoopFuture<Void> {
         let (own, peers) = configuration.withLockedValue { ($0.proxyID, $0.peers) }
         let proxy = Int(number >> 23)
         guard proxy == own else {
-            guard let peer = peers[proxy] else { return }
-            let loop = threads.next()
-            return loop.execute {
-                CancelSender.send(to: peer, processID: number, secret: secret, on: loop) { _ in }
-            }
+            guard let peer = peers[proxy] else { return eventLoop.makeSucceededVoidFuture() }
+            return CancelSender.send(to: peer, processID: number, secret: secret, on: eventLoop).map { _ in }
         }
         let loop = loop(of: number)
-        loop.eventLoop.execute { loop.value.cancel(number, secret: secret) }
+        return loop.eventLoop.flatSubmit { loop.value.cancel(number, secret: secret) }.hop(to: eventLoop)
     }
 
     /// Routes a KILL from a MySQL client logged in as `user`; completes on `eventLoop`.
@@ -49,7 +45,7 @@ final class ClientRouter: Sendable {
             return eventLoop.makeSucceededFuture(peers[proxy].map { .elsewhere($0) } ?? .unknown)
         }
         let loop = loop(of: number)
-        return loop.eventLoop.submit {
+        return loop.eventLoop.flatSubmit {
             loop.value.kill(number, user: user, of: group, admins: admins, queryOnly: queryOnly)
         }
         .hop(to: eventLoop)

@@ -586,27 +586,31 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     }
 
     /// Handles a KILL from another client, or from this one over a second connection.
-    override func cancelRequested() {
+    override func cancelRequested() -> EventLoopFuture<Void>? {
         if isWaiting, !isWelcoming {
             lender?.cancelRequest(self)
             isWaiting = false
             session?.abandonDetour()
             refuse(MySQLServerError(code: 1317, state: "70100", message: "Query execution was interrupted"))
-            return
+            return nil
         }
-        guard let backend, let state = backend.session, !state.isQuiet else { return }
-        sendKill(to: backend)
+        guard let backend, let state = backend.session, !state.isQuiet else { return nil }
+        return sendKill(to: backend)
     }
 
-    private func sendKill(to backend: MySQLBackendConnection) {
+    @discardableResult
+    private func sendKill(to backend: MySQLBackendConnection) -> EventLoopFuture<Void>? {
         guard let state = backend.session, let credentials = credentials.map(group.authenticator.current) else {
-            return
+            return nil
         }
         backend.cancelsUnderWay += 1
         let pool = lender
+        let handled = loop.eventLoop.makePromise(of: Void.self)
         MySQLKill.send("KILL QUERY \(state.connectionID)", to: backend.target, as: credentials, group: group) { error in
             backend.cancelEnded(pool, isCertain: error != MySQLKill.timedOut)
+            handled.succeed()
         }
+        return handled.futureResult
     }
 
     override func readsResumed() {

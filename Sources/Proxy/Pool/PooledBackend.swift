@@ -129,6 +129,6 @@ protocol ProxyClient: AnyObject {
     var isInTransaction: Bool { get }
     var cancelSecret: [UInt8] { get }
     func checkTimeouts(_ now: Int64)
-    func cancelRequested()
+    func cancelRequested() -> EventLoopFuture<Void>?
     func close()
 }

@@ -24,17 +24,16 @@ enum CancelSender {
         func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
     }
 
-    /// `done` is called on `loop`, even if the server is unreachable. Cancel requests go unencrypted even to servers
-    /// with TLS, as libpq's did before version 17; PostgreSQL accepts that.
+    /// Cancel requests go unencrypted even to servers with TLS, as libpq's did before version 17.
+    ///
+    /// - Returns: whether the request can have no further effect; false after a timeout. It never fails.
     static func send(
-        to target: ProxyConfiguration.Address, processID: UInt32, secret: [UInt8], on loop: any EventLoop,
-        done: @escaping (_ isCertain: Bool) -> Void
-    ) {
+        to target: ProxyConfiguration.Address, processID: UInt32, secret: [UInt8], on loop: any EventLoop
+    ) -> EventLoopFuture<Bool> {
         var packet = ByteBuffer()
         StartupPacket.writeCancel(processID: processID, secret: secret, to: &packet)
         let bytes = packet
-        let finish = NIOLoopBound(done, eventLoop: loop)
-        ClientBootstrap(group: loop)
+        return ClientBootstrap(group: loop)
             .connectTimeout(.seconds(3))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -49,6 +48,5 @@ enum CancelSender {
             }
             // Without a connection, nothing was sent.
             .recover { _ in true }
-            .whenSuccess { finish.value($0) }
     }
 }

@@ -89,9 +89,10 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             write(bytes, flush: true)
             startTLS()
         case .cancel(let processID, let secret):
-            listener.router.cancel(processID, secret: secret)
+            stage = .busy
             // PostgreSQL closes the connection as its only answer.
-            close()
+            listener.router.cancel(processID, secret: secret, on: loop.eventLoop)
+                .assumeIsolated().whenComplete { _ in self.close() }
         case .authenticate(let parameters): authenticate(parameters)
         case .check(let secret, let check): runCheck(secret, check)
         case .accepted(let bytes):
@@ -471,13 +472,13 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
 
     // MARK: Cancel
 
-    override func cancelRequested() {
+    override func cancelRequested() -> EventLoopFuture<Void>? {
         if isWaiting, !isWelcoming {
             cancelWaiting()
-            return
+            return nil
         }
-        guard let backend, let state = backend.session, !state.isQuiet || state.status != .idle else { return }
-        sendCancel(to: backend)
+        guard let backend, let state = backend.session, !state.isQuiet || state.status != .idle else { return nil }
+        return sendCancel(to: backend)
     }
 
     /// Cancels a request that has not reached a backend, and removes it from the queue.
@@ -491,13 +492,14 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         drive()
     }
 
-    private func sendCancel(to backend: PostgresBackendConnection) {
-        guard let state = backend.session, !state.secret.isEmpty else { return }
+    @discardableResult
+    private func sendCancel(to backend: PostgresBackendConnection) -> EventLoopFuture<Void>? {
+        guard let state = backend.session, !state.secret.isEmpty else { return nil }
         backend.cancelsUnderWay += 1
         let pool = lender
-        CancelSender.send(
-            to: backend.target, processID: state.processID, secret: state.secret, on: loop.eventLoop
-        ) { backend.cancelEnded(pool, isCertain: $0) }
+        let sent = CancelSender.send(
+            to: backend.target, processID: state.processID, secret: state.secret, on: loop.eventLoop)
+        return sent.assumeIsolated().map { backend.cancelEnded(pool, isCertain: $0) }.nonisolated()
     }
 
     override func idledTooLong() {
