@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cancel requests, queueing, lost backends, failover."""
-import asyncio, os, signal, socket, struct, subprocess, threading, time
+import asyncio, contextlib, os, signal, socket, struct, subprocess, threading, time
 
 import asyncpg
 import psycopg
@@ -30,6 +30,32 @@ def test_a_cancel_is_acknowledged_only_once_the_server_has_handled_it(cluster):
         threading.Timer(0.3, os.kill, [postmaster, signal.SIGCONT]).start()
         c.cancel_safe()
         c.execute("SELECT pg_sleep(0.6)")
+
+
+def message(kind, body=b""):
+    return kind + struct.pack("!I", len(body) + 4) + body
+
+
+INSERT = b"INSERT INTO queued VALUES (1)\0"
+EXTENDED = message(b"P", b"\0" + INSERT + bytes(2)) + message(b"B", bytes(8)) + message(b"E", bytes(5)) + message(b"S")
+
+
+@pytest.mark.parametrize(
+    "requests", [[message(b"Q", INSERT)], [EXTENDED], [message(b"Q", b"BEGIN\0"), EXTENDED]],
+    ids=["simple", "extended", "pipelined"])
+def test_requests_that_are_cancelled_in_the_queue_never_run(cluster, requests):
+    with cluster.connect(sslmode="disable") as c, socket.socket(fileno=os.dup(c.fileno())) as wire:
+        c.execute("DROP TABLE IF EXISTS queued; CREATE TABLE queued (n int)")
+        with contextlib.ExitStack() as holders:
+            for _ in range(4):
+                holders.enter_context(cluster.connect(autocommit=False)).execute("SELECT 1")
+            wire.settimeout(10)
+            wire.sendall(b"".join(requests))
+            assert until(lambda: [row for row in cluster.show("clients") if row["state"] == "waiting"], 10)
+            c.cancel_safe()
+            answers = wire.recv(4096)
+        assert answers.count(b"C57014") == answers.count(message(b"Z", b"I")) == len(requests)
+        assert c.execute("SELECT count(*) FROM queued").fetchone() == (0,)
 
 
 def test_clients_queue_and_time_out(cluster):

@@ -83,21 +83,40 @@ extension PostgresClientSession {
         if bodyRemaining == 0 { bodyDropped = false }
     }
 
-    /// Cancels a request that is still waiting for a backend. Only possible for a simple query, none of which has run.
+    /// Cancels the requests that are waiting for a backend. False if one of them is still arriving.
+    ///
+    /// Pipelined requests all fail. If only a leading BEGIN did, the others would run outside their transaction.
     public func cancelWaiting(_ out: inout RelayOutput) -> Bool {
-        guard !isLinked, let input = pending,
-            let header = try? input.postgresHeader(at: input.readerIndex),
-            header.kind == FrontendMessage.query, header.total <= input.readableBytes
-        else { return false }
+        guard !isLinked, var input = pending else { return false }
+        if let rest = detour?.rest { input.writeImmutableBuffer(rest) }
+        var kinds: [UInt8] = []
+        while input.readableBytes > 0 {
+            guard let header = try? input.postgresHeader(at: input.readerIndex), header.total <= input.readableBytes
+            else { return false }
+            kinds.append(header.kind)
+            input.moveReaderIndex(forwardBy: header.total)
+        }
         abandonDetour()
         frontEffects = nil
         detourRefused = false
-        consume(header.total)
-        out.write {
-            ServerError(code: "57014", message: "canceling statement due to user request").write(to: &$0)
-            $0.writePostgresReady(.idle)
-        }
+        pending = nil
+        for kind in kinds { cancel(message: kind, &out) }
         return true
+    }
+
+    private func cancel(message kind: UInt8, _ out: inout RelayOutput) {
+        switch kind {
+        case FrontendMessage.terminate: terminated = true
+        case FrontendMessage.flush, FrontendMessage.copyData, FrontendMessage.copyDone, FrontendMessage.copyFail: break
+        case FrontendMessage.sync:
+            dropsUntilSync = false
+            out.write { $0.writePostgresReady(.idle) }
+        default:
+            guard !dropsUntilSync else { return }
+            out.write { ServerError(code: "57014", message: "canceling statement due to user request").write(to: &$0) }
+            dropsUntilSync = kind != FrontendMessage.query && kind != FrontendMessage.functionCall
+            if !dropsUntilSync { out.write { $0.writePostgresReady(.idle) } }
+        }
     }
 
     func consume(_ count: Int) {
