@@ -51,6 +51,28 @@ import X509
         #expect(certificate.issuer == authority.subject)
     }
 
+    @Test func `certificates from before and after a renewal trust each other`() async throws {
+        let directory = FileManager.default.temporaryDirectory.path + "/authority-\(UUID())"
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        func start(daysAgo: Double) throws -> (authority: Certificate, host: Certificate) {
+            let identity = try LocalAuthority(directory: directory) { Date() - daysAgo * 86400 }
+                .identity(role: "host-b", hosts: [])
+            return (
+                try Certificate(pemEncoded: String(contentsOfFile: identity.authority, encoding: .utf8)),
+                try Certificate(pemEncoded: String(contentsOfFile: identity.certificate, encoding: .utf8))
+            )
+        }
+        let (old, new) = (try start(daysAgo: 3400), try start(daysAgo: 0))
+        #expect(old.authority != new.authority && old.host != new.host)
+        for (authority, host) in [(old.authority, new.host), (new.authority, old.host)] {
+            var verifier = Verifier(rootCertificates: CertificateStore([authority])) { RFC5280Policy() }
+            if case .couldNotValidate = await verifier.validate(leaf: host, intermediates: CertificateStore()) {
+                Issue.record("\(host.issuer) is not trusted by \(authority.subject)")
+            }
+        }
+    }
+
     /// As on a machine without a clock battery, before its time is synchronized.
     @Test func aStartWithAClockThatIsBehindKeepsTheCertificates() throws {
         let directory = FileManager.default.temporaryDirectory.path + "/authority-\(UUID())"

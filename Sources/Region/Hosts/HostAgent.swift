@@ -130,6 +130,11 @@ package final class HostAgent: Sendable {
     }
 
     private func start() throws -> [AdminServer] {
+        if let expiry = invitation.nearExpiry {
+            logger.warning(
+                "this host's invitation expires soon: restart the region, and pass its new one to `borealis host`",
+                metadata: ["expiry": "\(expiry)"])
+        }
         let security = try invitation.install(in: directory)
         guard let context = try TLSContext(security) else {
             throw RegionError("cannot set up TLS", remedy: "ask for another invitation")

@@ -2,6 +2,8 @@
 
 internal import Foundation
 package import StorageNode
+internal import SwiftASN1
+internal import X509
 
 /// The credentials that make a machine a host of a region. `borealis up` writes the file, an operator copies it to the
 /// machine, and `borealis host` reads it.
@@ -37,6 +39,12 @@ package struct Invitation: Codable, Hashable, Sendable {
                 remedy: "use the same borealis version as the region")
         }
         return invitation
+    }
+
+    /// The day on which the invitation stops working, once that is less than a year away.
+    var nearExpiry: Date? {
+        guard let own = try? Certificate(pemEncoded: certificate) else { return nil }
+        return LocalAuthority.isDue(own, now: Date()) ? own.notValidAfter : nil
     }
 
     /// The name in the certificate of a zone's host.

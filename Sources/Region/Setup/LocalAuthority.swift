@@ -10,8 +10,8 @@ internal import X509
 /// The certificate authority of one region. Every process gets a certificate and trusts only this authority.
 ///
 /// ECDSA P-256 throughout. Files are PEM, keys 0600. Certificates expire with the authority. Any in its last year is
-/// reissued at the next start, so a region can stay up for at least a year. A renewed authority reissues all
-/// certificates, which is safe because all processes start afterwards.
+/// reissued at the next start, so a region can stay up for at least a year. A renewed authority keeps its name and key,
+/// so copies of its old certificate work until they expire.
 ///
 /// A process's certificate is also reissued if it is unreadable. The authority's is not, because clients and hosts have
 /// copies of it. Certificates are backdated by years, to tolerate a clock that is behind.
@@ -44,8 +44,10 @@ package struct LocalAuthority {
         if Self.isMissing(in: directory) { try Self.save(P256.Signing.PrivateKey(), to: base) }
         // A key without any certificate has never been used.
         let isUsed = try Directory.names(in: directory).contains { $0.hasSuffix(".pem") }
-        if try !isUsed || Self.isDue(Self.load(base).certificate, now: now()) {
-            try Self.save(Self.makeAuthority(Self.loadKey(base), now: now()), to: base)
+        let old = isUsed ? try Self.load(base).certificate : nil
+        if old.map({ Self.isDue($0, now: now()) }) ?? true {
+            let name = try old?.subject ?? Self.newName()
+            try Self.save(Self.makeAuthority(name, key: Self.loadKey(base), now: now()), to: base)
         }
         try self.init(existingIn: directory, now: now)
     }
@@ -110,7 +112,7 @@ package struct LocalAuthority {
         return found.issuer == certificate.subject && key.publicKey.isValidSignature(found.signature, for: found)
     }
 
-    private static func isDue(_ certificate: Certificate, now: Date) -> Bool {
+    static func isDue(_ certificate: Certificate, now: Date) -> Bool {
         certificate.notValidAfter <= now.addingTimeInterval(Double(renewalDays) * 86400)
     }
 
@@ -124,13 +126,18 @@ package struct LocalAuthority {
     var validFrom: Date { certificate.notValidBefore }
     var validTill: Date { certificate.notValidAfter }
 
-    private static func makeAuthority(_ key: Certificate.PrivateKey, now: Date) throws -> Certificate {
-        let name = try DistinguishedName {
+    private static func newName() throws -> DistinguishedName {
+        try DistinguishedName {
             OrganizationName("Borealis")
             // A name of its own for each authority, so that a stale certificate never seems to chain to a new one.
             CommonName("local authority \(UUID().uuidString.prefix(8))")
         }
-        return try Certificate(
+    }
+
+    private static func makeAuthority(
+        _ name: DistinguishedName, key: Certificate.PrivateKey, now: Date
+    ) throws -> Certificate {
+        try Certificate(
             version: .v3, serialNumber: Certificate.SerialNumber(), publicKey: key.publicKey,
             notValidBefore: now.addingTimeInterval(-Double(authorityDays) * 86400),
             notValidAfter: now.addingTimeInterval(Double(authorityDays) * 86400), issuer: name, subject: name,
