@@ -82,7 +82,8 @@ package struct AuditWriter: Sendable {
         let data = try log.contents(of: newest)
         if data.count < size {
             // A crash left a partial record, which would corrupt the next one appended.
-            truncate(log.path(of: newest), data.count)
+            let file = try FileHandle(forWritingTo: URL(fileURLWithPath: log.path(of: newest)))
+            try file.truncate(atOffset: UInt64(data.count))
         }
         for file in files.reversed() {
             if let line = try log.lines(of: file).last {
