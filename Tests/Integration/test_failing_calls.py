@@ -1,62 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""System calls of the region's processes fail at random, under load. strace injects the errors.
+"""System calls of the region's processes fail at random, under load.
 
-This reaches error paths that a full or broken disk does not, because there the first call of a sequence always fails.
 Afterwards the region must recover by itself, with every acknowledged commit and six equal copies.
 """
 
 import contextlib
 import json
-import os
-import subprocess
 
 import psycopg
 import pytest
 
 from harness.bank import SETTINGS
 from harness.chaos import Torture
-from harness.region import children, free_port, until
-
-# Calls that fail together, and the errors that they may return.
-FAILURES = [
-    ("pwrite64", ["EIO", "ENOSPC"]),
-    ("pread64", ["EIO"]),
-    ("lseek", ["EIO"]),
-    ("fsync,fdatasync", ["EIO", "ENOSPC"]),
-    ("openat", ["EIO", "ENOSPC", "EMFILE", "ENOMEM"]),
-    ("/^(rename|link|mkdir|unlink|rmdir)", ["EIO", "ENOSPC"]),
-    ("ftruncate,fallocate", ["EIO", "ENOSPC"]),
-    ("%%stat,getdents64", ["EIO", "ENOMEM"]),
-    ("socket,accept4,pipe2", ["EMFILE"]),
-]
+from harness.failing_calls import FailingCalls, needs_tracing
+from harness.region import free_port, until
 
 
-class FailingCalls(Torture):
-    injected = 0
+class TortureByErrors(Torture):
+    def __init__(self, region, seed):
+        super().__init__(region, seed)
+        self.calls = FailingCalls(region, self.rng)
 
     def fail_calls(self):
-        engine = self.region.writer_pid()
-        targets = {p["role"]: [p["pid"]] for p in self.region.status()["processes"] if p["role"] != "endpoint"}
-        targets["engine"] = [engine, *children(engine)]
-        role = self.rng.choice([self.region.driver_role, *targets])
-        failures = dict(self.rng.sample(FAILURES, 4))
-        options = [f"--inject={calls}:error={self.rng.choice(errors)}:{self.odds()}" for calls, errors in failures.items()]
-        actions = self.rng.sample([self.make_layers, self.reattach, self.restart_node, self.back_up], 3)
-        self.log(role, *options, *(action.__name__ for action in actions))
-        trace = self.region.directory.with_suffix(".trace")
-        # Threads are traced, but not the programs that a process starts.
-        line = ["strace", "-qq", "-f", "--detach-on=execve", "--failed-only", "-y", "-o", trace, *options]
-        line += ["--trace=" + ",".join(failures), "-p", ",".join(map(str, targets[role]))]
-        with subprocess.Popen(["timeout", "6", *line]):
-            for action in actions:
-                action()
-        count = trace.read_text().count("(INJECTED)")
-        self.injected += count
-        return f"{count} calls failed"
-
-    def odds(self):
-        period = self.rng.choice([3, 10, 30, 100, 300])
-        return f"when={self.rng.randint(1, period)}+{period}"
+        self.calls.during(*self.rng.sample([self.make_layers, self.reattach, self.restart_node, self.back_up], 3))
+        return f"{self.calls.injected} calls have failed so far"
 
     # What the region is doing meanwhile. Any of it may fail.
 
@@ -87,17 +54,17 @@ def verify(region):
 
 
 @pytest.mark.long
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to trace other processes")
+@needs_tracing
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_failing_calls(make_region, layout, seed, is_long):
     region = make_region(layout=layout, arguments=["--api-port", free_port(), "--backup-days", 1, "--group-bytes", "256M"])
     region.up(*SETTINGS)
-    torture = FailingCalls(region, seed)
+    torture = TortureByErrors(region, seed)
     try:
         torture.prepare(plain=2)
         for _ in range(15 if is_long else 4):
             torture.round(["fail_calls"])
-        assert torture.injected > 0
+        assert torture.calls.injected > 0
         torture.round(["kill_everything"])
         torture.deep_check()
         region.wait_caught_up()
