@@ -15,7 +15,7 @@ struct Detour {
     private(set) var answer = RelayOutput()
     /// The client has seen part of the answer.
     private(set) var isShown = false
-    /// The reader has answered with an error (PostgreSQL).
+    /// The reader has answered with an error that the writer might not return (PostgreSQL).
     var failed = false
     /// How many times the reader has been asked whether it has caught up with the client (PostgreSQL).
     var asked = 0

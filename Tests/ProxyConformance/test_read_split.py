@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """READ_WRITE listeners with read_write_split: reads run on a reader that has what the session wrote, or on the writer.
 """
+from concurrent.futures import ThreadPoolExecutor
+
 import psycopg
 import pymysql
 import pytest
@@ -59,6 +61,19 @@ def test_reads_go_to_the_standby_and_see_what_the_session_wrote(pair):
     rows = c.execute("SELECT repeat('x', 1000) FROM generate_series(1, 2000)").fetchall()
     assert len(rows) == 2000 and all(len(row[0]) == 1000 for row in rows)
     assert not cluster.pins()
+
+
+@pytest.mark.parametrize("prepare", [False, True])
+def test_a_cancelled_read_does_not_start_over_on_the_writer(pair, prepare):
+    with pair.connect(port=pair.split_port) as c, pair.standby.connect() as standby, ThreadPoolExecutor() as threads:
+        c.execute("CREATE OR REPLACE FUNCTION slow() RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(10)'")
+        assert until(lambda: port_of(c) == pair.standby.port, 10)
+        read = threads.submit(c.execute, "SELECT slow()", prepare=prepare)
+        running = "SELECT 1 FROM pg_stat_activity WHERE query = 'SELECT slow()' AND wait_event = 'PgSleep'"
+        assert until(lambda: standby.execute(running).fetchone(), 10)
+        c.cancel_safe()
+        assert isinstance(read.exception(), psycopg.errors.QueryCanceled)
+        assert until(lambda: port_of(c) == pair.standby.port, 10)
 
 
 def test_a_lagging_reader_is_not_used(pair):
@@ -161,6 +176,21 @@ def test_mariadb_reads_go_to_the_replica_and_see_what_the_session_wrote(maria_re
     with pytest.raises(pymysql.err.OperationalError):
         cluster.value(c, "SELECT no_such_column FROM t")
     assert cluster.value(c, "SELECT 1") == 1
+
+
+def test_a_killed_read_does_not_start_over_on_the_writer(maria_readers):
+    cluster = maria_readers
+    with maria_split(cluster) as c, cluster.replica.connect() as replica, ThreadPoolExecutor() as threads:
+        c.cursor().execute("CREATE VIEW slow AS SELECT SLEEP(10)")
+        assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)
+        read = threads.submit(cluster.value, c, "SELECT * FROM slow")
+        running = "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User sleep'"
+        assert until(lambda: cluster.value(replica, running), 10)
+        cluster.connect().cursor().execute(f"KILL QUERY {c.thread_id()}")
+        with pytest.raises(pymysql.err.OperationalError, match="interrupted"):
+            read.result()
+        c.cursor().execute("DROP VIEW slow")
+        assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)
 
 
 def test_a_lagging_replica_is_not_used(maria_readers):

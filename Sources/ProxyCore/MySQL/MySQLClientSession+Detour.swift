@@ -64,6 +64,15 @@ extension MySQLClientSession {
         return .reset
     }
 
+    /// ER_QUERY_INTERRUPTED, and the statement timeouts of MariaDB and MySQL.
+    private static let interruptions = [1317, 1969, 3024]
+
+    /// Whether the reader's response calls for a retry. An interrupted read must not start over on the writer.
+    func needsWriter(after reader: MySQLBackendSession) -> Bool {
+        guard let error = reader.report.error else { return reader.report.warnings > 0 }
+        return !MySQLClientSession.interruptions.contains(Int(error.code))
+    }
+
     /// Releases the reader and retries the read on the writer.
     func reroute() -> Step {
         abandonBackend()

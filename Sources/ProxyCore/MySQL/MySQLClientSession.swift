@@ -381,7 +381,7 @@ public final class MySQLClientSession {
             refuse(error, toClient: &out)
             return visited == nil ? afterCommand() : link(backend)
         case (.active, .ready):
-            if detour?.isShown == false, backend.report.error != nil || backend.report.warnings > 0 { return reroute() }
+            if detour?.isShown == false, needsWriter(after: backend) { return reroute() }
             if detour == nil { detourRefused = false }
             let step = completed()
             if detour != nil, !isLinked { endDetour(&out) }

@@ -341,7 +341,7 @@ public final class PostgresBackendSession {
             internalError = error
             return false
         }
-        client?.failed()
+        client?.failed(code: error.code)
         if front.kind == .query || front.kind == .functionCall {
             if let detail = front.detail { client?.failed(detail) }
             return forwardError(front.detail, input, index..<limit, &out, &run)

@@ -70,8 +70,9 @@ extension PostgresClientSession {
     }
 
     /// The client is being sent an error.
-    func failed() {
-        detour?.failed = true
+    func failed(code: String) {
+        // A cancelled or timed-out read must not start over on the writer.
+        if code != ServerError.cancelled.code { detour?.failed = true }
         if !uncommitted.isEmpty {
             // Settings made before a savepoint may survive the error.
             customNames.formUnion(uncommitted.assignments.map(\.name).filter { $0.contains(".") })

@@ -113,7 +113,7 @@ extension PostgresClientSession {
             out.write { $0.writePostgresReady(.idle) }
         default:
             guard !dropsUntilSync else { return }
-            out.write { ServerError(code: "57014", message: "canceling statement due to user request").write(to: &$0) }
+            out.write { ServerError.cancelled.write(to: &$0) }
             dropsUntilSync = kind != FrontendMessage.query && kind != FrontendMessage.functionCall
             if !dropsUntilSync { out.write { $0.writePostgresReady(.idle) } }
         }
@@ -208,4 +208,9 @@ extension PostgresClientSession {
             out.write { $0.writePostgresParameterStatus(name, initial) }
         }
     }
+}
+
+extension ServerError {
+    /// `statement_timeout` has the same code.
+    static let cancelled = ServerError(code: "57014", message: "canceling statement due to user request")
 }

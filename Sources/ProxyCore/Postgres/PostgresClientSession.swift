@@ -306,7 +306,7 @@ public final class PostgresClientSession {
             if let error = backend.internalError {
                 if detour != nil { return reroute() }
                 // The cancel request was meant for the client's previous or waiting statement.
-                if error.code == "57014", !wasInterrupted {
+                if error.code == ServerError.cancelled.code, !wasInterrupted {
                     wasInterrupted = true
                     return synchronise(backend)
                 }
