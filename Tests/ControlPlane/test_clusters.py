@@ -165,7 +165,7 @@ def test_maria_parameters(api, maria):
     api.wait("db_instance_available", DBInstanceIdentifier=f"{maria}-1")
     # A number, a boolean, a string, a list, and a parameter whose default differs from the server's.
     changes = {
-        "long_query_time": "0.25", "general_log": "true", "time_zone": "+03:00", "init_connect": "SET @a = 'it''s'", "sql_mode": "ANSI_QUOTES,NO_BACKSLASH_ESCAPES",
+        "long_query_time": "0.25", "general_log": "true", "time_zone": "Asia/Tokyo", "init_connect": "SET @a = 'it''s'", "sql_mode": "ANSI_QUOTES,NO_BACKSLASH_ESCAPES",
         "max_allowed_packet": "1048576"}
 
     def values():
@@ -192,7 +192,7 @@ def test_maria_parameters(api, maria):
     rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
         {**change, "ApplyMethod": "pending-reboot"},
         # Parameters whose option has a different name, or for which the server lists no option.
-        {"ParameterName": "time_zone", "ParameterValue": "+02:00", "ApplyMethod": "pending-reboot"},
+        {"ParameterName": "time_zone", "ParameterValue": "US/Pacific", "ApplyMethod": "pending-reboot"},
         {"ParameterName": "tx_isolation", "ParameterValue": "READ-COMMITTED", "ApplyMethod": "pending-reboot"},
         {"ParameterName": "character_set_server", "ParameterValue": "latin1", "ApplyMethod": "pending-reboot"}])
     state = lambda: api.instance(f"{maria}-1")["DBParameterGroups"][0]["ParameterApplyStatus"]
@@ -201,7 +201,7 @@ def test_maria_parameters(api, maria):
     api.wait("db_instance_available", DBInstanceIdentifier=f"{maria}-1")
     assert ask(api, maria, "SELECT @@GLOBAL.long_query_time") == 3.5 and state() == "in-sync"
     assert ask(api, maria, "SELECT CONCAT_WS(' ', @@GLOBAL.time_zone, @@GLOBAL.tx_isolation, @@GLOBAL.character_set_server)") == (
-        "+02:00 READ-COMMITTED latin1")
+        "US/Pacific READ-COMMITTED latin1")
 
 
 def test_master_password(api, postgres, maria):

@@ -5,7 +5,7 @@ internal import Engines
 /// The query that lists an engine's parameters, and the interpretation of its rows.
 struct CatalogQuestion {
     /// Incremented when the interpretation of the rows changes, so that engines are queried again.
-    static let revision = 2
+    static let revision = 3
 
     let kind: EngineKind
 
@@ -56,14 +56,14 @@ struct CatalogQuestion {
             allowed: row[2] == "bool" ? "0,1" : range ?? values, isDynamic: row[6] != "postmaster")
     }
 
-    /// Offsets only: a new volume's time zone tables are empty, and an unknown zone name prevents startup.
+    /// The server lists no allowed values, but an unknown zone prevents its start.
     private static let timeZones: String = {
         let offsets = (-25...28).map { halves in
             let (sign, minutes) = (halves < 0 ? "-" : "+", abs(halves) * 30)
             let (hours, rest) = minutes.quotientAndRemainder(dividingBy: 60)
             return "\(sign)\(hours < 10 ? "0" : "")\(hours):\(rest == 0 ? "00" : "30")"
         }
-        return (["SYSTEM"] + offsets).joined(separator: ",")
+        return (["SYSTEM"] + offsets + MariaTimeZones.names).joined(separator: ",")
     }()
 
     private func maria(_ row: [String]) -> ParameterCatalogRecord.Parameter {

@@ -228,9 +228,10 @@ extension RDSService {
     private func check(
         _ value: String, of parameter: ParameterCatalogRecord.Parameter, _ catalog: ParameterCatalogRecord
     ) throws {
+        let allowed = parameter.allowed ?? parameter.dataType
+        let shown = allowed.count > 1000 ? "listed in the parameter's AllowedValues" : allowed
         let refusal = AWSError.invalidValue(
-            "Invalid parameter value: \(value.prefix(100)) for: \(parameter.name) allowed values are: \(parameter.allowed ?? parameter.dataType)"
-        )
+            "Invalid parameter value: \(value.prefix(100)) for: \(parameter.name) allowed values are: \(shown)")
         if let engine = offers.first(where: { $0.family == catalog.id })?.kind {
             do { _ = try engine.parseSetting("\(parameter.name)=\(value)") } catch {
                 throw AWSError.invalidValue("\(error)")

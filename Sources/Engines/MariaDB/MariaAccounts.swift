@@ -48,7 +48,13 @@ struct MariaAccounts {
         GRANT \(Self.globalPrivileges.joined(separator: ", ")) ON *.* TO '\(administrator)'@'%' WITH GRANT OPTION;
         GRANT ALL PRIVILEGES ON `%`.* TO '\(administrator)'@'%' WITH GRANT OPTION;
         GRANT SELECT ON mysql.* TO '\(administrator)'@'%';
+        \(timeZoneGrants.joined(separator: "\n"))
         """
+    }
+
+    /// Lets the administrator update the time zones.
+    private var timeZoneGrants: [String] {
+        MariaTimeZones.tables.map { "GRANT INSERT, DELETE ON mysql.\($0) TO '\(administrator)'@'%';" }
     }
 
     /// MySQL: granted on every database, partially revoked on `mysql`. The variables that durability depends on require

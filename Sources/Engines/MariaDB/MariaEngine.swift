@@ -123,7 +123,10 @@ package struct MariaEngine: EngineAdapter {
         ]
         if let base = baseDirectory { arguments.append("--basedir=\(base)") }
         arguments += configuration.pinnedArguments.filter { !$0.hasPrefix("--log-bin") } + ["--skip-log-bin"]
-        return filling(arguments, data: data, mount)
+        // A named zone is unknown until the tables are filled.
+        arguments.append("--default-time-zone=SYSTEM")
+        let command = MariaTimeZones.loading(into: accounts, before: arguments, binaries: settings.binaries)
+        return filling(command, data: data, mount)
     }
 
     private func filling(_ command: [String], data: String, _ mount: EngineMount) -> Launch {

@@ -39,7 +39,7 @@ ALLOWED = [
 @pytest.fixture(scope="module")
 def region(make_maria):
     region = make_maria()
-    region.up("--set", "log_bin=on")
+    region.up("--set", "log_bin=on", "--set", "time_zone=Europe/Berlin")
     with region.connect() as connection:
         connection.execute("CREATE DATABASE shop")
         connection.execute("CREATE TABLE shop.item (n INT PRIMARY KEY) ENGINE=InnoDB")
@@ -77,6 +77,20 @@ def test_the_administrator_does_an_administrators_work(region):
             connection.execute(f"KILL {other.value('SELECT CONNECTION_ID()')}")
             with pytest.raises((Lost, ServerError)):
                 other.execute("SELECT 1")
+
+
+def test_named_time_zones_are_known_and_can_be_updated(region):
+    with region.connect() as connection:
+        assert connection.value("SELECT FROM_UNIXTIME(1593561600)") == "2020-07-01 02:00:00"
+        connection.execute("DELETE FROM mysql.time_zone_name")
+        # The command in docs/operations/clusters.md.
+        update = subprocess.check_output(
+            "mariadb-tzinfo-to-sql /usr/share/zoneinfo/posix | sed -n 's/^TRUNCATE TABLE/DELETE FROM/p; /^INSERT/,/^;/p'",
+            shell=True)
+        password = urllib.parse.urlsplit(region.url).password
+        subprocess.run(["mysql", "--no-defaults", "-h127.0.0.1", f"-P{region.port}", "-uadmin", f"-p{password}", "mysql"],
+                       input=update, check=True, timeout=120)
+        assert connection.value("SELECT CONVERT_TZ('2020-07-01 12:00', 'UTC', 'US/Pacific')") == "2020-07-01 05:00:00"
 
 
 @pytest.mark.parametrize("statement", FORBIDDEN)
