@@ -202,6 +202,9 @@ def test_maria_parameters(api, maria):
     assert ask(api, maria, "SELECT @@GLOBAL.long_query_time") == 3.5 and state() == "in-sync"
     assert ask(api, maria, "SELECT CONCAT_WS(' ', @@GLOBAL.time_zone, @@GLOBAL.tx_isolation, @@GLOBAL.character_set_server)") == (
         "US/Pacific READ-COMMITTED latin1")
+    rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
+    assert state() == "pending-reboot"
+    assert api.cluster(maria)["DBClusterMembers"][0]["DBClusterParameterGroupStatus"] == "in-sync"
 
 
 def test_master_password(api, postgres, maria):

@@ -156,7 +156,12 @@ extension RDSService {
             throw AWSError.invalidCombination("ResetAllParameters and Parameters cannot be specified together.")
         }
         return try await changeValues(name, api) { group, catalog, state in
-            if resetsAll { group.values = [:] }
+            if resetsAll {
+                for parameter in catalog.parameters where !parameter.isDynamic && group.values[parameter.name] != nil {
+                    state.setPendingReset(true, of: parameter.name, in: group)
+                }
+                group.values = [:]
+            }
             for change in changes {
                 let name = try change.required("ParameterName").lowercased()
                 let waits = try applyMethod(change, of: modifiable(name, catalog), in: group) == "pending-reboot"
