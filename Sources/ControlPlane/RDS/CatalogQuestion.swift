@@ -33,24 +33,20 @@ struct CatalogQuestion {
         let told = rows.filter { $0.count == 7 }
         let parameters =
             switch kind {
-            case .postgres: told.map(postgres) + ownOfPostgres
+            case .postgres: told.map(postgres)
             case .mariadb: told.map(maria)
             }
+        let names = Set(parameters.map(\.name))
+        let unlisted = UnlistedParameters.of(kind).filter { !names.contains($0.name) }
         return ParameterCatalogRecord(
-            id: offer.family, engineVersion: offer.version, parameters: parameters, revision: Self.revision)
-    }
-
-    /// Parameters that Borealis adds, which the engine does not report.
-    private var ownOfPostgres: [ParameterCatalogRecord.Parameter] {
-        [(PostgresConfiguration.forceTLS, true), (PostgresConfiguration.resetAlterSystem, false)].map {
-            parameter($0, value: "0", type: "boolean", allowed: "0,1", isDynamic: $1)
-        }
+            id: offer.family, engineVersion: offer.version, parameters: parameters + unlisted, revision: Self.revision)
     }
 
     private func postgres(_ row: [String]) -> ParameterCatalogRecord.Parameter {
         let types = ["bool": "boolean", "integer": "integer", "real": "float", "string": "string", "enum": "string"]
         let range = row[3].isEmpty ? nil : "\(row[3])-\(row[4])"
-        let values = row[5].isEmpty ? nil : row[5]
+        // Choices that include on and off also take the other spellings of a boolean.
+        let values = row[5].isEmpty ? nil : row[5] + (row[5].contains("on,off") ? ",0,1" : "")
         return parameter(
             row[0], value: row[1], type: types[row[2]] ?? "string",
             allowed: row[2] == "bool" ? "0,1" : range ?? values, isDynamic: row[6] != "postmaster")
@@ -76,9 +72,11 @@ struct CatalogQuestion {
             default: row[3].isEmpty ? "string" : "integer"
             }
         let range = row[3].isEmpty ? nil : "\(row[3])-\(row[4])"
-        let values = row[0] == "time_zone" ? Self.timeZones : row[5].isEmpty ? nil : row[5]
+        var (value, values) = (row[1], row[5].isEmpty ? nil : row[5])
+        if row[0] == "time_zone" { values = Self.timeZones }
+        if row[0] == "binlog_format" { (value, values) = ("OFF", row[5] + ",OFF") }
         return parameter(
-            row[0], value: row[1], type: type, allowed: type == "boolean" ? "0,1" : values ?? range,
+            row[0], value: value, type: type, allowed: type == "boolean" ? "0,1" : values ?? range,
             isDynamic: row[6] == "NO" && MariaVariables.isDynamic(row[0]))
     }
 

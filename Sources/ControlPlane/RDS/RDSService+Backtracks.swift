@@ -41,7 +41,7 @@ extension RDSService {
                 throw refuse("it must have at least one DB instance, and all of them must be available")
             }
             let hasBinlog = members.contains {
-                record.engine.isOn(InstanceSettings($0, record, state).wanted["log_bin"])
+                MariaConfiguration(overrides: InstanceSettings($0, record, state).wanted).hasBinlog
             }
             guard !hasBinlog || input.boolean("Force") == true else {
                 throw refuse("binary logging is enabled, and binlog consumers would not be rewound; specify Force")

@@ -15,18 +15,18 @@ package struct MariaConfiguration: Sendable {
     package init(
         overrides: [String: String], replication: ReplicationSettings? = nil, flavour: MySQLFlavour = .mariadb
     ) {
-        self.overrides = overrides
+        // OFF is Aurora's default, which the server does not know.
+        self.overrides = overrides.filter { $0.key != "binlog_format" || $0.value.uppercased() != "OFF" }
         self.flavour = flavour
         self.replication = replication.map { MariaReplication(settings: $0) }
     }
 
     private typealias Setting = EngineSetting
 
-    /// Whether the cluster writes a binary log: only readers need it, so it is off without them unless
-    /// `--set log_bin=on` says otherwise.
-    package var hasBinlog: Bool {
-        overrides["log_bin"] == "on" || replication?.settings.hasReaders == true || isReplica
-    }
+    /// Whether the cluster writes a binary log: for its readers, or on request.
+    package var hasBinlog: Bool { wantsBinlog || replication?.settings.hasReaders == true || isReplica }
+    /// As in Aurora, choosing a `binlog_format` turns the binlog on.
+    private var wantsBinlog: Bool { overrides["log_bin"].map { $0 == "on" } ?? (overrides["binlog_format"] != nil) }
     private var isReader: Bool { replication?.settings.isReader ?? false }
     private var isReplica: Bool { replication?.settings.isReplica ?? false }
 
@@ -417,14 +417,16 @@ package struct MariaConfiguration: Sendable {
         Set(old.keys).union(overrides.keys).sorted().compactMap { name in
             guard old[name] != overrides[name], isSettable(name), MariaVariables.isDynamic(name) else { return nil }
             let value = overrides[name] ?? defaultSettings.first { $0.name == name }?.value
-            return MariaVariables.statement(setting: name, to: value)
+            // Before MariaDB 11.1, only the option has MySQL's name.
+            let variable = flavour == .mariadb && name == "transaction_isolation" ? "tx_isolation" : name
+            return MariaVariables.statement(setting: variable, to: value)
         }
     }
 
     /// An older version may have stored settings that are no longer allowed.
     private func isSettable(_ name: String) -> Bool {
         name != "log_bin" && Self.harmless[name] == nil && Self.managed[name] == nil
-            && !pinnedSettings.contains { $0.name == name }
+            && !MariaVariables.derived.contains(name) && !pinnedSettings.contains { $0.name == name }
     }
 
     /// The reason goes on the line above, because an inline comment would become part of some values.

@@ -17,6 +17,13 @@ package enum MariaVariables {
         "max_user_connections", "innodb_tmpdir", "tcp_nodelay",
     ]
 
+    /// Aurora's parameter groups have these, but the server has no such options. A session takes them from its client
+    /// and its database, so their values are accepted and not used.
+    package static let derived = [
+        "character_set_client", "character_set_connection", "character_set_database", "character_set_results",
+        "collation_connection",
+    ]
+
     /// Whether a variable is changed at runtime, provided that the server does not treat it as read-only.
     package static func isDynamic(_ name: String) -> Bool { !lasting.contains(where: name.hasPrefix) }
 

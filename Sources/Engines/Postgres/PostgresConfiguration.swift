@@ -147,6 +147,9 @@ package struct PostgresConfiguration: Sendable {
     /// Any value but an explicit "on" counts as off: readers cannot stream if they require TLS and the writer lacks it.
     var hasTLS: Bool { forcesTLS || EngineKind.postgres.isOn(overrides["ssl"] ?? (isPublic ? "on" : "off")) }
 
+    /// An RDS parameter, which stands for `wal_level = logical`.
+    package static let logicalReplication = "rds.logical_replication"
+
     /// Our own parameter: discards ALTER SYSTEM settings at each start. They are in the volume, so one that keeps the
     /// server from starting could not otherwise be undone.
     package static let resetAlterSystem = "borealis.reset_alter_system"
@@ -210,6 +213,9 @@ package struct PostgresConfiguration: Sendable {
         lines += ["", "# Requested with --set."]
         for (name, value) in overrides.sorted(by: { $0.key < $1.key }) where name != ActivityIdentity.setting {
             lines.append("\(name) = \(Self.quoted(value))")
+        }
+        if EngineKind.postgres.isOn(overrides[Self.logicalReplication]) {
+            lines.append(Self.line("wal_level", "logical", "required by \(Self.logicalReplication)"))
         }
         if forcesTLS { lines.append(Self.line("ssl", "on", "required by \(Self.forceTLS)")) }
         if tokenMethod != nil { lines.append(Self.line("ssl", "on", "IAM tokens are accepted only over TLS")) }

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Parameter groups as they are commonly written for Aurora."""
+
+import contextlib
+
+import psycopg
+import pytest
+
+from harness.region import until
+from test_clusters import ask, connect
+
+pytestmark = pytest.mark.long
+
+
+def modify(api, group, values, method="immediate"):
+    api.rds.modify_db_cluster_parameter_group(DBClusterParameterGroupName=group, Parameters=[
+        {"ParameterName": name, "ParameterValue": value, "ApplyMethod": method} for name, value in values.items()])
+
+
+@contextlib.contextmanager
+def cluster_with(api, engine, version, values):
+    """Yields the name of a new cluster, which is also that of its parameter group."""
+    name = api.name()
+    api.rds.create_db_cluster_parameter_group(
+        DBClusterParameterGroupName=name, DBParameterGroupFamily=engine + version, Description="test")
+    modify(api, name, values, "pending-reboot")
+    yield api.create(engine, name, DatabaseName="shop", DBClusterParameterGroupName=name)
+    api.delete(name)
+
+
+def test_the_parameters_of_extensions(api):
+    values = {"shared_preload_libraries": "pg_stat_statements,auto_explain,pgaudit", "pg_stat_statements.max": "123",
+              "wal_compression": "1"}
+    with cluster_with(api, "aurora-postgresql", "15", values) as name:
+        assert ask(api, name, "SHOW pg_stat_statements.max") == "123"
+        modify(api, name, {"pg_stat_statements.track": "ALL"})
+        until("the change is applied", lambda: ask(api, name, "SHOW pg_stat_statements.track") == "all", 30)
+
+        pages = api.rds.get_paginator("describe_db_cluster_parameters").paginate(
+            DBClusterParameterGroupName="default.aurora-postgresql15")
+        listed = {parameter["ParameterName"]: parameter for parameter in pages.search("Parameters")}
+        with connect(api, name) as connection:
+            real = connection.execute("SELECT name, boot_val, context FROM pg_settings WHERE name LIKE '%.%'").fetchall()
+        assert len(real) > 20
+        for setting, default, context in real:
+            assert listed[setting].get("ParameterValue", "") == {"on": "1", "off": "0"}.get(default, default), setting
+            assert (listed[setting]["ApplyType"] == "static") == (context == "postmaster"), setting
+
+
+def test_a_logical_slot_survives_a_failover(api):
+    with cluster_with(api, "aurora-postgresql", "15", {"rds.logical_replication": "1"}) as name:
+        ask(api, name, "SELECT pg_create_logical_replication_slot('changes', 'test_decoding')")
+        ask(api, name, "CREATE TABLE watched AS SELECT 'before' AS word")
+        api.rds.create_db_instance(
+            DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-postgresql",
+            DBInstanceClass="db.r6g.large")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-2")
+        api.region.command("failover", name)
+
+        def insert():
+            with contextlib.suppress(psycopg.OperationalError):
+                return ask(api, name, "INSERT INTO watched VALUES ('after') RETURNING true")
+        until("the new writer commits", insert)
+        changes = ask(api, name, "SELECT string_agg(data, ' ') FROM pg_logical_slot_get_changes('changes', NULL, NULL)")
+        assert "'before'" in changes and "'after'" in changes
+        api.wait("db_cluster_available", DBClusterIdentifier=name)
+
+
+def test_the_parameters_of_aurora_mysql(api):
+    values = {"binlog_format": "ROW", "time_zone": "UTC", "transaction_isolation": "READ-COMMITTED",
+              "lc_time_names": "de_DE", "default_storage_engine": "InnoDB", "collation_connection": "utf8mb4_general_ci"}
+    for part in "client", "connection", "database", "filesystem", "results", "server":
+        values[f"character_set_{part}"] = "utf8mb4"
+    with cluster_with(api, "aurora-mysql", "10.11", values) as name:
+        assert ask(api, name, "SELECT CONCAT_WS(' ', @@log_bin, @@time_zone, @@tx_isolation, MONTHNAME(20200501))") == (
+            "ON UTC READ-COMMITTED Mai")
+        modify(api, name, {"transaction_isolation": "SERIALIZABLE"})
+        until("the change is applied", lambda: ask(api, name, "SELECT @@tx_isolation") == "SERIALIZABLE", 30)
+        modify(api, name, {"binlog_format": "OFF"}, "pending-reboot")
+        api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+        assert ask(api, name, "SELECT @@log_bin") == 0
