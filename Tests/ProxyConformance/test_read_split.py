@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """READ_WRITE listeners with read_write_split: reads run on a reader that has what the session wrote, or on the writer.
 """
+import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -207,6 +208,58 @@ def test_a_lagging_replica_is_not_used(maria_readers):
     cluster.replica.run("START SLAVE")
     assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 15)
     assert cluster.value(c, "SELECT COUNT(*) FROM lag") == 1
+
+
+ADD = "INSERT INTO own VALUES (1)"
+# Ways to commit one row. Errors are ignored.
+WRITES = {
+    "returning": [f"{ADD} RETURNING x"],
+    "function": ["SELECT add_one()"],
+    "procedure": ["CALL add_and_select()"],
+    "failing procedure": ["CALL add_and_fail()"],
+    "script": [f"{ADD}; SELECT 1"],
+    "returning in a script": [f"{ADD} RETURNING x; SELECT 1"],
+    "failing script": [f"{ADD} RETURNING x; SELECT nothing"],
+    "analyze": ["BEGIN", ADD, "ANALYZE LOCAL TABLE own"],
+    "failing DDL": ["BEGIN", ADD, "DROP TABLE nothing"],
+    "autocommit": ["SET autocommit = 0", ADD, "SET autocommit = 1"],
+    "second begin": ["BEGIN", ADD, "BEGIN", "ROLLBACK"],
+    "xa": ["XA START 'x'", ADD, "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"],
+    "execute": [f"EXECUTE IMMEDIATE '{ADD} RETURNING x'"],
+    "locked": ["LOCK TABLES own WRITE", f"{ADD} RETURNING x", "UNLOCK TABLES"],
+    "tracking off": ["SET session_track_system_variables = ''", ADD],
+    "warning": ["INSERT IGNORE INTO own VALUES ('a') RETURNING x"],
+}
+
+
+@pytest.fixture(scope="module")
+def maria_routines(maria_readers):
+    maria_readers.primary.run(
+        "USE app", "CREATE TABLE own (x INT)",
+        f"CREATE FUNCTION add_one() RETURNS INT DETERMINISTIC BEGIN {ADD}; RETURN 1; END",
+        f"CREATE PROCEDURE add_and_select() BEGIN {ADD}; SELECT 1; END",
+        f"CREATE PROCEDURE add_and_fail() BEGIN {ADD}; SIGNAL SQLSTATE '45000'; END")
+    return maria_readers
+
+
+@pytest.mark.parametrize("kind", WRITES)
+def test_mariadb_sessions_read_every_kind_of_own_write(maria_routines, kind):
+    cluster = maria_routines
+    cluster.primary.run("DELETE FROM app.own")
+    cluster.wait_for_replica()
+    with cluster.connect(port=cluster.split_port, client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10)
+        cluster.replica.run("STOP SLAVE SQL_THREAD")
+        try:
+            for statement in WRITES[kind]:
+                with contextlib.suppress(pymysql.err.OperationalError), c.cursor() as cursor:
+                    cursor.execute(statement)
+            # The first read may still find the writer's backend attached.
+            assert [cluster.value(c, "SELECT COUNT(*) FROM own") for _ in range(2)] == [1, 1]
+        finally:
+            cluster.replica.run("START SLAVE")
+        if not cluster.pins():
+            assert until(lambda: maria_port_of(cluster, c) == cluster.replica.port, 10, pause=0)
 
 
 def test_losing_a_replica_is_invisible_to_clients(maria_readers):

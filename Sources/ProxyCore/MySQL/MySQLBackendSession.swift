@@ -27,6 +27,7 @@ public final class MySQLBackendSession {
         public var track = MySQLSessionTrack()
         /// An EOF flagged a session state change; the next OK carries the details.
         public var owesTrack = false
+        public var hasRows = false
         public var cursorOpen = false
     }
 
@@ -455,6 +456,7 @@ public final class MySQLBackendSession {
         status.remove([.moreResults, .sessionStateChanged, .lastRowSent, .cursorExists])
         if !front.swallowed {
             report.warnings = Int(eof.warnings)
+            report.hasRows = true
             if eof.status.contains(.sessionStateChanged) { report.owesTrack = true }
             report.cursorOpen = front.kind == .fetch && !eof.status.contains(.lastRowSent)
         }

@@ -5,7 +5,7 @@ import NIOCore
 
 /// Reads outside transactions may run on a reader that has applied what this session wrote.
 ///
-/// MariaDB reports the GTID of each write in its response; a reader is asked to wait for that GTID.
+/// The session keeps the GTID position of its writes, and a reader is asked to wait for that position.
 extension MySQLClientSession {
     public var isOnDetour: Bool { detour != nil }
 
@@ -25,6 +25,26 @@ extension MySQLClientSession {
         pending = begun.request
         return true
     }
+
+    /// Takes the position from the writer's response, or notes that the writer has to be asked for it.
+    ///
+    /// Only an OK packet reports a GTID, but rows (`INSERT ... RETURNING`) and errors can follow a commit too. The
+    /// GTID in the response to a change of settings could be left over from such a commit by another client.
+    func notePosition(_ report: MySQLBackendSession.Report, _ effects: MySQLEffects) {
+        if report.hasRows || report.error != nil {
+            isMarked = false
+        } else if let gtid = report.track.variables.last(where: { $0.name == "last_gtid" }) {
+            if effects.isPlain { mark(gtid.value) } else { isMarked = false }
+        }
+    }
+
+    func mark(_ gtids: String) {
+        position = gtids.filter { $0.isNumber || $0 == "-" || $0 == "," }
+        isMarked = true
+    }
+
+    /// The limit overrides the client's `sql_select_limit`.
+    static let writerPositionQuestion = "SELECT @@GLOBAL.gtid_binlog_pos LIMIT 1"
 
     var positionQuestion: String { "SELECT MASTER_GTID_WAIT('\(position)', \(MySQLClientSession.patience))" }
 

@@ -146,10 +146,6 @@ extension MySQLClientSession {
         settings = settings.changed { content in
             if let schema = track.schema { content.database = schema.isEmpty ? nil : schema }
             for (name, value) in track.variables {
-                if name == "last_gtid", detour == nil {
-                    position = value.filter { $0.isNumber || $0 == "-" || $0 == "," }
-                    isMarked = true
-                }
                 if MySQLClientSession.isNotReplayed(name) || isIgnored(name) { continue }
                 content.variables[name] = MySQLText.value(value, of: name)
             }

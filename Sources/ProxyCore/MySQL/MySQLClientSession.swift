@@ -59,6 +59,8 @@ public final class MySQLClientSession {
         case auditing
         /// The server is asked for the last insert id.
         case askingInsertID
+        /// The writer is asked for its position.
+        case marking
         /// Waiting briefly for a reader to apply this session's writes.
         case following
     }
@@ -167,7 +169,7 @@ public final class MySQLClientSession {
     var detour: Detour?
     /// A reader could not serve the command at the front, so it goes to the writer.
     var detourRefused = false
-    /// The GTID of this session's last write; empty when there was none.
+    /// A GTID position at or after this session's last write; empty when there was none.
     public internal(set) var position = ""
     /// Whether `position` covers everything that this session may have written.
     var isMarked = true
@@ -397,6 +399,11 @@ public final class MySQLClientSession {
         case (.askingInsertID, .internalDone):
             readInsertID(backend)
             return afterCommand()
+        case (.marking, .internalDone):
+            if backend.internalError == nil, let found = backend.internalRows.first?.first ?? nil { mark(found) }
+            // Even if a command has arrived meanwhile, or a fast client would never get back to a reader.
+            unlink()
+            return .release
         default: return .none
         }
     }
@@ -417,6 +424,7 @@ public final class MySQLClientSession {
             backend.insertOwner = ObjectIdentifier(self)
         }
         noteStatement(report)
+        if splitsReads, detour == nil { notePosition(report, effects) }
         if let prepared = current.preparation, report.error == nil { add(prepared) }
         if !effects.isPlain || !report.track.variables.isEmpty || report.track.schema != nil
             || report.track.stateChanged
@@ -468,6 +476,10 @@ public final class MySQLClientSession {
             return .sendInternal(backend.beginStatement("SELECT LAST_INSERT_ID()"))
         }
         if pending != nil { return .pump }
+        if splitsReads, hasReaders, !isMarked {
+            phase = .marking
+            return .sendInternal(backend.beginStatement(MySQLClientSession.writerPositionQuestion))
+        }
         unlink()
         return .release
     }
