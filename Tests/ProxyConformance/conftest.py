@@ -199,3 +199,13 @@ def maria_peers(maria):
 @pytest.fixture
 def peers(cluster):
     yield from with_a_second_proxy(cluster)
+
+
+@pytest.fixture(scope="module")
+def pair():
+    yield from made(Cluster, standby=True, pool=4)
+
+
+@pytest.fixture(scope="module")
+def maria_readers():
+    yield from made_maria(replica=True)

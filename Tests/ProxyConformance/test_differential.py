@@ -35,6 +35,10 @@ class Postgres:
         nullif(current_setting('session.x', true), ''), current_setting('xmloption'),
         (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()),
         CASE WHEN now() = statement_timestamp() THEN current_setting('lock_timeout') END"""
+    # A probe that read/write splitting sends to a reader.
+    read = """SELECT current_user, session_user, '2020-01-02 03:04+00'::text::timestamptz::text, chr(233),
+        current_setting('work_mem'), current_setting('search_path'), nullif(current_setting('app.x', true), ''),
+        to_regclass('pg_temp.scratch') IS NULL"""
     statements = [
         "{BEGIN|BEGIN|START TRANSACTION ISOLATION LEVEL REPEATABLE READ|BEGIN READ ONLY}",
         "{COMMIT|END|COMMIT|COMMIT AND CHAIN}", "{ROLLBACK|ABORT|ROLLBACK|ROLLBACK AND CHAIN}", "{COMMIT|ROLLBACK}",
@@ -112,6 +116,7 @@ class Maria:
     probe = """SELECT @@autocommit, @@in_transaction, @@sql_mode, @@time_zone, @@tx_isolation, @@tx_read_only,
         @@character_set_client, @@character_set_results, @@collation_connection, @@max_join_size, @@sql_big_selects,
         @@foreign_key_checks, @@max_statement_time, @@lc_messages, DATABASE(), @a, @b, @c"""
+    read = "SELECT DATABASE(), @a, @b, @c, FROM_UNIXTIME(9), '1' || '0', COLLATION('a'), _latin1 x'e9'"
     statements = [
         "{BEGIN|START TRANSACTION READ ONLY}", "{COMMIT|ROLLBACK}", "{COMMIT|ROLLBACK|COMMIT AND CHAIN}",
         "{SELEKT|SELECT * FROM missing|SELECT 1/0}", "SET {||@@}autocommit = {0|1|ON|DEFAULT}",
@@ -200,7 +205,7 @@ def script(kind, seed):
             way = "batch"
         yield dice.randrange(CLIENTS), way, texts
         if dice.random() < 0.5:
-            yield dice.randrange(CLIENTS), "simple", [kind.probe]
+            yield dice.randrange(CLIENTS), "simple", [dice.choice([kind.probe, kind.read])]
 
 
 def clean(kind, cluster):
@@ -215,8 +220,8 @@ def clean(kind, cluster):
 def difference(kind, cluster, steps):
     """The first step's number at which twins differ, and both outcomes. None if there is no such step."""
     clean(kind, cluster)
-    twins = [[kind(cluster, port, client) for port in (cluster.port, cluster.servers[0].port)]
-             for client in range(CLIENTS)]
+    ports = cluster.split_port if len(cluster.servers) > 1 else cluster.port, cluster.primary.port
+    twins = [[kind(cluster, port, client) for port in ports] for client in range(CLIENTS)]
     try:
         for number, (client, way, statements) in enumerate(steps):
             proxied, direct = (session.run(way, statements) for session in twins[client])
@@ -239,7 +244,9 @@ def report(kind, cluster, steps, found):
     return "\n".join(lines + [f"proxied: {found[1]}", f"direct:  {found[2]}"])
 
 
-@pytest.mark.parametrize("kind, fixture", [(Postgres, "cluster"), (Maria, "maria")], ids=["postgres", "mariadb"])
+@pytest.mark.parametrize(
+    "kind, fixture", [(Postgres, "cluster"), (Maria, "maria"), (Postgres, "pair"), (Maria, "maria_readers")],
+    ids=["postgres", "mariadb", "postgres-split", "mariadb-split"])
 def test_a_proxied_session_behaves_like_a_direct_one(kind, fixture, request):
     cluster = request.getfixturevalue(fixture)
     with cluster.connect() as connection:

@@ -8,21 +8,10 @@ import psycopg
 import pymysql
 import pytest
 
-from conftest import Cluster, made, made_maria
 from proxied import until
 
 WHERE = "SELECT inet_server_port()"
 MARIA_WHERE = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'PORT'"
-
-
-@pytest.fixture(scope="module")
-def pair():
-    yield from made(Cluster, standby=True, pool=4)
-
-
-@pytest.fixture(scope="module")
-def maria_readers():
-    yield from made_maria(replica=True)
 
 
 def split(cluster, **kw):
