@@ -23,6 +23,8 @@ struct MariaAccounts {
     private static let globalPrivileges = [
         "PROCESS", "RELOAD", "SHOW DATABASES", "CREATE USER", "CONNECTION ADMIN", "REPLICATION SLAVE", "BINLOG MONITOR",
         "SLAVE MONITOR",
+        // For tools that dump or follow every database. None of these can change a grant table.
+        "SELECT", "SHOW VIEW", "LOCK TABLES", "EVENT", "TRIGGER",
     ]
 
     private var hash: String { Self.hash(of: password) }

@@ -32,6 +32,7 @@ ALLOWED = [
     "CREATE EVENT shop.e ON SCHEDULE EVERY 1 DAY DO DELETE FROM shop.item WHERE n < 0", "CREATE VIEW shop.v AS SELECT * FROM shop.item",
     "CREATE SEQUENCE shop.s", "FLUSH PRIVILEGES", "FLUSH LOGS", "SHOW BINARY LOGS", "SHOW ENGINE INNODB STATUS", "SHOW PROCESSLIST",
     "SELECT COUNT(*) FROM mysql.global_priv", "SHOW GRANTS FOR app@'%'", "SELECT * FROM sys.version",
+    "GRANT SELECT, RELOAD, SHOW DATABASES, REPLICATION CLIENT ON *.* TO app@'%'", "GRANT INSERT ON `%`.* TO app@'%'",
     "SET GLOBAL max_connections = 120", "DROP USER app@'%'", "DROP ROLE clerk",
 ]
 
@@ -44,6 +45,12 @@ def region(make_maria):
         connection.execute("CREATE DATABASE shop")
         connection.execute("CREATE TABLE shop.item (n INT PRIMARY KEY) ENGINE=InnoDB")
     return region
+
+
+def as_administrator(region, program, *arguments, **options):
+    password = urllib.parse.urlsplit(region.url).password
+    line = [program, "--no-defaults", "-h127.0.0.1", f"-P{region.port}", "-uadmin", f"-p{password}", *arguments]
+    return subprocess.check_output(line, timeout=120, **options)
 
 
 def client(region, user, password, statement="SELECT CURRENT_USER()"):
@@ -79,6 +86,11 @@ def test_the_administrator_does_an_administrators_work(region):
                 other.execute("SELECT 1")
 
 
+@pytest.mark.parametrize("options", ["--lock-tables", "--single-transaction --master-data --routines --events"])
+def test_the_administrator_can_dump_everything(region, options):
+    assert b"CREATE TABLE `item`" in as_administrator(region, "mysqldump", "--all-databases", *options.split())
+
+
 def test_named_time_zones_are_known_and_can_be_updated(region):
     with region.connect() as connection:
         assert connection.value("SELECT FROM_UNIXTIME(1593561600)") == "2020-07-01 02:00:00"
@@ -87,9 +99,7 @@ def test_named_time_zones_are_known_and_can_be_updated(region):
         update = subprocess.check_output(
             "mariadb-tzinfo-to-sql /usr/share/zoneinfo/posix | sed -n 's/^TRUNCATE TABLE/DELETE FROM/p; /^INSERT/,/^;/p'",
             shell=True)
-        password = urllib.parse.urlsplit(region.url).password
-        subprocess.run(["mysql", "--no-defaults", "-h127.0.0.1", f"-P{region.port}", "-uadmin", f"-p{password}", "mysql"],
-                       input=update, check=True, timeout=120)
+        as_administrator(region, "mysql", "mysql", input=update)
         assert connection.value("SELECT CONVERT_TZ('2020-07-01 12:00', 'UTC', 'US/Pacific')") == "2020-07-01 05:00:00"
 
 
