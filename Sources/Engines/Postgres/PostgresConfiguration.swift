@@ -89,6 +89,7 @@ package struct PostgresConfiguration: Sendable {
         Setting(name: "tcp_keepalives_count", value: "3", reason: "tolerate some packet loss"),
         Setting(name: "password_encryption", value: "scram-sha-256", reason: "the only method pg_hba.conf allows"),
         Setting(name: "log_line_prefix", value: "%m [%p] ", reason: "time and process"),
+        Setting(name: "timezone", value: "UTC", reason: "Aurora's default"),
         Setting(name: "log_timezone", value: "UTC", reason: "one time zone for all logs in a region"),
         Setting(name: "log_checkpoints", value: "off", reason: "twice a minute is noise"),
     ]
