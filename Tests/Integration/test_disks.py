@@ -109,6 +109,13 @@ CASES = {
 }
 
 
+def without_clusters(region):
+    """Creates the region's directories, so that a disk can be mounted in one of them."""
+    region.up("--no-demo")
+    region.down()
+    return region
+
+
 @pytest.mark.long("full-compact", "hung-compact")
 @pytest.mark.parametrize("case", CASES)
 def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
@@ -116,9 +123,7 @@ def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
     kind, layout, path, megabytes, nodes = CASES[case]
     if kind is not BrokenDisk and os.geteuid() != 0:
         pytest.skip("needs root to mount a small file system; failing-compact covers this case")
-    region = make_region(layout=layout)
-    region.up("--no-demo")
-    region.down()
+    region = without_clusters(make_region(layout=layout))
     disk = kind(region.directory / path, megabytes)
     disk.mount()
     try:
@@ -157,9 +162,7 @@ def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
 @pytest.mark.long
 def test_a_node_with_a_hung_disk_is_replaced(make_region):
     """The other nodes of its process cut and merge far more layers than fit in memory. The disk never recovers."""
-    region = make_region()
-    region.up("--no-demo")
-    region.down()
+    region = without_clusters(make_region())
     disk = HungDisk(region.directory / "storage/storage/a1", 512)
     disk.mount()
     try:
@@ -219,9 +222,7 @@ def test_a_full_cache(make_region):
     """
     if os.geteuid() != 0:
         pytest.skip("needs root to mount a small file system")
-    region = make_region()
-    region.up("--no-demo")
-    region.down()
+    region = without_clusters(make_region())
     disk = FullDisk(region.directory / "instances/demo-1", 160)
     disk.directory.mkdir(mode=0o711)
     disk.mount()
