@@ -60,7 +60,6 @@ package final class ChildProcess: Sendable {
             output = try open(file, for: launch.account)
         }
         defer { if output >= 0 { close(output) } }
-        closeDescriptorsOnExec()
         let pid = withCStrings([launch.path] + launch.arguments) { arguments in
             withCStrings(launch.environment.map { "\($0.key)=\($0.value)" }) { environment in
                 start(launch, arguments, environment, output)
@@ -96,9 +95,7 @@ package final class ChildProcess: Sendable {
         return fd
     }
 
-    /// Marks every descriptor close-on-exec, so that a child inherits only those passed explicitly.
-    ///
-    /// NIO does not mark its sockets: an engine that outlives a storage process would keep that process's port.
+    /// NIO does not mark its sockets close-on-exec, so the next program would keep their ports.
     private static func closeDescriptorsOnExec() {
         let names = (try? Directory.names(in: "/proc/self/fd")) ?? []
         for fd in names.compactMap({ Int32($0) }) where fd > 2 { _ = fcntl(fd, F_SETFD, FD_CLOEXEC) }
