@@ -3,6 +3,7 @@
 nothing is lost."""
 
 import json
+import signal
 import threading
 import time
 
@@ -10,7 +11,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
-from harness.region import until
+from harness.region import kill, until
 
 NODES = ["a1", "a2", "b1", "b2", "c1", "c2"]
 
@@ -206,6 +207,18 @@ def test_crash_writer(region, bank):
     before = region.writer_pid()
     region.fault("crash-writer")
     region.wait_engine(other_than=before)
+    bank.wait_for_commits(20)
+
+
+@pytest.mark.long
+def test_a_crash_is_logged_without_the_slow_lookup_of_symbols(region, bank):
+    bank.may_break = True
+    log, pid = region.directory / f"logs/{region.driver_role}.log", region.process(region.driver_role)
+    kill(pid, signal.SIGILL)
+    until("the backtrace is complete", lambda: "Backtrace took" in log.read_text())
+    # Unlike a real trap, the signal is not raised again.
+    kill(pid)
+    assert " in borealis" not in log.read_text()
     bank.wait_for_commits(20)
 
 

@@ -23,7 +23,7 @@ struct LocalMachine: Machine {
     ) -> ChildKeeper {
         var launch = Launch(
             path: executable, arguments: [subcommand, "--config", directory.configuration(role)],
-            environment: environment.filter { !$0.key.hasPrefix("PG") })
+            environment: Executable.environment(from: environment).filter { !$0.key.hasPrefix("PG") })
         launch.outputFile = directory.log(role)
         launch.directory = directory.path
         return ChildKeeper(

@@ -17,6 +17,14 @@ package enum Executable {
         return path
     }
 
+    /// The environment for a long-running process of this program.
+    ///
+    /// After a crash, Swift takes 10 to 30 s to look up the backtrace's symbols, and the process can be restarted only
+    /// afterwards. Bare addresses take a tenth of a second; CONTRIBUTING.md says how to resolve them.
+    static func environment(from inherited: [String: String]) -> [String: String] {
+        ["SWIFT_BACKTRACE": "symbolicate=off"].merging(inherited) { $1 }
+    }
+
     /// Whether a process runs a different executable, as after an upgrade. False if that cannot be determined.
     package static func differs(from pid: Int32) -> Bool {
         guard let own = FileIdentity("/proc/self/exe"), let other = FileIdentity("/proc/\(pid)/exe") else {
@@ -45,7 +53,8 @@ package enum DetachedStart {
         let log = directory.log("region")
         let logged = (try? FileManager.default.attributesOfItem(atPath: log)[.size] as? UInt64) ?? 0
         var launch = Launch(
-            path: try Executable.path(), arguments: arguments, environment: ProcessInfo.processInfo.environment)
+            path: try Executable.path(), arguments: arguments,
+            environment: Executable.environment(from: ProcessInfo.processInfo.environment))
         launch.outputFile = log
         launch.directory = "/"
         launch.diesWithParent = false
