@@ -81,7 +81,7 @@ import Testing
         #expect(try pump(session) == request)
     }
 
-    @Test func `a batch waiting for a reader keeps waiting after a cancel request`() throws {
+    @Test func `cancelling a batch that waits for a reader answers it and ends the detour`() throws {
         let session = PostgresClientSession(settings: .none, reported: [:], defaults: [:], registry: registry)
         session.splitsReads = true
         var bytes = ByteBuffer()
@@ -95,8 +95,12 @@ import Testing
         #expect(try need(session) == .reader)
         var out = RelayOutput()
         let isCancelled = session.cancelWaiting(&out)
-        #expect(!isCancelled)
-        #expect(session.isOnDetour)
+        #expect(isCancelled)
+        #expect(!session.isOnDetour)
+        var answer = ByteBuffer()
+        ServerError(code: "57014", message: "canceling statement due to user request").write(to: &answer)
+        answer.writePostgresReady(.idle)
+        #expect(out.take() == answer)
     }
 
     @Test func `a read after a write polls a lagging reader, then falls back to the writer`() throws {
