@@ -180,7 +180,7 @@ def test_a_crash_while_a_parameter_changes(kept, shop):
     rds.create_db_cluster_parameter_group(
         DBClusterParameterGroupName=group, DBParameterGroupFamily="aurora-postgresql15", Description="d")
     rds.modify_db_cluster(DBClusterIdentifier=shop, DBClusterParameterGroupName=group)
-    kept.wait("db_cluster_available", DBClusterIdentifier=shop)
+    wait_available(kept, shop)
     for member in [m["DBInstanceIdentifier"] for m in kept.cluster(shop)["DBClusterMembers"]]:
         rds.reboot_db_instance(DBInstanceIdentifier=member)
         kept.wait("db_instance_available", DBInstanceIdentifier=member)
