@@ -36,12 +36,17 @@ def message(kind, body=b""):
     return kind + struct.pack("!I", len(body) + 4) + body
 
 
-INSERT = b"INSERT INTO queued VALUES (1)\0"
-EXTENDED = message(b"P", b"\0" + INSERT + bytes(2)) + message(b"B", bytes(8)) + message(b"E", bytes(5)) + message(b"S")
+def execution(text):
+    """Parse, Bind and Execute, without Sync."""
+    return message(b"P", f"\0{text}\0".encode() + bytes(2)) + message(b"B", bytes(8)) + message(b"E", bytes(5))
+
+
+INSERT = "INSERT INTO queued VALUES (1)"
+EXTENDED = execution(INSERT) + message(b"S")
 
 
 @pytest.mark.parametrize(
-    "requests", [[message(b"Q", INSERT)], [EXTENDED], [message(b"Q", b"BEGIN\0"), EXTENDED]],
+    "requests", [[message(b"Q", f"{INSERT}\0".encode())], [EXTENDED], [message(b"Q", b"BEGIN\0"), EXTENDED]],
     ids=["simple", "extended", "pipelined"])
 def test_requests_that_are_cancelled_in_the_queue_never_run(cluster, requests):
     with cluster.connect(sslmode="disable") as c, socket.socket(fileno=os.dup(c.fileno())) as wire:
@@ -83,6 +88,31 @@ def test_a_killed_backend_is_an_error_not_a_disconnect(cluster):
     with pytest.raises(psycopg.Error) as info:
         t.execute("SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(1)")
     assert info.value.sqlstate == "57P01"
+
+
+DIE = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(1)"
+
+
+@pytest.mark.parametrize("is_pipelined", [False, True], ids=["simple", "pipelined"])
+def test_losing_a_transaction_in_its_first_request_ends_the_session(cluster, is_pipelined):
+    """pgjdbc sends BEGIN with the first statement. The later ones must not be able to commit without it."""
+    with contextlib.closing(cluster.connect(sslmode="disable")) as c, socket.socket(fileno=os.dup(c.fileno())) as wire:
+        wire.settimeout(10)
+        if is_pipelined:
+            wire.sendall(execution("BEGIN") + execution(DIE) + message(b"S"))
+        else:
+            wire.sendall(message(b"Q", f"BEGIN; {DIE}\0".encode()))
+        assert b"SFATAL" in wire.makefile("rb").read()
+
+
+@pytest.mark.parametrize("lost", [DIE, f"BEGIN; {DIE}; COMMIT"], ids=["statement", "transaction"])
+def test_losing_a_self_contained_request_keeps_the_session(cluster, lost):
+    with cluster.connect() as c:
+        with pytest.raises(psycopg.errors.SyntaxError):
+            c.execute("BEGIN nonsense")
+        with pytest.raises(psycopg.errors.AdminShutdown):
+            c.execute(lost)
+        assert c.execute("SELECT 1").fetchone() == (1,)
 
 
 def test_idle_clients_survive_a_restart(failover_cluster):

@@ -5,6 +5,7 @@ import contextlib, threading, time
 import pymysql
 import pytest
 
+from proxied import until
 from test_mysql_drivers import one
 from test_mysql_session import run
 
@@ -85,6 +86,32 @@ def test_borrowing_times_out(maria_impatient):
     assert info.value.args[0] == 9501
     run(holders[0], "COMMIT")
     assert one(waiter, "SELECT 2") == 2
+    run(holders[1], "COMMIT")
+
+
+def answers_until_disconnect(connection, *queries):
+    """Sends the queries in one write."""
+    connection._sock.settimeout(10)
+    connection._sock.sendall(b"".join((len(text) + 1).to_bytes(4, "little") + b"\3" + text for text in queries))
+    return connection._rfile.read()
+
+
+def test_a_query_pipelined_behind_a_timed_out_one_never_runs(maria_impatient):
+    with maria_impatient.connect() as c, contextlib.ExitStack() as holders:
+        for _ in range(2):
+            run(holders.enter_context(maria_impatient.connect()), "BEGIN")
+        assert answers_until_disconnect(c, b"BEGIN", b"SELECT 1").count(b"Timed-out") == 1
+
+
+def test_a_query_pipelined_behind_a_lost_one_never_runs(maria):
+    with maria.connect() as c, maria.primary.connect() as boss:
+        def kill():
+            sleeping = "SELECT MAX(id) FROM information_schema.processlist WHERE info = 'DO SLEEP(21)'"
+            assert until(lambda: one(boss, sleeping), 10)
+            run(boss, f"KILL {one(boss, sleeping)}")
+        (killer := threading.Thread(target=kill)).start()
+        assert b"follower" not in answers_until_disconnect(c, b"DO SLEEP(21)", b"SELECT 'follower'", b"DO 1")
+        killer.join()
 
 
 def test_a_killed_backend_is_an_error_not_a_disconnect(maria):

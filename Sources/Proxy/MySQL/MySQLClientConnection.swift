@@ -367,10 +367,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
 
     private func refuse(_ error: MySQLServerError) {
         var out = RelayOutput()
-        session?.refuse(error, toClient: &out)
+        let loss = session?.refuse(error, toClient: &out)
         lastActive = Clock.now()
         if let bytes = out.take() { write(bytes, flush: true) }
-        drive()
+        if loss == .fatal { close() } else { drive() }
     }
 
     func deliver(_ out: inout RelayOutput, _ outcome: MySQLBackendSession.Outcome) {

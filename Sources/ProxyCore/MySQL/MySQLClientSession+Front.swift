@@ -201,14 +201,16 @@ extension MySQLClientSession {
     }
 
     /// The command at the front will not be carried out: `error` is its answer.
-    public func refuse(_ error: MySQLServerError, toClient out: inout RelayOutput) {
-        guard let front = try? readFront() else { return }
+    @discardableResult
+    public func refuse(_ error: MySQLServerError, toClient out: inout RelayOutput) -> Loss {
+        guard let front = try? readFront() else { return .unnoticed }
         if front.command == MySQLCommand.sendLongData.rawValue {
             if let id = statementNumber(front) { statements[id]?.dataError = error }
         } else {
             answer(error, &out)
         }
         drop(front)
+        return front.command == MySQLCommand.query.rawValue && hasFollower ? .fatal : .answered
     }
 
     public func answerKill(_ error: MySQLServerError?, toClient out: inout RelayOutput) {

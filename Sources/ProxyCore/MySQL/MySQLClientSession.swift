@@ -354,9 +354,13 @@ public final class MySQLClientSession {
         current = Command()
         abandonBackend()
         forgetHolds()
-        if fatal || cut { return .fatal }
+        if fatal || cut || (owed && hasFollower) { return .fatal }
         return owed ? .answered : .unnoticed
     }
+
+    /// Whether the client has pipelined a command behind one that the proxy has just failed. If that was a BEGIN, the
+    /// follower would be committed on its own.
+    var hasFollower: Bool { pending != nil && !bodyDropped && fileError == nil }
 
     // MARK: Progress
 

@@ -84,7 +84,7 @@ extension PostgresClientSession {
             let detail = executeDetail(turn.input, turn.index + 5, limit)
             if let detail {
                 if makesServerForget(detail.effects) { forgetsInBatch = true }
-                if detail.effects.contains(where: \.changesParsing) { isChangingParsing = true }
+                noteSent(detail.effects)
             }
             backend.expect(Expectation(.execute, detail: detail))
             turn.index = limit
@@ -113,6 +113,17 @@ extension PostgresClientSession {
         default: throw .unexpected(kind: header.kind)
         }
         return true
+    }
+
+    private func noteSent(_ effects: [StatementEffect]) {
+        for effect in effects {
+            if effect.changesParsing { isChangingParsing = true }
+            switch effect.kind {
+            case .transactionControl: opensTransaction = true
+            case .commit, .rollback: opensTransaction = false
+            default: break
+            }
+        }
     }
 
     private func makesServerForget(_ effects: [StatementEffect]) -> Bool {
@@ -170,7 +181,7 @@ extension PostgresClientSession {
         let detail = ExpectationDetail()
         detail.effects = list
         holdsBehindForget = makesServerForget(list)
-        if list.contains(where: \.changesParsing) { isChangingParsing = true }
+        noteSent(list)
         if let text = rewritten(list, turn.input, turn.index + 5, limit - 1, detail, &turn, backend, inBatch: false) {
             turn.cut(to: limit)
             turn.out.write { $0.writePostgresQuery(text) }

@@ -132,6 +132,8 @@ public final class PostgresClientSession {
     var holdsBehindForget = false
     /// The batch being forwarded contains such a statement, and its Sync has yet to arrive.
     var forgetsInBatch = false
+    /// The requests sent so far leave a transaction block open, which the server may not have reported yet.
+    var opensTransaction = false
     /// The backend was lost in the middle of a batch, so the client's messages are dropped up to its Sync.
     var dropsUntilSync = false
     /// The settings are being replayed again because the first attempt was cancelled.
@@ -247,7 +249,7 @@ public final class PostgresClientSession {
         var nothing = RelayOutput()
         endDetour(&nothing)
         let wasPinned = isPinned
-        let wasInTransaction = backend.status != .idle
+        let wasInTransaction = backend.status != .idle || opensTransaction
         // In reverse order: a statement may have been closed and prepared again.
         for detail in owed.reversed().compactMap(\.detail) { failed(detail) }
         abandonBackend()
@@ -258,6 +260,7 @@ public final class PostgresClientSession {
         needsAudit = false
         isChangingParsing = false
         holdsBehindForget = false
+        opensTransaction = false
         if isCut { return .cut }
         if wasPinned || wasInTransaction { return .fatal }
         bodyDropped = bodyRemaining > 0
@@ -369,6 +372,7 @@ public final class PostgresClientSession {
         }
         if !committed.isEmpty || !observed.isEmpty { applyChanges(backend) }
         transactions &+= 1
+        opensTransaction = false
         // The audit query would destroy a large unnamed statement, which cannot be replayed.
         if needsAudit, !pins.contains(.largeUnnamed) {
             needsAudit = false
