@@ -375,23 +375,23 @@ package final class HostAgent: Sendable {
     }
 
     private func report() -> HostReport {
-        HostReport(
+        var report = HostReport(
             number: reports.add(1, ordering: .relaxed).newValue,
             processes: keepers.map { keeper in
                 HostReport.Process(
                     role: keeper.role, pid: keeper.pid, restarts: keeper.restarts, residentBytes: keeper.residentBytes,
                     heldBy: keeper.heldBy, reason: keeper.reason,
                     isWaiting: waiting.withLock { $0.contains(keeper.role) })
-            }, instances: instances, endpoints: endpointReport.withLock { $0 })
+            }, instances: [:], endpoints: endpointReport.withLock { $0 })
+        do { report.instances = try instances() } catch { report.instancesProblem = "\(error)" }
+        return report
     }
 
     /// The instances that have a directory here, each with the volume that it has filled.
-    private var instances: [String: String] {
-        let names = (try? Directory.names(in: "\(directory.path)/instances")) ?? []
-        return Dictionary(
-            uniqueKeysWithValues: names.map {
-                ($0, (try? Milestone.volumeFilled.volume(in: directory.instance($0))) ?? "")
-            })
+    private func instances() throws -> [String: String] {
+        try Directory.namesIfPresent(in: "\(directory.path)/instances").reduce(into: [:]) { volumes, id in
+            volumes[id] = try Milestone.volumeFilled.volume(in: directory.instance(id))
+        }
     }
 
     /// For `borealis status` on this machine, which only knows its own processes.

@@ -61,6 +61,8 @@ package struct HostReport: Codable, Sendable {
     package var processes: [Process]
     /// The instances that have a directory on the host, each with the volume that it has filled (empty if none).
     package var instances: [String: String]
+    /// Why the host could not read `instances`, which is then empty.
+    package var instancesProblem: String?
     /// The latest report of the host's endpoint process.
     package var endpoints: EndpointReport?
 }

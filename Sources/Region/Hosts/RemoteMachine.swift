@@ -159,6 +159,9 @@ final class RemoteMachine: Machine {
             throw RegionError(
                 "only \(line.name) knows whether \(instance.id) has initialized its volume", remedy: "restart the host")
         }
+        if let problem = report.instancesProblem {
+            throw RegionError(problem, remedy: "check the disk of \(line.name)")
+        }
         return report.instances[instance.id] == instance.volume
     }
 
