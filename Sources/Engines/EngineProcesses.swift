@@ -29,7 +29,7 @@ package struct EngineProcesses: Sendable {
     /// Throws if a process survives until the timeout, which means it is stuck in the kernel.
     @discardableResult
     package func killAll(timeoutMilliseconds: Int = 10_000) throws -> Int {
-        let first = list()
+        let first = try list()
         var left = first
         var waited = 0
         while !left.isEmpty {
@@ -42,19 +42,19 @@ package struct EngineProcesses: Sendable {
             usleep(2000)
             waited += 2
             left.removeAll(where: bx_has_ended)
-            if left.isEmpty { left = list() }
+            if left.isEmpty { left = try list() }
         }
         return first.count
     }
 
     /// The engine's current processes.
-    package func list() -> [Int32] {
+    package func list() throws -> [Int32] {
         let own = getpid()
         let uid = account.map { uid_t($0.uid) } ?? getuid()
         let place = canonicalDirectory
+        let names = try Directory.names(in: "/proc")
         return account.withRights {
-            let names = (try? Directory.names(in: "/proc")) ?? []
-            return names.compactMap { pid_t($0) }.filter { pid in
+            names.compactMap { pid_t($0) }.filter { pid in
                 var status = stat()
                 guard pid != own, stat("/proc/\(pid)", &status) == 0, status.st_uid == uid else { return false }
                 return isInside(pid, place) && runsEngine(pid) || hasRing(pid)

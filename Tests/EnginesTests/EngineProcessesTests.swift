@@ -22,7 +22,7 @@ import Testing
             engine.signal(SIGKILL)
             engine.wait()
         }
-        let found = EngineProcesses(directory: "\(directory)/link", ring: nil, account: nil).list()
+        let found = try EngineProcesses(directory: "\(directory)/link", ring: nil, account: nil).list()
         #expect(found == [engine.pid])
     }
 
@@ -38,7 +38,7 @@ import Testing
         }
         // Linux lets the parent go on before the program is mapped.
         while !EngineProcesses.hasMapped(process.pid, of: nil, suffix: ring), process.poll() == nil { sched_yield() }
-        #expect(EngineProcesses(directory: "/none", ring: ring, account: nil).list() == [process.pid])
-        #expect(EngineProcesses(directory: "/none", ring: ring + "-other", account: nil).list().isEmpty)
+        #expect(try EngineProcesses(directory: "/none", ring: ring, account: nil).list() == [process.pid])
+        #expect(try EngineProcesses(directory: "/none", ring: ring + "-other", account: nil).list().isEmpty)
     }
 }

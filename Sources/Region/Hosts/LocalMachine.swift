@@ -33,7 +33,7 @@ struct LocalMachine: Machine {
 
     func signal(_ number: Int32, engineOf instance: RoleConfiguration.Instance) throws -> Int {
         let account = instance.engine.account
-        let processes = EngineProcesses(directory: instance.directory, ring: nil, account: account).list()
+        let processes = try EngineProcesses(directory: instance.directory, ring: nil, account: account).list()
         for pid in processes { kill(pid, number) }
         return processes.count
     }
