@@ -55,14 +55,21 @@ package final class ChildProcess: Sendable {
 
     /// Starts a program. Throws when it cannot be executed at all.
     package static func spawn(_ launch: Launch) throws -> ChildProcess {
-        var output: Int32 = -1
-        if let file = launch.outputFile {
-            output = try open(file, for: launch.account)
-        }
-        defer { if output >= 0 { close(output) } }
+        guard let file = launch.outputFile else { return try spawn(launch, streams: (-1, -1, -1)) }
+        let output = try open(file, for: launch.account)
+        defer { close(output) }
+        let null = Glibc.open("/dev/null", O_RDONLY | O_CLOEXEC)
+        defer { if null >= 0 { close(null) } }
+        return try spawn(launch, streams: (null, output, output))
+    }
+
+    /// The descriptors for stdin, stdout and stderr; -1 inherits one.
+    typealias Streams = (Int32, Int32, Int32)
+
+    static func spawn(_ launch: Launch, streams: Streams) throws -> ChildProcess {
         let pid = withCStrings([launch.path] + launch.arguments) { arguments in
             withCStrings(launch.environment.map { "\($0.key)=\($0.value)" }) { environment in
-                start(launch, arguments, environment, output)
+                start(launch, arguments, environment, streams)
             }
         }
         guard pid > 0 else {
@@ -103,12 +110,12 @@ package final class ChildProcess: Sendable {
 
     private typealias CStrings = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>
 
-    private static func start(_ launch: Launch, _ argv: CStrings, _ envp: CStrings, _ output: Int32) -> pid_t {
+    private static func start(_ launch: Launch, _ argv: CStrings, _ envp: CStrings, _ streams: Streams) -> pid_t {
         launch.path.withCString { path in
             let spawn = { (directory: UnsafePointer<CChar>?) -> pid_t in
                 var what = bx_spawn(
                     path: path, argv: UnsafePointer(argv), envp: UnsafePointer(envp), directory: directory,
-                    uid: launch.account?.uid ?? -1, gid: launch.account?.gid ?? -1, output_fd: output,
+                    uid: launch.account?.uid ?? -1, gid: launch.account?.gid ?? -1, streams: streams,
                     kept_fd: launch.keptDescriptor ?? -1,
                     die_with_parent: launch.diesWithParent ? 1 : 0, new_session: launch.newSession ? 1 : 0,
                     is_batch: launch.isBatch ? 1 : 0)

@@ -50,7 +50,7 @@ typedef struct bx_spawn {
     char *const *envp;
     const char *directory; /* NULL: inherit */
     int uid, gid;          /* -1: keep */
-    int output_fd;         /* stdout and stderr; -1: inherit */
+    int streams[3];        /* stdin, stdout and stderr; -1: inherit */
     int kept_fd;           /* an extra descriptor that the child inherits under the same number; -1: none */
     int die_with_parent;   /* SIGKILL when the calling thread exits */
     int new_session;
@@ -60,6 +60,8 @@ typedef struct bx_spawn {
 pid_t bx_spawn_process(const bx_spawn *what);
 /* Whether a process has exited, even if it has not been reaped yet. */
 _Bool bx_has_ended(pid_t process);
+/* An empty, close-on-exec file in memory (memfd_create(2)), or -1 with errno set. */
+int bx_memory_file(void);
 
 /* Looks up a user's uid and gid. Returns 0, or -1 if there is no such user. */
 int bx_user_ids(const char *name, int *uid, int *gid);

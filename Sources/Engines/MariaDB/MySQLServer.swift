@@ -81,16 +81,10 @@ extension MySQLServer {
         guard stat(path, &status) == 0 else { return nil }
         let key = Key(path: path, inode: UInt64(status.st_ino), modified: status.st_mtim.tv_sec)
         if let server = known.withLock({ $0[key] }) { return server }
-        let process = Process()
-        let output = Pipe()
-        process.executableURL = URL(fileURLWithPath: path)
-        process.arguments = ["--no-defaults", "--version"]
-        process.standardOutput = output
-        process.standardError = FileHandle.nullDevice
-        guard (try? process.run()) != nil else { return nil }
-        let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        guard let server = MySQLServer(printed: text) else { return nil }
+        let run = ProgramRun(
+            path, arguments: ["--no-defaults", "--version"], environment: ProcessInfo.processInfo.environment,
+            limit: .seconds(60))
+        guard let server = try? MySQLServer(printed: run.text()) else { return nil }
         known.withLock { $0[key] = server }
         return server
     }

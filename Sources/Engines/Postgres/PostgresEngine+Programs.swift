@@ -20,10 +20,8 @@ extension PostgresEngine {
             }
             return named
         }
-        for candidate in ["/usr/lib/postgresql/15/bin"] + configuredDirectory() where firstMissing(in: candidate) == nil
-        {
-            return candidate
-        }
+        let candidates = ["/usr/lib/postgresql/15/bin"] + configuredDirectory(environment)
+        if let found = candidates.first(where: { firstMissing(in: $0) == nil }) { return found }
         throw EngineError(
             "PostgreSQL's server programs are not installed",
             remedy: "run `apt-get install postgresql-15`, or specify their directory with --pg-bin")
@@ -33,17 +31,9 @@ extension PostgresEngine {
         needed.first { access("\(directory)/\($0)", X_OK) != 0 }
     }
 
-    private static func configuredDirectory() -> [String] {
-        let process = Process()
-        let output = Pipe()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["pg_config", "--bindir"]
-        process.standardOutput = output
-        process.standardError = FileHandle.nullDevice
-        guard (try? process.run()) != nil else { return [] }
-        let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        let directory = text.trimmingCharacters(in: .whitespacesAndNewlines)
+    private static func configuredDirectory(_ environment: [String: String]) -> [String] {
+        let run = ProgramRun("/usr/bin/env", arguments: ["pg_config", "--bindir"], environment: environment)
+        let directory = (try? run.text())?.trimmingCharacters(in: .whitespacesAndNewlines) ?? ""
         return directory.isEmpty ? [] : [directory]
     }
 }
