@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PostgreSQL's regression and isolation suites on a volume, directly and through the proxy."""
+"""PostgreSQL's own test suites on a volume, directly and through the proxy."""
 import os
 import pathlib
 import re
@@ -21,6 +21,10 @@ DIFFERENT_THROUGH_PROXY = {
     "prepare": "reads pg_prepared_statements", "partition_prune": "runs EXECUTE inside a function",
     "stats": "expects a new backend after reconnecting", "temp": "expects a new backend after reconnecting",
 }
+# These work on pages, files or the WAL directly.
+LOW_LEVEL_EXTENSIONS = [
+    "adminpack", "amcheck", "bloom", "pageinspect", "pg_freespacemap", "pg_surgery", "pg_visibility", "pg_walinspect",
+    "pgstattuple"]
 
 
 @pytest.fixture(scope="module")
@@ -61,13 +65,20 @@ class Proxy(Proxied):
         return psycopg.connect(self.url)
 
 
+@pytest.fixture
+def proxy(directory, region):
+    proxy = Proxy(directory, region)
+    yield proxy
+    proxy.stop_proxy()
+
+
 def failures(program, schedule, url, directory):
     """Runs a schedule and returns the names of the tests that failed. Prints the differences."""
     (directory / "results").mkdir()
     (directory / "results").chmod(0o777)
     address, suite = urllib.parse.urlsplit(url), schedule.parent
     result = subprocess.run(
-        [LIBRARIES / "pgxs/src/test" / suite.name / program, f"--bindir={PG_BIN}", f"--inputdir={suite}",
+        [LIBRARIES / "pgxs/src/test" / program, f"--bindir={PG_BIN}", f"--inputdir={suite}",
          f"--dlpath={suite}", f"--schedule={schedule}", f"--host={address.hostname}", f"--port={address.port}",
          f"--user={address.username}"],
         # Borealis turns this setting on, and the suite expects PostgreSQL's default.
@@ -90,7 +101,7 @@ def dump(region):
 
 
 def test_the_regression_suite_passes_and_its_data_is_in_storage(suites, region, directory):
-    assert not failures("pg_regress", suites / "regress/parallel_schedule", region.url, directory)
+    assert not failures("regress/pg_regress", suites / "regress/parallel_schedule", region.url, directory)
     before = dump(region)
     region.crash()
     region.up()
@@ -101,13 +112,33 @@ def test_the_regression_suite_passes_and_its_data_is_in_storage(suites, region, 
 
 
 def test_the_isolation_suite_passes(suites, region, directory):
-    assert not failures("pg_isolation_regress", suites / "isolation/isolation_schedule", region.url, directory)
+    schedule = suites / "isolation/isolation_schedule"
+    assert not failures("isolation/pg_isolation_regress", schedule, region.url, directory)
 
 
-def test_the_regression_suite_passes_through_the_proxy(suites, region, directory):
-    proxy = Proxy(directory, region)
-    try:
-        failed = failures("pg_regress", suites / "regress/parallel_schedule", proxy.url, directory)
-    finally:
-        proxy.stop_proxy()
+@pytest.mark.parametrize("extension", LOW_LEVEL_EXTENSIONS)
+def test_an_extension_s_suite_passes(suites, region, directory, extension):
+    suite = suites.parents[1] / "contrib" / extension
+    names = re.search(r"(?m)^REGRESS\s*=(.*)", (suite / "Makefile").read_text().replace("\\\n", ""))[1].split()
+    (suite / "schedule").write_text("".join(f"test: {name}\n" for name in names))
+    assert not failures("regress/pg_regress", suite / "schedule", region.url, directory)
+
+
+def test_the_regression_suite_passes_through_the_proxy(suites, proxy, directory):
+    failed = failures("regress/pg_regress", suites / "regress/parallel_schedule", proxy.url, directory)
     assert failed <= DIFFERENT_THROUGH_PROXY.keys()
+
+
+def test_the_pipeline_suite_passes_through_the_proxy(packages, suites, proxy, directory):
+    """Where the suite has a trace, the messages on the wire must match it too."""
+    suite, program, usr = suites / "modules/libpq_pipeline", directory / "pipeline", packages.unpack("libpq-dev")
+    subprocess.run(
+        ["clang", "-w", "-D_GNU_SOURCE", f"-I{usr}/include/postgresql", f"-I{usr}/include/postgresql/15/server",
+         suite / "libpq_pipeline.c", f"-L{usr}/lib/postgresql/15/lib", "-lpgcommon", "-lpgport", "-l:libpq.so.5",
+         f"-o{program}"], check=True)
+    names = subprocess.check_output([program, "tests"], text=True).split()
+    assert names
+    for name in names:
+        subprocess.run([program, "-r700", f"-t{directory}/trace", name, proxy.url], check=True, timeout=300)
+        if (expected := suite / f"traces/{name}.trace").exists():
+            assert (directory / "trace").read_text() == expected.read_text(), name
