@@ -48,14 +48,8 @@ pid_t bx_spawn_process(const bx_spawn *what) {
         for (int s = 1; s < 32; s++) signal(s, SIG_DFL);
         if (what->new_session) setsid();
         if (what->is_batch) sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
-        /* Move all sources out of the way first: a parent without standard streams gets descriptors below 3. */
-        int sources[3];
-        for (int fd = 0; fd < 3; fd++) {
-            int source = what->streams[fd];
-            sources[fd] = source >= 0 && source < 3 ? fcntl(source, F_DUPFD_CLOEXEC, 3) : source;
-        }
         for (int fd = 0; fd < 3; fd++)
-            if (sources[fd] >= 0) dup2(sources[fd], fd);
+            if (what->streams[fd] >= 0) dup2(what->streams[fd], fd);
         /* The parent's sockets and files must not live on in the child: libraries open some without O_CLOEXEC. */
         if (syscall(SYS_close_range, 3u, ~0u, CLOSE_RANGE_CLOEXEC) != 0) {
             long most = sysconf(_SC_OPEN_MAX);
