@@ -33,11 +33,15 @@ enum Program {
     /// limit is capped because engines inherit it, and MariaDB allocates memory for as many files as it allows.
     private static let filesMax: rlim_t = 1 << 18
 
-    private static func allowOpenFiles() {
-        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+    /// A core dump would put master keys and decrypted pages on the disk. Linux ignores a limit of 0 if it pipes dumps
+    /// to a program, but a limit of 1 stops those too.
+    private static let noCoreDump: rlim_t = 1
+
+    private static func changeLimit(_ resource: __rlimit_resource, to wanted: (_ current: rlim_t) -> rlim_t) {
+        let resource = __rlimit_resource_t(resource.rawValue)
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else { return }
-        limit.rlim_cur = max(limit.rlim_cur, min(limit.rlim_max, filesMax))
+        limit.rlim_cur = min(limit.rlim_max, wanted(limit.rlim_cur))
         setrlimit(resource, &limit)
     }
 
@@ -49,7 +53,8 @@ enum Program {
 
     static func main() {
         openStandardStreams()
-        allowOpenFiles()
+        changeLimit(RLIMIT_NOFILE) { max($0, filesMax) }
+        changeLimit(RLIMIT_CORE) { _ in noCoreDump }
         do {
             var command = try Borealis.parseAsRoot()
             try command.run()

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """If the file system supports encryption, no row is on an instance's disk in plaintext, and a stopped instance's cache
-is unreadable."""
+is unreadable. Nor does a crash write keys to the disk."""
 
 import errno
+import pathlib
+import re
+import resource
 
 import pytest
 
@@ -73,3 +76,11 @@ def test_the_cache_is_encrypted(make_region, layout):
         assert count(region, "latesecret") == 20000
         region.command("instance", "remove", "demo-1")
         region.wait("the reader's directory is gone", lambda _: not cache.parent.exists())
+
+
+def test_no_process_may_dump_core(make_region):
+    region = make_region(launcher=["prlimit", f"--core={resource.getrlimit(resource.RLIMIT_CORE)[1]}"])
+    region.up()
+    with region.connect() as connection:
+        for pid in [connection.info.backend_pid] + [process["pid"] for process in region.status()["processes"]]:
+            assert re.search(r"Max core file size +[01] ", pathlib.Path(f"/proc/{pid}/limits").read_text())
