@@ -35,7 +35,7 @@ package enum PrivateFile {
     /// The file's content, or nil if it does not exist. An unreadable file throws, so that it is not overwritten as new.
     package static func read(_ path: String) throws -> Data? {
         let fd = open(path, O_RDONLY | O_CLOEXEC)
-        if fd < 0, errno == ENOENT { return nil }
+        if fd < 0, errno == ENOENT || errno == ENOTDIR { return nil }
         guard fd >= 0 else { throw FileError("read", path) }
         return try FileHandle(fileDescriptor: fd, closeOnDealloc: true).readToEnd() ?? Data()
     }
