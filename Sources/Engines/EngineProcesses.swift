@@ -85,29 +85,16 @@ package struct EngineProcesses: Sendable {
     }
 
     private func hasRing(_ pid: pid_t) -> Bool {
-        guard let ring, let maps = Self.read("/proc/\(pid)/maps") else { return false }
+        guard let ring else { return false }
         // Foundation's search takes 2 ms per session of any engine on the machine, which delays the restart after a
         // crash.
-        return strstr(maps, ring) != nil
+        return strstr(Self.maps(pid), ring) != nil
     }
 
     /// Whether the process has mapped a file whose path ends in `suffix`. Used to check for a preloaded library.
     package static func hasMapped(_ pid: Int32, of account: EngineAccount?, suffix: String) -> Bool {
-        account.withRights { read("/proc/\(pid)/maps") ?? "" }.split(separator: "\n").contains { $0.hasSuffix(suffix) }
+        account.withRights { maps(pid) }.split(separator: "\n").contains { $0.hasSuffix(suffix) }
     }
 
-    private static func read(_ path: String) -> String? {
-        let fd = open(path, O_RDONLY | O_CLOEXEC)
-        guard fd >= 0 else { return nil }
-        defer { close(fd) }
-        var text: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 65536)
-        while true {
-            let count = Glibc.read(fd, &buffer, buffer.count)
-            if count < 0 && errno == EINTR { continue }
-            guard count > 0 else { break }
-            text += buffer[..<count]
-        }
-        return String(decoding: text, as: UTF8.self)
-    }
+    private static func maps(_ pid: pid_t) -> String { KernelFile.text("/proc/\(pid)/maps") }
 }

@@ -6,8 +6,8 @@ internal import Foundation
 /// "Memory").
 package enum MachineMemory {
     package static let bytes = limit(
-        of: text("/proc/self/cgroup"),
-        below: min(Int(clamping: ProcessInfo.processInfo.physicalMemory), requested ?? .max), read: text)
+        of: KernelFile.text("/proc/self/cgroup"),
+        below: min(Int(clamping: ProcessInfo.processInfo.physicalMemory), requested ?? .max), read: KernelFile.text)
 
     /// The environment variable that lowers `bytes`, for a region that shares its machine.
     package static let variable = "BOREALIS_MEMORY_MB"
@@ -37,6 +37,4 @@ package enum MachineMemory {
         }
         return lowest
     }
-
-    private static func text(_ path: String) -> String { (try? String(contentsOfFile: path, encoding: .utf8)) ?? "" }
 }

@@ -91,7 +91,5 @@ package struct MachineSample: Codable, Sendable {
         text.split(whereSeparator: \.isWhitespace).compactMap { Double($0) }
     }
 
-    private static func text(_ name: String) -> String {
-        (try? String(contentsOfFile: "/proc/\(name)", encoding: .utf8)) ?? ""
-    }
+    private static func text(_ name: String) -> String { KernelFile.text("/proc/\(name)") }
 }

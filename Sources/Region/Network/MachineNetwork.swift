@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Engines
 internal import Foundation
 internal import Glibc
 package import NetworkModel
@@ -78,7 +79,7 @@ package struct MachineNetwork: Sendable {
 
     /// Reads the third column of /proc/net/route: the gateway in network byte order, or 0 for none.
     private static func readGateways() -> [String] {
-        let table = (try? String(contentsOfFile: "/proc/net/route", encoding: .utf8)) ?? ""
+        let table = KernelFile.text("/proc/net/route")
         return table.split(separator: "\n").dropFirst().compactMap { line in
             let fields = line.split(whereSeparator: \.isWhitespace)
             guard fields.count > 2, let gateway = UInt32(fields[2], radix: 16), gateway != 0 else { return nil }

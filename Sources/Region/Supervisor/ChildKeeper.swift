@@ -97,7 +97,7 @@ final class ChildKeeper: RoleKeeper {
 
     /// The second field of /proc/PID/statm, in pages.
     static func residentBytes(of pid: Int32) -> UInt64? {
-        let text = (try? String(contentsOfFile: "/proc/\(pid)/statm", encoding: .utf8)) ?? ""
+        let text = KernelFile.text("/proc/\(pid)/statm")
         let fields = text.split(separator: " ")
         return fields.count > 1 ? UInt64(fields[1]).map { $0 * UInt64(NSPageSize()) } : nil
     }
