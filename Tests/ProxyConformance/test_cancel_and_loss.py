@@ -77,20 +77,21 @@ def test_clients_queue_and_time_out(cluster):
         h.close()
 
 
+# The signal interrupts the sleep, which only keeps the statement from finishing first.
+DIE = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(1)"
+
+
 def test_a_killed_backend_is_an_error_not_a_disconnect(cluster):
     c = cluster.connect()
     with pytest.raises(psycopg.Error) as info:
-        c.execute("SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(1)")
+        c.execute(DIE)
     assert info.value.sqlstate == "57P01"
     assert c.execute("SELECT 1").fetchone()[0] == 1
     t = cluster.connect(autocommit=False)
     t.execute("SELECT 1")
     with pytest.raises(psycopg.Error) as info:
-        t.execute("SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(1)")
+        t.execute(DIE)
     assert info.value.sqlstate == "57P01"
-
-
-DIE = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(1)"
 
 
 @pytest.mark.parametrize("is_pipelined", [False, True], ids=["simple", "pipelined"])
