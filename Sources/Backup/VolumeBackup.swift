@@ -220,24 +220,13 @@ package final class VolumeBackup: Sendable {
         }
     }
 
-    /// Retries briefly, because a node refuses while it has yet to learn that `end` is durable or to record a cut.
-    private static func layers(of group: GroupID, reaching end: LSN, _ reader: VolumeReader) throws -> SegmentCopy {
-        let deadline = ContinuousClock.now + .seconds(5)
-        while true {
-            do { return try reader.copy(group, atLeast: end) } catch {
-                guard ContinuousClock.now < deadline else { throw error }
-                Thread.sleep(forTimeInterval: 0.1)
-            }
-        }
-    }
-
     private func copy(
         _ group: GroupID, upTo end: LSN, keeping lsn: LSN, _ reader: VolumeReader, _ segment: inout ArchivedSegment,
         sent: (UInt64) -> Void
     ) throws {
         var failures = 0
         while true {
-            let copy = try Self.layers(of: group, reaching: end, reader)
+            let copy = try reader.copy(group, reaching: end)
             do {
                 return try segment.advance(to: copy.description, keeping: lsn) { layer, number in
                     let writer = try ArchiveWriter(

@@ -41,18 +41,22 @@ extension VolumeReader {
         return newest
     }
 
-    /// Retries `tail()` until it reaches an LSN that the caller knows to be durable. Connecting takes a moment, and the
-    /// storage nodes learn the durable LSN shortly after the writer.
+    /// A tail that reaches an LSN that the caller knows to be durable. Waits briefly for the nodes to learn of it.
     package func tail(reaching lsn: LSN) throws -> VolumeTail {
-        var trouble = DriverError("the storage nodes do not have the log up to \(lsn) yet")
-        for _ in 0..<100 {
-            do {
-                let found = try tail()
-                if found.lsn >= lsn { return found }
-            } catch { trouble = DriverError("\(error)") }
-            usleep(50_000)
+        try awaitingVDL {
+            let found = try tail()
+            guard found.lsn >= lsn else { throw DriverError("the storage nodes do not have the log up to \(lsn) yet") }
+            return found
         }
-        throw trouble
+    }
+
+    /// Retries a request for 5 s. A group learns the VDL from its next part or heartbeat, which can be later than both
+    /// the writer and group 0.
+    private func awaitingVDL<Answer>(_ request: () throws -> Answer) throws -> Answer {
+        let deadline = ContinuousClock.now + .seconds(5)
+        while true {
+            do { return try request() } catch  where ContinuousClock.now < deadline { usleep(50_000) }
+        }
     }
 
     /// The timestamps around an LSN, from the first node that has one at or after it. Empty if no node does.
@@ -85,12 +89,15 @@ extension VolumeReader {
         throw DriverError("no responding storage node has the log up to \(tail.lsn)")
     }
 
-    /// Starts copying a group's layers from the first node that is complete up to `lsn`, which cuts a layer if
-    /// necessary.
-    ///
+    /// Starts copying a group's layers from the first node that is complete up to `lsn`, which must be durable. The
+    /// node cuts a layer if necessary.
+    package func copy(_ group: GroupID, reaching lsn: LSN) throws -> SegmentCopy {
+        try awaitingVDL { try beginCopy(of: group, reaching: lsn) }
+    }
+
     /// Nodes are tried in a fixed order, because they may have merged their layers differently. A node that has timed
     /// out once goes last.
-    package func copy(_ group: GroupID, atLeast lsn: LSN) throws -> SegmentCopy {
+    private func beginCopy(of group: GroupID, reaching lsn: LSN) throws -> SegmentCopy {
         var failures: [String] = []
         let silent = self.silent.withLock { $0 }
         for node in transport.nodes.filter({ !silent.contains($0) }) + silent.sorted() {

@@ -4,6 +4,7 @@ import CBorealis
 import Crypto
 import Foundation
 import Keyring
+import LayerStore
 import Logging
 import NIOCore
 import NamespaceCore
@@ -143,6 +144,18 @@ import VolumeModel
             try fixture.settle(own, driver)
             try until { (try? fixture.texts(of: 1, driver)) == ["one"] }
             try until { (try? fixture.texts(of: fixture.empty, in: GroupID(1), driver)) == ["four."] }
+        }
+    }
+
+    @Test func `a group's layers can be copied before its nodes have learned that its last part is durable`() throws {
+        try run { fixture, ring in
+            // A heartbeat may get there first, but not every time.
+            for round in 1...5 {
+                ring.write("\(round)", to: fixture.empty)
+                try fixture.settle(ring, fixture.driver)
+                let end = LSN(fixture.driver.status().vdl)
+                #expect(try fixture.reader.copy(GroupID(1), reaching: end).description.layeredLSN >= end)
+            }
         }
     }
 
