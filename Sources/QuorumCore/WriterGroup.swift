@@ -75,6 +75,10 @@ struct WriterGroup: Sendable {
     /// All its parts are durable, and none of its members is changing.
     var isIdle: Bool { durableEnd == end && pending.isEmpty && plan.isEmpty }
 
+    /// Whether the members may lack the VDL. They do not persist heartbeats, so after a restart they depend on a peer
+    /// that stayed connected.
+    var needsHeartbeat: Bool { hasNews || nodes.count(where: \.isKnown) < Membership.writeQuorum }
+
     /// The members that count: those of the last membership decided, and of every newer one, which a takeover may find.
     var membershipInForce: Membership {
         var seen: [[NodeID]] = []

@@ -238,13 +238,14 @@ public struct WriterMachine: Sendable {
 
     /// Segments to send the VDL to, which they answer with their SCL. Called after each `tick`.
     ///
-    /// A group's members get a heartbeat when more of its parts are durable. Every group also gets one every `round`
-    /// calls, so that no change goes unnoticed.
+    /// A group's members get a heartbeat when more of its parts are durable, and until a write quorum has answered on
+    /// its current connections. Every group also gets one every `round` calls, so that no change goes unnoticed.
     public mutating func heartbeats(round: Int) -> [(group: GroupID, node: NodeID)] {
         guard !isFenced else { return [] }
         turn = (turn + 1) % round
         var due: [(group: GroupID, node: NodeID)] = []
-        for place in groups.indices where groups[place].isOpen && (groups[place].hasNews || place % round == turn) {
+        for place in groups.indices where groups[place].isOpen {
+            guard groups[place].needsHeartbeat || place % round == turn else { continue }
             groups[place].hasNews = false
             due += groups[place].tenure.membership.nodes.map { (groups[place].group, $0) }
         }

@@ -156,6 +156,23 @@ class TestPostgres:
 
 
 @pytest.mark.long
+def test_a_snapshot_and_a_clone_after_all_zones_restart_under_the_writer(make_region):
+    """The nodes forget that an idle group's last part is durable, and no takeover tells them."""
+    region = make_region(layout="zones", arguments=["--no-api", "--group-bytes", "16M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE big AS SELECT i, md5(i::text) FROM generate_series(1, 500000) i")
+        connection.execute("CHECKPOINT")
+        for zone in "abc":
+            region.command("fault", "kill-az", zone)
+        region.command("fault", "heal")
+        connection.execute("INSERT INTO big VALUES (0)")
+    region.command("backup", "create", "after")
+    region.command("clone", "cloned", "--cluster", "demo")
+    assert query(restore(region, "restored", "--snapshot", "after"), "SELECT count(*) FROM big") == (500001,)
+
+
+@pytest.mark.long
 def test_another_region(make_region, tmp_path, monkeypatch):
     """A region is lost with all its disks. What is left is a bucket and a copy of the key ring."""
     server = ThreadedMotoServer(ip_address="127.0.0.1", port=free_port())

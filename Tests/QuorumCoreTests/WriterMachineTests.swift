@@ -145,6 +145,8 @@ extension WriterMachine {
         let first = Array(repeating: GroupID.namespace, count: 6)
         let second = Array(repeating: GroupID(1), count: 6)
         #expect(machine.heartbeats(round: 4).map(\.group) == first + second, "a new writer notifies all groups")
+        machine.acknowledge(0, 0, sixNodes)
+        machine.acknowledge(1, 0, sixNodes)
         machine.append(10, 0)
         #expect(machine.heartbeats(round: 4).isEmpty)
         machine.acknowledge(0, 10, sixNodes)
@@ -152,6 +154,19 @@ extension WriterMachine {
         #expect(machine.heartbeats(round: 4).map(\.group) == first, "group 0's turn")
         #expect(machine.heartbeats(round: 4).map(\.group) == second, "group 1's turn")
         #expect(machine.heartbeats(round: 4).isEmpty)
+    }
+
+    @Test func `an idle group gets heartbeats while less than a write quorum has answered since reconnecting`() {
+        var machine = writer()
+        _ = machine.heartbeats(round: 100)
+        machine.acknowledge(0, 0, sixNodes)
+        for node in sixNodes.prefix(2) { machine.disconnected(group: .namespace, node: node) }
+        #expect(machine.heartbeats(round: 100).isEmpty, "a lost zone catches up by gossip")
+        for node in sixNodes { machine.disconnected(group: .namespace, node: node) }
+        #expect(machine.heartbeats(round: 100).count == 6)
+        #expect(machine.heartbeats(round: 100).count == 6, "a node ignores messages while it replays its journal")
+        machine.acknowledge(0, 0, Array(sixNodes.prefix(4)))
+        #expect(machine.heartbeats(round: 100).isEmpty)
     }
 
     // MARK: - Groups
