@@ -95,18 +95,20 @@ def test_a_killed_backend_is_an_error_not_a_disconnect(cluster):
 
 
 @pytest.mark.parametrize("is_pipelined", [False, True], ids=["simple", "pipelined"])
-def test_losing_a_transaction_in_its_first_request_ends_the_session(cluster, is_pipelined):
+@pytest.mark.parametrize("last", ["SELECT 1", "COMMIT AND CHAIN", "ROLLBACK AND CHAIN"])
+def test_losing_a_transaction_in_its_first_request_ends_the_session(cluster, is_pipelined, last):
     """pgjdbc sends BEGIN with the first statement. The later ones must not be able to commit without it."""
     with contextlib.closing(cluster.connect(sslmode="disable")) as c, socket.socket(fileno=os.dup(c.fileno())) as wire:
         wire.settimeout(10)
         if is_pipelined:
-            wire.sendall(execution("BEGIN") + execution(DIE) + message(b"S"))
+            wire.sendall(execution("BEGIN") + execution(DIE) + execution(last) + message(b"S"))
         else:
-            wire.sendall(message(b"Q", f"BEGIN; {DIE}\0".encode()))
+            wire.sendall(message(b"Q", f"BEGIN; {DIE}; {last}\0".encode()))
         assert b"SFATAL" in wire.makefile("rb").read()
 
 
-@pytest.mark.parametrize("lost", [DIE, f"BEGIN; {DIE}; COMMIT"], ids=["statement", "transaction"])
+@pytest.mark.parametrize("lost", [DIE, f"BEGIN; {DIE}; COMMIT", f"BEGIN; {DIE}; COMMIT AND NO CHAIN"],
+                         ids=["statement", "transaction", "unchained"])
 def test_losing_a_self_contained_request_keeps_the_session(cluster, lost):
     with cluster.connect() as c:
         with pytest.raises(psycopg.errors.SyntaxError):

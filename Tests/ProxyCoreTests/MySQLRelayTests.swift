@@ -511,7 +511,7 @@ private enum Server {
         wire.writeBytes(data)
         relay.client.append(wire)
         var out = RelayOutput()
-        relay.client.refuse(MySQLServerError(code: 9501, state: "HY000", message: "no"), toClient: &out)
+        _ = relay.client.refuse(MySQLServerError(code: 9501, state: "HY000", message: "no"), toClient: &out)
         #expect(out.isEmpty)
         // Later parts are discarded too.
         try relay.say(.sendLongData) { $0.writeBytes(data) }

@@ -201,7 +201,6 @@ extension MySQLClientSession {
     }
 
     /// The command at the front will not be carried out: `error` is its answer.
-    @discardableResult
     public func refuse(_ error: MySQLServerError, toClient out: inout RelayOutput) -> Loss {
         guard let front = try? readFront() else { return .unnoticed }
         if front.command == MySQLCommand.sendLongData.rawValue {

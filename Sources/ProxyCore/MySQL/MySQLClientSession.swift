@@ -384,7 +384,8 @@ public final class MySQLClientSession {
             // The backend may still be in the statement's database, so make the next link select one.
             if visited != nil { backend.settings = settings.changed { $0.database = nil } }
             if detour != nil { return reroute() }
-            refuse(error, toClient: &out)
+            // The server raised this error and the session is intact, so pipelined commands run as without a proxy.
+            _ = refuse(error, toClient: &out)
             return visited == nil ? afterCommand() : link(backend)
         case (.active, .ready):
             if detour?.isShown == false, needsWriter(after: backend) { return reroute() }

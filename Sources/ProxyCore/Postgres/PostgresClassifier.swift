@@ -43,6 +43,8 @@ public struct StatementEffect: Equatable, Sendable {
     public var changesParsing: Bool
     /// CREATE, ALTER, DROP and the like: result types of prepared statements may change.
     public var changesSchema = false
+    /// COMMIT or ROLLBACK has AND CHAIN, which begins the next transaction.
+    public var chains = false
     /// Dotted parameters that the statement may set. No catalog lists them, so an audit must query them by name.
     public var customNames: [String] = []
     /// If the statement pins, its query text without constants. The text itself is gone by the time the pin is set.
@@ -163,23 +165,23 @@ public struct PostgresClassifier {
             }
         case UInt8(ascii: "r"):
             if scanner.spells(verb, "reset") { return reset(&scanner) }
-            if scanner.spells(verb, "rollback") { return rollback(&scanner) }
+            if scanner.spells(verb, "rollback") { return transactionEnd(&scanner, .rollback) }
             if scanner.spells(verb, "release") { return finish(&scanner, .transactionControl) }
         case UInt8(ascii: "b"):
             if scanner.spells(verb, "begin") { return finish(&scanner, .transactionControl) }
         case UInt8(ascii: "e"):
-            if scanner.spells(verb, "end") { return finish(&scanner, .commit) }
+            if scanner.spells(verb, "end") { return transactionEnd(&scanner, .commit) }
             if scanner.spells(verb, "execute") { return named(&scanner) { .execute(name: $0, at: $1) } }
             if scanner.spells(verb, "explain") { return explain(&scanner) }
         case UInt8(ascii: "c"):
-            if scanner.spells(verb, "commit") { return finish(&scanner, .commit) }
+            if scanner.spells(verb, "commit") { return transactionEnd(&scanner, .commit) }
             if scanner.spells(verb, "create") { return create(&scanner) }
             if scanner.spells(verb, "call") {
                 return body(&scanner, StatementEffect(.plain, needsAudit: true, changesParsing: true))
             }
             if scanner.spells(verb, "close") { return finish(&scanner, .plain, needsAudit: true) }
         case UInt8(ascii: "a"):
-            if scanner.spells(verb, "abort") { return rollback(&scanner) }
+            if scanner.spells(verb, "abort") { return transactionEnd(&scanner, .rollback) }
             if scanner.spells(verb, "alter") { return change(&scanner, needsAudit: false) }
         case UInt8(ascii: "d"):
             if scanner.spells(verb, "delete") { return body(&scanner, StatementEffect(.plain)) }
@@ -388,16 +390,19 @@ public struct PostgresClassifier {
 
     // MARK: Other statements with a grammar of interest
 
-    private func rollback(_ scanner: inout PostgresScanner) -> StatementEffect {
-        var kind = StatementEffect.Kind.rollback
+    /// COMMIT, ROLLBACK and their synonyms.
+    private func transactionEnd(_ scanner: inout PostgresScanner, _ kind: StatementEffect.Kind) -> StatementEffect {
+        var effect = StatementEffect(kind)
         while true {
             let token = scanner.next()
-            if token == .end || token == .symbol(UInt8(ascii: ";")) { return StatementEffect(kind) }
-            if token == .word {
-                let word = scanner.tokenStart..<scanner.index
-                if scanner.spells(word, "to") { kind = .rollbackToSavepoint }
-                if scanner.spells(word, "prepared") { kind = .transactionControl }
-            }
+            if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
+            guard token == .word else { continue }
+            let word = scanner.tokenStart..<scanner.index
+            if scanner.spells(word, "to") { return finish(&scanner, .rollbackToSavepoint) }
+            // This ends a transaction that no longer belongs to the session.
+            if scanner.spells(word, "prepared") { return finish(&scanner, .plain) }
+            if scanner.spells(word, "no") { return finish(&scanner, kind) }
+            if scanner.spells(word, "chain") { effect.chains = true }
         }
     }
 

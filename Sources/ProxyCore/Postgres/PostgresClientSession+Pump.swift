@@ -120,7 +120,7 @@ extension PostgresClientSession {
             if effect.changesParsing { isChangingParsing = true }
             switch effect.kind {
             case .transactionControl: opensTransaction = true
-            case .commit, .rollback: opensTransaction = false
+            case .commit, .rollback: opensTransaction = effect.chains
             default: break
             }
         }
