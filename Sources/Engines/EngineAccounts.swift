@@ -28,7 +28,7 @@ package enum EngineAccounts: Equatable, Sendable {
                     remedy: "drop --engine-user, or run as root")
             }
             self = .shared(nil)
-        } else if requested == nil, ["uid", "gid"].allSatisfy({ Self.covers(EngineFile.text("/proc/self/\($0)_map")) })
+        } else if requested == nil, ["uid", "gid"].allSatisfy({ Self.covers(KernelFile.text("/proc/self/\($0)_map")) })
         {
             self = .oneEach
         } else {

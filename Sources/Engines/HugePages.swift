@@ -24,7 +24,6 @@ package enum HugePages {
     }
 
     private static func number(_ file: String) -> Int {
-        let text = try? String(contentsOfFile: file, encoding: .ascii)
-        return text.flatMap { Int($0.trimmingCharacters(in: .whitespacesAndNewlines)) } ?? 0
+        Int(KernelFile.text(file).trimmingCharacters(in: .whitespacesAndNewlines)) ?? 0
     }
 }

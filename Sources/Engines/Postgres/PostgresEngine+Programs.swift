@@ -20,8 +20,9 @@ extension PostgresEngine {
             }
             return named
         }
-        let candidates = ["/usr/lib/postgresql/15/bin"] + configuredDirectory(environment)
-        if let found = candidates.first(where: { firstMissing(in: $0) == nil }) { return found }
+        let debian = "/usr/lib/postgresql/15/bin"
+        if firstMissing(in: debian) == nil { return debian }
+        if let configured = configuredDirectory(environment), firstMissing(in: configured) == nil { return configured }
         throw EngineError(
             "PostgreSQL's server programs are not installed",
             remedy: "run `apt-get install postgresql-15`, or specify their directory with --pg-bin")
@@ -31,9 +32,9 @@ extension PostgresEngine {
         needed.first { access("\(directory)/\($0)", X_OK) != 0 }
     }
 
-    private static func configuredDirectory(_ environment: [String: String]) -> [String] {
+    private static func configuredDirectory(_ environment: [String: String]) -> String? {
         let run = ProgramRun("/usr/bin/env", arguments: ["pg_config", "--bindir"], environment: environment)
         let directory = (try? run.text())?.trimmingCharacters(in: .whitespacesAndNewlines) ?? ""
-        return directory.isEmpty ? [] : [directory]
+        return directory.isEmpty ? nil : directory
     }
 }
