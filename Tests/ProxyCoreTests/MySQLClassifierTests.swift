@@ -14,7 +14,7 @@ import Testing
         "UPDATE t SET a = 1 -- SET NAMES x", "# SET @a = 1\nSELECT 2", "BEGIN", "START TRANSACTION",
         "SELECT @a, @@sql_mode",
         "SELECT 'it''s \\' @a := 1'", "SELECT `a``b` FROM `LOCK`", "SHOW TABLES", "SET GLOBAL max_connections = 5",
-        "ROLLBACK TO SAVEPOINT s", "SELECT a INTO OUTFILE '/x' FROM t", "SELECT 1 -1",
+        "ROLLBACK TO SAVEPOINT s", "SELECT a INTO OUTFILE '/x' FROM t", "SELECT 1 -1", "UNLOCK INSTANCE",
     ])
     func `statements without effects are plain`(text: String) {
         #expect(effects(text).isPlain)
@@ -83,6 +83,7 @@ import Testing
         ("CREATE TEMPORARY TABLE t (x int)", .temporaryObject), ("SELECT GET_LOCK(?, 1)", .advisoryLock),
         ("XA START 'a'", .distributedTransaction), ("HANDLER t OPEN", .processState), ("SET ROLE r", .unknownSetting),
         ("PREPARE s FROM @text", .processState), ("CREATE /*!50000 TEMPORARY */ TABLE t (x int)", .temporaryObject),
+        ("LOCK INSTANCE FOR BACKUP", .processState),
     ])
     func `statements that pin the session are detected`(text: String, pins: PinReasons) {
         #expect(effects(text).pins == pins)

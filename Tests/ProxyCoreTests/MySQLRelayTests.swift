@@ -211,6 +211,13 @@ private enum Server {
         #expect(MySQLSettings.none.steps(from: relay.client.settings) == [.query("SET SESSION `sql_mode`=DEFAULT")])
     }
 
+    @Test func `the statement counter of MySQL is not replayed`() throws {
+        let relay = Relay()
+        try relay.say(.query, "DO 1")
+        try relay.answer(Server.packets([Server.ok(track: Server.variable("statement_id", "7"))]))
+        #expect(relay.client.settings.content.variables.isEmpty)
+    }
+
     @Test(arguments: [true, false])
     func `SET ROLE and similar statements pin even if variable sets are excluded`(isExcused: Bool) throws {
         let relay = Relay()

@@ -62,7 +62,7 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
             returns = scanner.isWord("load")
         case UInt8(ascii: "u"):
-            if scanner.isWord("unlock") { effects.flags.insert(.unlocksTables) }
+            if scanner.isWord("unlock") { unlock(scanner, &effects) }
         case UInt8(ascii: "f"):
             if scanner.isWord("flush") { return flush(&scanner, &effects) }
         case UInt8(ascii: "h"):
@@ -260,7 +260,14 @@ public struct MySQLClassifier: Sendable {
     private func lock(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {
         let token = scanner.next()
         if token == .word, scanner.isWord("table") || scanner.isWord("tables") { effects.lockTables() }
+        if token == .word, scanner.isWord("instance") { effects.pins.insert(.processState) }
         if token != MySQLClassifier.semicolon { body(&scanner, &effects) }
+    }
+
+    /// MySQL's UNLOCK INSTANCE leaves tables locked.
+    private func unlock(_ scanner: MySQLScanner, _ effects: inout MySQLEffects) {
+        var probe = scanner
+        if probe.next() == .word, !probe.isWord("instance") { effects.flags.insert(.unlocksTables) }
     }
 
     private func flush(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {

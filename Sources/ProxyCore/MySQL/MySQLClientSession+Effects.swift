@@ -157,6 +157,8 @@ extension MySQLClientSession {
     private static func isNotReplayed(_ name: String) -> Bool {
         switch name {
         case "last_insert_id", "identity", "insert_id", "rand_seed1", "rand_seed2", "gtid_seq_no", "last_gtid": true
+        // MySQL reports this read-only counter after every statement.
+        case "statement_id": true
         default: name.hasPrefix("session_track")
         }
     }
