@@ -211,6 +211,12 @@ private enum Server {
         #expect(MySQLSettings.none.steps(from: relay.client.settings) == [.query("SET SESSION `sql_mode`=DEFAULT")])
     }
 
+    @Test(arguments: ["foreign_key_checks", "unique_checks"])
+    func `checks are restored without DEFAULT, which turns them off in MySQL`(name: String) {
+        let applied = MySQLSettings.none.changed { $0.variables[name] = "'OFF'" }
+        #expect(MySQLSettings.none.steps(from: applied) == [.query("SET SESSION `\(name)`=@@global.\(name)")])
+    }
+
     @Test func `the statement counter of MySQL is not replayed`() throws {
         let relay = Relay()
         try relay.say(.query, "DO 1")

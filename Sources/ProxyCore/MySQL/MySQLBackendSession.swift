@@ -80,6 +80,9 @@ public final class MySQLBackendSession {
     static let capturedRowsMost = 10_000
     public static let setup =
         "SET SESSION session_track_system_variables='*', session_track_schema=ON, session_track_state_change=ON"
+    /// MySQL's status flags claim autocommit until the variable changes, even if it is off by default. Both values are
+    /// computed before either is assigned, and MariaDB skips the comment.
+    private static let autocommitToggle = " /*!50700 , autocommit=1-@@autocommit, autocommit=@@autocommit */"
 
     public let connectionID: UInt32
     public let tracks: Bool
@@ -192,7 +195,7 @@ public final class MySQLBackendSession {
     public func beginSetup() -> ByteBuffer {
         let text =
             tracks ? MySQLBackendSession.setup + ", NAMES utf8mb4 COLLATE utf8mb4_general_ci" : "SET NAMES utf8mb4"
-        return begin([.multiStatements(true), .query(text)] + readOnlyGuard)
+        return begin([.multiStatements(true), .query(text + Self.autocommitToggle)] + readOnlyGuard)
     }
 
     /// Must follow any step that sets variables: the client's settings or the defaults may be READ WRITE.

@@ -87,7 +87,7 @@ public final class MySQLSettings: Sendable, Equatable {
         if renamed { parts.append(new.names ?? "NAMES utf8mb4 COLLATE utf8mb4_general_ci") }
         for name in old.variables.keys.sorted() where new.variables[name] == nil {
             if MySQLSettings.isCoveredByNames(name) { continue }
-            parts.append("\(MySQLSettings.target(name))=\(name.hasPrefix("@") ? "NULL" : "DEFAULT")")
+            parts.append("\(MySQLSettings.target(name))=\(MySQLSettings.initialValue(of: name))")
         }
         let overwritten = MySQLSettings.dependents.filter { old.variables[$0.key] != new.variables[$0.key] }.values
         for name in new.variables.keys.sorted() {
@@ -122,6 +122,15 @@ public final class MySQLSettings: Sendable, Equatable {
         switch name {
         case "character_set_client", "character_set_results", "character_set_connection", "collation_connection": true
         default: false
+        }
+    }
+
+    /// An expression for the value that a variable has in a new session.
+    private static func initialValue(of name: String) -> String {
+        switch name {
+        // For these, MySQL 8.4 takes DEFAULT to mean OFF although the global value is ON.
+        case "foreign_key_checks", "unique_checks": "@@global.\(name)"
+        default: name.hasPrefix("@") ? "NULL" : "DEFAULT"
         }
     }
 
