@@ -9,6 +9,7 @@ import os, pathlib, shutil, signal, subprocess, tempfile
 import psycopg
 import pytest
 
+import mariadb_cluster
 from proxied import Proxied, free_port, install, until
 
 BIN = pathlib.Path(os.environ.get("BOREALIS_PG_BIN", "/usr/lib/postgresql/15/bin"))
@@ -133,8 +134,7 @@ def made(kind, **kw):
 
 
 def made_maria(**kw):
-    from mariadb_cluster import Cluster as MariaCluster
-    yield from made(MariaCluster, **kw)
+    yield from made(mariadb_cluster.Cluster, **kw)
 
 
 @pytest.fixture(scope="session")
@@ -208,4 +208,6 @@ def pair():
 
 @pytest.fixture(scope="module")
 def maria_readers():
+    if mariadb_cluster.IS_MYSQL:
+        pytest.skip("the proxy does not split reads on MySQL")
     yield from made_maria(replica=True)

@@ -51,7 +51,7 @@ connection.close_if_unusable_or_obsolete()
 assert connection.is_usable()
 if engine == "mysql":
     with connection.cursor() as cursor:
-        cursor.execute("SELECT @@tx_isolation")
+        cursor.execute("SELECT @@tx_isolation" if connection.mysql_is_mariadb else "SELECT @@transaction_isolation")
         assert cursor.fetchone()[0] == "READ-COMMITTED"
 with connection.schema_editor() as editor:
     editor.delete_model(Thing)

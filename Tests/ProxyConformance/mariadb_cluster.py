@@ -2,27 +2,59 @@
 """Starts MariaDB (a primary and a replica) and the proxy, each on a port of its own on loopback.
 
 Needs the program (BOREALIS, by default the release build) and Debian's mariadb-server-core. As root, the servers run as
-the user `mysql`.
+the user `mysql`. If BOREALIS_MYSQL_BIN names the directory of a `mysqld`, MySQL runs instead.
 """
 import json, os, shutil, subprocess, time, urllib.request
 
 import pymysql
+import pytest
 
 from proxied import Proxied, free_port, install
 
 ENGINE_USER = "mysql"
+MYSQL_BIN = os.environ.get("BOREALIS_MYSQL_BIN")
+IS_MYSQL = bool(MYSQL_BIN)
 # Debian ships the plugin in mariadb-server, which also runs a service, but not in the binaries-only package.
-HAS_ED25519 = os.path.exists("/usr/lib/mysql/plugin/auth_ed25519.so")
+HAS_ED25519 = not IS_MYSQL and os.path.exists("/usr/lib/mysql/plugin/auth_ed25519.so")
+
+if IS_MYSQL:
+    INSTALLER = [f"{MYSQL_BIN}/mysqld", "--no-defaults", "--initialize-insecure"]
+    SERVER = [f"{MYSQL_BIN}/mysqld", "--no-defaults", "--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--mysqlx=OFF",
+              "--sync-binlog=0", "--local-infile=ON"]
+    FOLLOW = ("CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={}, SOURCE_USER='copy', "
+              "SOURCE_PASSWORD='copy', SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=1, GET_SOURCE_PUBLIC_KEY=1")
+    POSITION, AWAIT_POSITION, MONITORING = "@@gtid_executed", "WAIT_FOR_EXECUTED_GTID_SET", "REPLICATION CLIENT"
+    ISOLATION, READ_ONLY = "transaction_isolation", "transaction_read_only"
+else:
+    INSTALLER = ["mariadb-install-db", "--no-defaults", "--skip-test-db", "--auth-root-authentication-method=normal"]
+    # Regions use ROW too. Under MIXED, the proxy's own queries can switch a session with temporary tables to it.
+    SERVER = ["/usr/sbin/mariadbd", "--no-defaults", "--binlog-format=ROW", "--gtid-strict-mode=ON",
+              "--log-slave-updates=ON", "--innodb-log-file-size=64M",
+              *(["--plugin-load-add=auth_ed25519"] if HAS_ED25519 else [])]
+    FOLLOW = ("CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={}, MASTER_USER='copy', MASTER_PASSWORD='copy', "
+              "MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1")
+    POSITION, AWAIT_POSITION, MONITORING = "@@gtid_current_pos", "MASTER_GTID_WAIT", "REPLICA MONITOR"
+    ISOLATION, READ_ONLY = "tx_isolation", "tx_read_only"
+
+ACCOUNT = [f"--user={ENGINE_USER}"] if os.getuid() == 0 else []
+
+mariadb_only = pytest.mark.skipif(IS_MYSQL, reason="needs MariaDB")
+reads_state_back = pytest.mark.skipif(IS_MYSQL, reason="on MySQL, the proxy pins instead of reading state back")
+
+
+def sequence(count):
+    """A table expression whose column `seq` runs from 1 to `count`."""
+    return f"JSON_TABLE(CONCAT('[0', REPEAT(',0', {count - 1}), ']'), '$[*]' COLUMNS (seq FOR ORDINALITY)) AS numbers"
 
 
 def install_db(data):
     data.mkdir()
-    options = [f"--user={ENGINE_USER}"] if os.getuid() == 0 else []
     if os.getuid() == 0:
         shutil.chown(data, ENGINE_USER)
-    subprocess.run(["mariadb-install-db", "--no-defaults", f"--datadir={data}", "--skip-test-db", f"--tmpdir={data}",
-                    "--auth-root-authentication-method=normal", *options], check=True, stdout=subprocess.DEVNULL,
-                   stderr=subprocess.DEVNULL, timeout=120)
+    subprocess.run([*INSTALLER, f"--datadir={data}", f"--tmpdir={data.parent}", *ACCOUNT], check=True,
+                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=120)
+    # This holds MySQL's server UUID, which each copy must generate for itself.
+    (data / "auto.cnf").unlink(missing_ok=True)
 
 
 class Server:
@@ -32,14 +64,11 @@ class Server:
 
     def start(self, *options):
         log = open(str(self.data) + ".log", "a")
-        # Regions use ROW too. Under MIXED, the proxy's own queries can switch a session with temporary tables to it.
         self.process = subprocess.Popen(
-            ["/usr/sbin/mariadbd", "--no-defaults", f"--datadir={self.data}", f"--port={self.port}",
-             "--bind-address=127.0.0.1", f"--socket={self.data}/s", f"--server-id={self.number}", "--log-bin=binlog",
-             "--binlog-format=ROW", "--gtid-strict-mode=ON", "--log-slave-updates=ON",
-             "--innodb-flush-log-at-trx-commit=0", f"--tmpdir={self.data.parent}",
-             "--innodb-buffer-pool-size=64M", "--max-allowed-packet=128M", *(["--plugin-load-add=auth_ed25519"] if HAS_ED25519 else []),
-             "--innodb-log-file-size=64M", *([f"--user={ENGINE_USER}"] if os.getuid() == 0 else []), *options],
+            [*SERVER, f"--datadir={self.data}", f"--port={self.port}", "--bind-address=127.0.0.1",
+             f"--socket={self.data}/s", f"--server-id={self.number}", "--log-bin=binlog",
+             "--innodb-flush-log-at-trx-commit=0", f"--tmpdir={self.data.parent}", "--innodb-buffer-pool-size=64M",
+             "--max-allowed-packet=128M", *ACCOUNT, *options],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         deadline = time.time() + 60
         while True:
@@ -85,16 +114,14 @@ class Cluster(Proxied):
             "CREATE USER boss@'%' IDENTIFIED BY 'boss'", "GRANT ALL ON *.* TO boss@'%'",
             *(["CREATE USER ed@'%' IDENTIFIED VIA ed25519 USING PASSWORD('a longer password than thirty-two bytes')",
                "GRANT ALL ON app.* TO ed@'%'"] if HAS_ED25519 else []),
-            "CREATE USER monitor@'%' IDENTIFIED BY 'monitor'", "GRANT REPLICA MONITOR ON *.* TO monitor@'%'",
+            "CREATE USER monitor@'%' IDENTIFIED BY 'monitor'", f"GRANT {MONITORING} ON *.* TO monitor@'%'",
             "CREATE USER copy@'%' IDENTIFIED BY 'copy'", "GRANT REPLICATION SLAVE ON *.* TO copy@'%'")
         self.servers.append(self.primary)
         if replica:
             self.replica = Server(directory / "replica", 2)
             install(install_db, self.replica.data)
             self.replica.start("--read-only=ON")
-            self.replica.run(
-                f"CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={self.primary.port}, MASTER_USER='copy', "
-                "MASTER_PASSWORD='copy', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1", "START SLAVE")
+            self.replica.run(FOLLOW.format(self.primary.port), "START REPLICA")
             self.servers.append(self.replica)
             self.wait_for_replica()
         self.configure("MYSQL", "boss", """
@@ -113,10 +140,9 @@ class Cluster(Proxied):
         return error.args[0] == 2003
 
     def wait_for_replica(self):
-        deadline = time.time() + 30
-        position = self.value(self.primary.connect(), "SELECT @@gtid_current_pos")
-        with self.replica.connect() as c:
-            assert self.value(c, f"SELECT MASTER_GTID_WAIT('{position}', {deadline - time.time():.0f})") == 0
+        with self.primary.connect() as primary, self.replica.connect() as replica:
+            position = self.value(primary, f"SELECT {POSITION}")
+            assert self.value(replica, f"SELECT {AWAIT_POSITION}('{position}', 30)") == 0
 
     @staticmethod
     def value(connection, text, *args):
@@ -125,7 +151,7 @@ class Cluster(Proxied):
             return cursor.fetchone()[0]
 
     def promote(self):
-        self.replica.run("STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL read_only=OFF")
+        self.replica.run("STOP REPLICA", "RESET REPLICA ALL", "SET GLOBAL read_only=OFF")
 
     def dsn(self, **kw):
         values = dict(host="127.0.0.1", port=self.port, user="app", password="app", database="app")

@@ -16,6 +16,8 @@ import pymysql
 import pytest
 from pymysql.constants import CLIENT, COMMAND
 
+from mariadb_cluster import IS_MYSQL, ISOLATION, READ_ONLY
+
 SEEDS = int(os.environ.get("BOREALIS_DIFFERENTIAL_SEEDS", "30"))
 STEPS = 80
 BACKENDS = 4
@@ -113,14 +115,14 @@ class Postgres:
 
 class Maria:
     ways = ["simple"] * 8 + ["batch", "binary"] * 3 + ["ping", "reset"]
-    probe = """SELECT @@autocommit, @@in_transaction, @@sql_mode, @@time_zone, @@tx_isolation, @@tx_read_only,
+    probe = f"""SELECT @@autocommit, /*M! @@in_transaction, */ @@sql_mode, @@time_zone, @@{ISOLATION}, @@{READ_ONLY},
         @@character_set_client, @@character_set_results, @@collation_connection, @@max_join_size, @@sql_big_selects,
-        @@foreign_key_checks, @@max_statement_time, @@lc_messages, DATABASE(), @a, @b, @c"""
+        @@foreign_key_checks, @@long_query_time, @@lc_messages, DATABASE(), @a, @b, @c"""
     read = "SELECT DATABASE(), @a, @b, @c, FROM_UNIXTIME(9), '1' || '0', COLLATION('a'), _latin1 x'e9'"
     statements = [
         "{BEGIN|START TRANSACTION READ ONLY}", "{COMMIT|ROLLBACK}", "{COMMIT|ROLLBACK|COMMIT AND CHAIN}",
         "{SELEKT|SELECT * FROM missing|SELECT 1/0}", "SET {||@@}autocommit = {0|1|ON|DEFAULT}",
-        "SET {|@@}{foreign_key_checks = 0|max_statement_time = 7.5|tx_isolation = 'SERIALIZABLE'|lc_messages = de_DE}",
+        "SET {|@@}{foreign_key_checks = 0|long_query_time = 7.5|%s = 'SERIALIZABLE'|lc_messages = de_DE}" % ISOLATION,
         "SET {|SESSION |@@|@@session.}time_zone = {'+01:00'|'-02:00'|DEFAULT|'wrong'}{||, @a = 5}",
         "SET {|@@}sql_mode = {''|'ANSI'|'NO_BACKSLASH_ESCAPES'|DEFAULT|CONCAT(@@sql_mode, ',NO_ZERO_DATE')}",
         "SET {NAMES latin1|NAMES utf8mb4|NAMES utf8mb4 COLLATE utf8mb4_bin|CHARACTER SET latin1|NAMES DEFAULT}",
@@ -129,7 +131,7 @@ class Maria:
         "SET SESSION TRANSACTION {READ ONLY|READ WRITE|ISOLATION LEVEL READ COMMITTED}",
         "SET @{a|b|A} {=|:=} {1|-2.50|1e3|'it''s'|'a\\\\b'|NULL|@a + 1|CONCAT('x', @b)|x'41'}",
         "{SELECT @a := 7|SELECT 8 INTO @b|DO @b := 'done'|BEGIN NOT ATOMIC SET @a = 9; END}",
-        "SET STATEMENT {time_zone = '+03:00'|max_statement_time = 9, sql_mode = ''} FOR "
+        "SET STATEMENT {time_zone = '+03:00'|long_query_time = 9, sql_mode = ''} FOR "
         "{SELECT @@time_zone|DO 1|SELECT * FROM missing|LOCK TABLES app.shared READ|CALL app.effects(1, @b)}",
         "USE {app|other|missing}",
         "{CREATE TEMPORARY TABLE app.scratch (n INT)|DROP TEMPORARY TABLE app.scratch|SELECT * FROM app.scratch}",
@@ -145,7 +147,7 @@ class Maria:
         "{RENAME TABLE app.scratch TO app.other|ALTER TABLE app.scratch RENAME app.other}",
         "{DROP TABLE IF EXISTS app.scratch|SELECT * FROM app.other}",
     ]
-    setup = ["CREATE OR REPLACE TABLE shared (n INT)", """CREATE OR REPLACE PROCEDURE effects(n INT, OUT result INT)
+    setup = ["CREATE TABLE shared (n INT)", """CREATE PROCEDURE effects(n INT, OUT result INT)
         CASE n WHEN 1 THEN SET result = 1;
         WHEN 2 THEN SET @a = 'called'; SELECT 2;
         WHEN 3 THEN SET time_zone = '+04:00';
@@ -167,6 +169,9 @@ class Maria:
         try:
             if way in ("ping", "reset"):
                 self.command(COMMAND.COM_PING if way == "ping" else self.reset_connection)
+                if way == "reset" and IS_MYSQL:
+                    # MySQL returns to its global character set; the proxy, like MariaDB, to that of the login.
+                    cursor.execute(f"SET NAMES {self.connection.charset}")
             elif way == "binary" and "SELECT" not in statements[0] and not statements[0].startswith(("CALL", "EXEC")):
                 self.execute_prepared(statements[0])
             else:

@@ -9,7 +9,7 @@ import pytest
 import sqlalchemy as sa
 
 from habits import habits_of_django, habits_of_jdbc
-from mariadb_cluster import HAS_ED25519
+from mariadb_cluster import HAS_ED25519, ISOLATION, reads_state_back, sequence
 
 
 def one(connection, text, *args):
@@ -24,7 +24,7 @@ def test_mariadb_program(maria):
     assert result.returncode == 0 and result.stdout.split("\n")[:2] == ["1", "app"]
     result = maria.client("-e", "SELECT DATABASE(); USE other; SELECT DATABASE(); SELECT 3")
     assert result.stdout.split() == ["NULL", "other", "3"]
-    result = maria.client("app", input="DELIMITER //\nCREATE OR REPLACE PROCEDURE two() BEGIN SELECT 1; SELECT 2; END//\n"
+    result = maria.client("app", input="DELIMITER //\nCREATE PROCEDURE two() BEGIN SELECT 1; SELECT 2; END//\n"
                                        "DELIMITER ;\nCALL two(); CALL two();\nDROP PROCEDURE two;\n")
     assert result.stdout.split() == ["1", "2", "1", "2"], result.stderr
     assert maria.no_pins()
@@ -45,7 +45,7 @@ def test_errors_pass_unchanged(maria):
 def test_pymysql_defaults(maria):
     c = maria.connect(autocommit=False)
     with c.cursor() as cur:
-        cur.execute("CREATE OR REPLACE TABLE pm (id int AUTO_INCREMENT PRIMARY KEY, v varchar(40))")
+        cur.execute("CREATE TABLE pm (id int AUTO_INCREMENT PRIMARY KEY, v varchar(40))")
         cur.execute("INSERT INTO pm (v) VALUES (%s)", ("a",))
         assert cur.lastrowid == 1
         assert cur.executemany("INSERT INTO pm (v) VALUES (%s)", [(f"r{i}",) for i in range(500)]) == 500
@@ -64,7 +64,7 @@ def test_pymysql_defaults(maria):
     c.rollback()
     c.close()
     with maria.connect(cursorclass=pymysql.cursors.SSCursor) as c, c.cursor() as cur:
-        cur.execute("SELECT seq FROM seq_1_to_20000")
+        cur.execute(f"SELECT seq FROM {sequence(20000)}")
         assert sum(1 for _ in cur) == 20000
     with maria.connect(cursorclass=pymysql.cursors.DictCursor, init_command="SET sql_mode='ANSI'") as c, c.cursor() as cur:
         cur.execute('SELECT @@sql_mode LIKE %s AS "ansi"', ("%ANSI%",))
@@ -73,10 +73,11 @@ def test_pymysql_defaults(maria):
     assert maria.no_pins()
 
 
+@reads_state_back
 def test_pymysql_procedures(maria):
     c = maria.connect()
     cur = c.cursor()
-    cur.execute("CREATE OR REPLACE PROCEDURE addup(IN a int, IN b int, OUT s int) BEGIN SET s = a + b; SELECT 'row'; END")
+    cur.execute("CREATE PROCEDURE addup(IN a int, IN b int, OUT s int) BEGIN SET s = a + b; SELECT 'row'; END")
     cur.callproc("addup", (3, 4, 0))
     assert cur.fetchall() == (("row",),)
     cur.nextset()
@@ -89,10 +90,10 @@ def test_warnings_and_counts_of_the_previous_statement(maria):
     c, other = maria.connect(), maria.connect()
     for _ in range(5):
         with c.cursor() as cur:
-            cur.execute("SELECT CAST('5x' AS int)")
+            cur.execute("SELECT CAST('5x' AS SIGNED)")
             cur.execute("SHOW WARNINGS")
             assert cur.fetchone()[1] == 1292
-            cur.execute("SELECT SQL_CALC_FOUND_ROWS seq FROM seq_1_to_50 LIMIT 3")
+            cur.execute(f"SELECT SQL_CALC_FOUND_ROWS seq FROM {sequence(50)} LIMIT 3")
             cur.execute("SELECT FOUND_ROWS()")
             assert cur.fetchone()[0] == 50
         assert one(other, "SELECT 1") == 1
@@ -105,7 +106,7 @@ def test_mysql_connector(maria, pure):
         pytest.skip("the C extension is not installed")
     c = mysql.connector.connect(**maria.dsn(), use_pure=pure, ssl_disabled=True)
     cur = c.cursor()
-    cur.execute("CREATE OR REPLACE TABLE mc (id int AUTO_INCREMENT PRIMARY KEY, v varchar(40), f double, d datetime, b blob)")
+    cur.execute("CREATE TABLE mc (id int AUTO_INCREMENT PRIMARY KEY, v varchar(40), f double, d datetime, b blob)")
     cur.execute("INSERT INTO mc (v, f, d) VALUES (%s, %s, NOW())", ("a", 1.5))
     assert cur.lastrowid == 1
     c.commit()
@@ -154,7 +155,7 @@ def test_sqlalchemy(maria, scheme):
         assert c.execute(sa.select(sa.func.count()).select_from(table)).scalar() == 60
     with engine.connect() as c:
         strict = c.execution_options(isolation_level="SERIALIZABLE")
-        assert strict.execute(sa.text("SELECT @@tx_isolation")).scalar() == "SERIALIZABLE"
+        assert strict.execute(sa.text(f"SELECT @@{ISOLATION}")).scalar() == "SERIALIZABLE"
     assert sa.inspect(engine).get_columns("sa_t")[1]["name"] == "name"
     meta.drop_all(engine)
     assert maria.no_pins()
@@ -201,7 +202,7 @@ def test_local_infile_is_refused_unless_allowed(maria, tmp_path):
     file = tmp_path / "rows"
     file.write_text("".join(f"{i}\n" for i in range(20000)))
     with maria.connect(local_infile=True) as c:
-        c.cursor().execute("CREATE OR REPLACE TABLE li (x int)")
+        c.cursor().execute("CREATE TABLE li (x int)")
         with pytest.raises(pymysql.err.MySQLError):
             c.cursor().execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li")
         assert one(c, "SELECT count(*) FROM li") == 0

@@ -5,9 +5,13 @@ import contextlib, threading, time
 import pymysql
 import pytest
 
+from mariadb_cluster import sequence
 from proxied import until
 from test_mysql_drivers import one
 from test_mysql_session import run
+
+# Fails when it is interrupted. In MySQL, a lone SLEEP would return 1.
+SLOW = f"SELECT SUM(SLEEP(0.2)), COUNT(DISTINCT seq) FROM {sequence(100)}"
 
 
 @pytest.mark.parametrize("spell", ["KILL QUERY {}", "KILL {}"])
@@ -18,7 +22,7 @@ def test_kill_reaches_the_right_backend(maria, spell):
     began = time.time()
     if "QUERY" in spell:
         with pytest.raises(pymysql.err.OperationalError) as info:
-            run(c, "SELECT SUM(SLEEP(0.2)), COUNT(DISTINCT seq) FROM seq_1_to_100")
+            run(c, SLOW)
         assert info.value.args[0] == 1317
         assert one(c, "SELECT 2") == 2
     else:
@@ -134,10 +138,10 @@ def backend(maria, connection):
 def test_idle_clients_survive_a_restart(maria_pair):
     clients = [maria_pair.connect() for _ in range(10)]
     for i, c in enumerate(clients):
-        run(c, f"SET @n = {i}, max_join_size = {i + 1000}")
+        run(c, f"SET @n = {i}, lock_wait_timeout = {i + 1000}")
     maria_pair.primary.stop()
     results = []
-    thread = threading.Thread(target=lambda: results.append(one(clients[0], "SELECT @@max_join_size")))
+    thread = threading.Thread(target=lambda: results.append(one(clients[0], "SELECT @@lock_wait_timeout")))
     thread.start()
     time.sleep(1)
     assert results == []
@@ -145,7 +149,7 @@ def test_idle_clients_survive_a_restart(maria_pair):
     thread.join(15)
     assert results == [1000]
     for i, c in enumerate(clients):
-        assert (one(c, "SELECT @n"), one(c, "SELECT @@max_join_size")) == (i, i + 1000)
+        assert (one(c, "SELECT @n"), one(c, "SELECT @@lock_wait_timeout")) == (i, i + 1000)
 
 
 def test_failover_to_the_replica(maria_pair):
@@ -208,6 +212,6 @@ def test_two_proxies_forward_kills(maria_peers):
     threading.Timer(0.7, lambda: run(killer, f"KILL QUERY {c.thread_id()}")).start()
     began = time.time()
     with pytest.raises(pymysql.err.OperationalError) as info:
-        run(c, "SELECT SLEEP(20)")
+        run(c, SLOW)
     assert info.value.args[0] == 1317
     assert time.time() - began < 8

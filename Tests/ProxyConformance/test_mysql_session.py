@@ -7,6 +7,7 @@ import mysql.connector
 import pymysql
 import pytest
 
+from mariadb_cluster import IS_MYSQL, ISOLATION, mariadb_only, reads_state_back
 from proxied import until
 from test_mysql_drivers import one
 
@@ -37,7 +38,7 @@ def test_backends_are_shared(maria):
 def test_settings_follow_the_client(maria):
     a, b = maria.connect(), maria.connect()
     run(a, "SET SESSION sql_mode = CONCAT(@@sql_mode, ',ANSI')", "SET time_zone = '+05:00'", "SET @x = 'it''s', @n = -2.5",
-        "SET NAMES utf8mb4 COLLATE utf8mb4_bin", "SET max_statement_time = 2.5, foreign_key_checks = 0",
+        "SET NAMES utf8mb4 COLLATE utf8mb4_bin", "SET long_query_time = 2.5, foreign_key_checks = 0",
         "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
     run(b, "SET time_zone = '-03:00'")
     for _ in range(4):
@@ -45,15 +46,15 @@ def test_settings_follow_the_client(maria):
         assert "ANSI" in one(a, "SELECT @@sql_mode")
         assert one(a, "SELECT @@time_zone") == "+05:00"
         assert one(a, "SELECT @@collation_connection") == "utf8mb4_bin"
-        assert float(one(a, "SELECT @@max_statement_time")) == 2.5
+        assert float(one(a, "SELECT @@long_query_time")) == 2.5
         assert one(a, "SELECT @@foreign_key_checks") == 0
-        assert one(a, "SELECT @@tx_isolation") == "READ-COMMITTED"
+        assert one(a, f"SELECT @@{ISOLATION}") == "READ-COMMITTED"
         assert (one(a, "SELECT @x"), float(one(a, "SELECT @n"))) == ("it's", -2.5)
         assert one(b, "SELECT @@time_zone") == "-03:00"
         assert one(b, "SELECT @x") is None
         assert one(b, "SELECT @@foreign_key_checks") == 1
         assert one(b, "SELECT @churn") is None
-        assert one(b, "SELECT @@collation_connection") == "utf8mb4_general_ci"
+        assert one(b, "SELECT @@collation_connection") == ("utf8mb4_0900_ai_ci" if IS_MYSQL else "utf8mb4_general_ci")
     assert maria.no_pins()
 
 
@@ -110,6 +111,7 @@ def test_status_flags_stay_true_when_defaults_change(maria, scope):
         maria.restart_proxy()
 
 
+@reads_state_back
 def test_variables_assigned_by_expressions(maria):
     c = maria.connect()
     run(c, "SET sql_select_limit = 1", "SELECT @total := 40 + 2", "SELECT 'ü', 7.25 INTO @s, @d", "SET @big = REPEAT('ab', 100)",
@@ -130,6 +132,7 @@ def test_long_variables_are_not_truncated(maria):
     assert maria.no_pins()
 
 
+@reads_state_back
 def test_replayed_strings_keep_their_meaning(maria):
     c = maria.connect()
     run(c, "SET NAMES latin1")
@@ -141,7 +144,8 @@ def test_replayed_strings_keep_their_meaning(maria):
     assert maria.no_pins()
 
 
-@pytest.mark.parametrize("text, result", [('SELECT "é"', "é"), ('SELECT GET_LOCK("prepared", 0)', 1)])
+@pytest.mark.parametrize("text, result", [
+    pytest.param('SELECT "é"', "é", marks=mariadb_only), ('SELECT GET_LOCK("prepared", 0)', 1)])
 def test_a_prepared_statement_that_cannot_move_pins(maria, text, result):
     with maria.connect() as c:
         run(c, "SET NAMES latin1")
@@ -153,12 +157,13 @@ def test_a_prepared_statement_that_cannot_move_pins(maria, text, result):
     assert maria.no_pins()
 
 
+@reads_state_back
 def test_procedures_with_effects_on_the_session(maria):
     c = maria.connect()
-    run(c, "CREATE OR REPLACE PROCEDURE effects() BEGIN SET SESSION max_join_size = 12345; SET @inside = 5; END",
-        "CREATE OR REPLACE PROCEDURE temps() CREATE TEMPORARY TABLE made_inside (x int)",
-        "CREATE OR REPLACE PROCEDURE sums(IN a int, IN b int, OUT s int) SET s = a + b")
-    run(c, "CALL effects()", "SET @sum = 0", "CALL sums(3, 4, @sum)")
+    run(c, "CREATE PROCEDURE sets_variables() BEGIN SET SESSION max_join_size = 12345; SET @inside = 5; END",
+        "CREATE PROCEDURE temps() CREATE TEMPORARY TABLE made_inside (x int)",
+        "CREATE PROCEDURE sums(IN a int, IN b int, OUT s int) SET s = a + b")
+    run(c, "CALL sets_variables()", "SET @sum = 0", "CALL sums(3, 4, @sum)")
     for _ in range(3):
         churn(maria)
         assert one(c, "SELECT @sum") == 7
@@ -198,7 +203,7 @@ def test_use_and_lost_databases(maria):
 
 def test_autocommit_and_transactions(maria):
     a, b = maria.connect(autocommit=False), maria.connect()
-    run(b, "CREATE OR REPLACE TABLE ac (x int PRIMARY KEY)")
+    run(b, "CREATE TABLE ac (x int PRIMARY KEY)")
     run(a, "INSERT INTO ac VALUES (1)")
     assert one(b, "SELECT COUNT(*) FROM ac") == 0
     a.rollback()
@@ -229,7 +234,7 @@ def test_autocommit_and_transactions(maria):
 
 def test_last_insert_id(maria):
     c, d = maria.connect(), maria.connect()
-    run(c, "CREATE OR REPLACE TABLE ids (id int AUTO_INCREMENT PRIMARY KEY, v int)")
+    run(c, "CREATE TABLE ids (id int AUTO_INCREMENT PRIMARY KEY, v int)")
     for n in range(4):
         run(c, "INSERT INTO ids (v) VALUES (1), (2), (3)")
         mine = c.insert_id()
@@ -242,8 +247,8 @@ def test_last_insert_id(maria):
         fresh = maria.connect()
         assert one(fresh, "SELECT LAST_INSERT_ID()") == 0
         fresh.close()
-    run(c, "CREATE OR REPLACE PROCEDURE add_id() INSERT INTO ids (v) VALUES (5)")
-    for statement in "INSERT INTO ids (v) VALUES (4) RETURNING v", "CALL add_id()":
+    run(c, "CREATE PROCEDURE add_id() INSERT INTO ids (v) VALUES (5)")
+    for statement in ["CALL add_id()"] + ([] if IS_MYSQL else ["INSERT INTO ids (v) VALUES (4) RETURNING v"]):
         run(c, statement)
         churn(maria)
         assert one(c, "SELECT LAST_INSERT_ID() = MAX(id) FROM ids") == 1
@@ -272,6 +277,7 @@ def test_prepared_statements_are_shared_and_follow(maria):
     assert maria.no_pins()
 
 
+@reads_state_back
 def test_sql_prepare_is_replayed(maria):
     a, b = maria.connect(), maria.connect()
     run(a, "PREPARE p FROM 'SELECT ? + 1'", "SET @arg = 1")
@@ -288,6 +294,7 @@ def test_sql_prepare_is_replayed(maria):
     assert maria.no_pins()
 
 
+@reads_state_back
 def test_pins_are_shown_and_released(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE t (x int, y varchar(9) DEFAULT 'secret')")
@@ -334,7 +341,7 @@ def test_temporary_tables_do_not_leak(maria):
 
 def test_abandoned_transactions_are_rolled_back(maria):
     a = maria.connect()
-    run(a, "CREATE OR REPLACE TABLE abandoned (x int)")
+    run(a, "CREATE TABLE abandoned (x int)")
     c = maria.connect(autocommit=False)
     run(c, "INSERT INTO abandoned VALUES (1)")
     c._force_close()
@@ -401,7 +408,7 @@ def test_a_prepared_statement_whose_database_is_dropped(maria):
     "CALL makes(TRUE, @out)", "CALL makes(FALSE, @out)",
 ])
 def test_temporary_tables_that_are_hard_to_detect(maria, text):
-    maria.primary.run("""CREATE OR REPLACE PROCEDURE app.makes(fails bool, OUT result int) BEGIN
+    maria.primary.run("""CREATE PROCEDURE IF NOT EXISTS app.makes(fails bool, OUT result int) BEGIN
         CREATE TEMPORARY TABLE own (x int); SET result = 1; IF fails THEN SIGNAL SQLSTATE '45000'; END IF; END""")
     with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
         with contextlib.suppress(pymysql.err.OperationalError):
@@ -412,12 +419,12 @@ def test_temporary_tables_that_are_hard_to_detect(maria, text):
 
 
 def test_a_role_does_not_outlive_its_client(maria):
-    maria.primary.run("CREATE OR REPLACE ROLE clerk", "GRANT clerk TO app@'%'")
+    maria.primary.run("CREATE ROLE clerk", "GRANT clerk TO app@'%'")
     with maria.connect() as c:
         run(c, "SET ROLE clerk")
-        assert one(c, "SELECT CURRENT_ROLE()") == "clerk"
+        assert "clerk" in one(c, "SELECT CURRENT_ROLE()")
     assert maria.no_pins()
-    assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {None}
+    assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {"NONE" if IS_MYSQL else None}
 
 
 def test_set_transaction_applies_to_the_next_transaction(maria):
@@ -431,6 +438,7 @@ def test_set_transaction_applies_to_the_next_transaction(maria):
         assert maria.no_pins()
 
 
+@reads_state_back
 def test_variables_that_the_server_does_not_report_follow_the_client_without_a_pin(maria):
     with maria.connect() as a, maria.connect() as b:
         run(a, "SET @@foreign_key_checks = 0, max_join_size = 100000")
@@ -440,9 +448,10 @@ def test_variables_that_the_server_does_not_report_follow_the_client_without_a_p
         assert maria.no_pins()
 
 
+@reads_state_back
 def test_a_failed_procedure_pins_only_if_it_has_changed_a_variable(maria):
     with maria.connect() as a, maria.connect() as b:
-        run(a, "SET time_zone = '+05:00', max_statement_time = 7.5", """CREATE OR REPLACE PROCEDURE give_up(checks INT)
+        run(a, "SET time_zone = '+05:00', max_statement_time = 7.5", """CREATE PROCEDURE give_up(checks INT)
             BEGIN SET foreign_key_checks = checks; SIGNAL SQLSTATE '45000'; END""")
         for checks in 1, 0:
             with pytest.raises(pymysql.OperationalError, match="1644"):
@@ -467,24 +476,27 @@ def test_a_renamed_temporary_table_keeps_its_pin(maria):
         assert one(a, "SELECT COUNT(*) FROM new") == 0 and maria.pins()
 
 
+@mariadb_only
 def test_a_routine_returns_rows_while_its_cursor_is_open(maria):
     with maria.connect(read_timeout=20) as c, c.cursor() as cursor:
         cursor.execute("BEGIN NOT ATOMIC FOR r IN (SELECT 1 AS n UNION SELECT 2) DO SELECT r.n; END FOR; END")
         assert (cursor.fetchall(), cursor.nextset(), cursor.fetchall()) == (((1,),), True, ((2,),))
 
 
+@reads_state_back
 def test_reading_back_variables_does_not_erase_warnings(maria):
     with maria.connect() as c:
-        run(c, "SET @n = CAST('7x' AS INT)")
+        run(c, "SET @n = CAST('7x' AS SIGNED)")
         assert [code for _, code, _ in c.show_warnings()] == [1292]
         assert until(lambda: all(client["backend_pid"] == "0" for client in maria.show("clients")), 10)
         churn(maria)
         assert one(c, "SELECT @n") == 7
 
 
+@mariadb_only
 def test_set_statement_pins_like_the_statement_in_it(maria):
     with maria.connect() as c:
-        run(c, "SET STATEMENT sql_mode = '' FOR CREATE OR REPLACE TABLE limited (n INT)", "DO 1")
+        run(c, "SET STATEMENT sql_mode = '' FOR CREATE TABLE limited (n INT)", "DO 1")
         assert maria.no_pins()
         run(c, "SET STATEMENT lock_wait_timeout = 9 FOR LOCK TABLES limited READ")
         assert maria.pins()
@@ -492,6 +504,7 @@ def test_set_statement_pins_like_the_statement_in_it(maria):
         assert maria.no_pins()
 
 
+@reads_state_back
 def test_a_variable_keeps_its_collation(maria):
     with maria.connect() as c:
         run(c, "SET @name = 'a' COLLATE utf8mb4_bin", "DO 1")

@@ -11,6 +11,7 @@ import psycopg
 import pymysql
 import pytest
 
+from mariadb_cluster import sequence
 from proxied import until
 
 SECONDS = float(os.environ.get("BOREALIS_SOAK_SECONDS", "6"))
@@ -101,7 +102,7 @@ class MariaSoak:
             self.statement(c, f"SET @a = {dice.randint(1, 9)}")
             self.statement(c, "SELECT @a")
         elif kind < 0.75:
-            self.statement(c, "SELECT seq FROM seq_1_to_2000")
+            self.statement(c, f"SELECT seq FROM {sequence(2000)}")
         elif kind < 0.9:
             self.statement(c, "BEGIN")
             self.statement(c, "SELECT 1")
