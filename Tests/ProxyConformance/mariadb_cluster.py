@@ -24,7 +24,7 @@ if IS_MYSQL:
     FOLLOW = ("CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT={}, SOURCE_USER='copy', "
               "SOURCE_PASSWORD='copy', SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=1, GET_SOURCE_PUBLIC_KEY=1")
     POSITION, AWAIT_POSITION, MONITORING = "@@gtid_executed", "WAIT_FOR_EXECUTED_GTID_SET", "REPLICATION CLIENT"
-    ISOLATION, READ_ONLY = "transaction_isolation", "transaction_read_only"
+    ISOLATION, READ_ONLY, DURATION = "transaction_isolation", "transaction_read_only", "long_query_time"
 else:
     INSTALLER = ["mariadb-install-db", "--no-defaults", "--skip-test-db", "--auth-root-authentication-method=normal"]
     # Regions use ROW too. Under MIXED, the proxy's own queries can switch a session with temporary tables to it.
@@ -34,7 +34,7 @@ else:
     FOLLOW = ("CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={}, MASTER_USER='copy', MASTER_PASSWORD='copy', "
               "MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1")
     POSITION, AWAIT_POSITION, MONITORING = "@@gtid_current_pos", "MASTER_GTID_WAIT", "REPLICA MONITOR"
-    ISOLATION, READ_ONLY = "tx_isolation", "tx_read_only"
+    ISOLATION, READ_ONLY, DURATION = "tx_isolation", "tx_read_only", "max_statement_time"
 
 ACCOUNT = [f"--user={ENGINE_USER}"] if os.getuid() == 0 else []
 

@@ -16,7 +16,7 @@ import pymysql
 import pytest
 from pymysql.constants import CLIENT, COMMAND
 
-from mariadb_cluster import IS_MYSQL, ISOLATION, READ_ONLY
+from mariadb_cluster import DURATION, IS_MYSQL, ISOLATION, READ_ONLY
 
 SEEDS = int(os.environ.get("BOREALIS_DIFFERENTIAL_SEEDS", "30"))
 STEPS = 80
@@ -117,12 +117,12 @@ class Maria:
     ways = ["simple"] * 8 + ["batch", "binary"] * 3 + ["ping", "reset"]
     probe = f"""SELECT @@autocommit, /*M! @@in_transaction, */ @@sql_mode, @@time_zone, @@{ISOLATION}, @@{READ_ONLY},
         @@character_set_client, @@character_set_results, @@collation_connection, @@max_join_size, @@sql_big_selects,
-        @@foreign_key_checks, @@long_query_time, @@lc_messages, DATABASE(), @a, @b, @c"""
+        @@foreign_key_checks, @@{DURATION}, @@lc_messages, DATABASE(), @a, @b, @c"""
     read = "SELECT DATABASE(), @a, @b, @c, FROM_UNIXTIME(9), '1' || '0', COLLATION('a'), _latin1 x'e9'"
     statements = [
         "{BEGIN|START TRANSACTION READ ONLY}", "{COMMIT|ROLLBACK}", "{COMMIT|ROLLBACK|COMMIT AND CHAIN}",
         "{SELEKT|SELECT * FROM missing|SELECT 1/0}", "SET {||@@}autocommit = {0|1|ON|DEFAULT}",
-        "SET {|@@}{foreign_key_checks = 0|long_query_time = 7.5|%s = 'SERIALIZABLE'|lc_messages = de_DE}" % ISOLATION,
+        "SET {|@@}{foreign_key_checks = 0|%s = 7.5|%s = 'SERIALIZABLE'|lc_messages = de_DE}" % (DURATION, ISOLATION),
         "SET {|SESSION |@@|@@session.}time_zone = {'+01:00'|'-02:00'|DEFAULT|'wrong'}{||, @a = 5}",
         "SET {|@@}sql_mode = {''|'ANSI'|'NO_BACKSLASH_ESCAPES'|DEFAULT|CONCAT(@@sql_mode, ',NO_ZERO_DATE')}",
         "SET {NAMES latin1|NAMES utf8mb4|NAMES utf8mb4 COLLATE utf8mb4_bin|CHARACTER SET latin1|NAMES DEFAULT}",
@@ -131,7 +131,7 @@ class Maria:
         "SET SESSION TRANSACTION {READ ONLY|READ WRITE|ISOLATION LEVEL READ COMMITTED}",
         "SET @{a|b|A} {=|:=} {1|-2.50|1e3|'it''s'|'a\\\\b'|NULL|@a + 1|CONCAT('x', @b)|x'41'}",
         "{SELECT @a := 7|SELECT 8 INTO @b|DO @b := 'done'|BEGIN NOT ATOMIC SET @a = 9; END}",
-        "SET STATEMENT {time_zone = '+03:00'|long_query_time = 9, sql_mode = ''} FOR "
+        "SET STATEMENT {time_zone = '+03:00'|max_statement_time = 9, sql_mode = ''} FOR "
         "{SELECT @@time_zone|DO 1|SELECT * FROM missing|LOCK TABLES app.shared READ|CALL app.effects(1, @b)}",
         "USE {app|other|missing}",
         "{CREATE TEMPORARY TABLE app.scratch (n INT)|DROP TEMPORARY TABLE app.scratch|SELECT * FROM app.scratch}",

@@ -5,7 +5,7 @@ import contextlib, threading, time
 import pymysql
 import pytest
 
-from mariadb_cluster import sequence
+from mariadb_cluster import IS_MYSQL, sequence
 from proxied import until
 from test_mysql_drivers import one
 from test_mysql_session import run
@@ -136,12 +136,14 @@ def backend(maria, connection):
 
 
 def test_idle_clients_survive_a_restart(maria_pair):
+    # The side effect of max_join_size has to be read back, which pins on MySQL.
+    variable = "lock_wait_timeout" if IS_MYSQL else "max_join_size"
     clients = [maria_pair.connect() for _ in range(10)]
     for i, c in enumerate(clients):
-        run(c, f"SET @n = {i}, lock_wait_timeout = {i + 1000}")
+        run(c, f"SET @n = {i}, {variable} = {i + 1000}")
     maria_pair.primary.stop()
     results = []
-    thread = threading.Thread(target=lambda: results.append(one(clients[0], "SELECT @@lock_wait_timeout")))
+    thread = threading.Thread(target=lambda: results.append(one(clients[0], f"SELECT @@{variable}")))
     thread.start()
     time.sleep(1)
     assert results == []
@@ -149,7 +151,7 @@ def test_idle_clients_survive_a_restart(maria_pair):
     thread.join(15)
     assert results == [1000]
     for i, c in enumerate(clients):
-        assert (one(c, "SELECT @n"), one(c, "SELECT @@lock_wait_timeout")) == (i, i + 1000)
+        assert (one(c, "SELECT @n"), one(c, f"SELECT @@{variable}")) == (i, i + 1000)
 
 
 def test_failover_to_the_replica(maria_pair):

@@ -7,7 +7,7 @@ import mysql.connector
 import pymysql
 import pytest
 
-from mariadb_cluster import IS_MYSQL, ISOLATION, mariadb_only, reads_state_back
+from mariadb_cluster import DURATION, IS_MYSQL, ISOLATION, mariadb_only, reads_state_back
 from proxied import until
 from test_mysql_drivers import one
 
@@ -38,7 +38,7 @@ def test_backends_are_shared(maria):
 def test_settings_follow_the_client(maria):
     a, b = maria.connect(), maria.connect()
     run(a, "SET SESSION sql_mode = CONCAT(@@sql_mode, ',ANSI')", "SET time_zone = '+05:00'", "SET @x = 'it''s', @n = -2.5",
-        "SET NAMES utf8mb4 COLLATE utf8mb4_bin", "SET long_query_time = 2.5, foreign_key_checks = 0",
+        "SET NAMES utf8mb4 COLLATE utf8mb4_bin", f"SET {DURATION} = 2.5, foreign_key_checks = 0",
         "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
     run(b, "SET time_zone = '-03:00'")
     for _ in range(4):
@@ -46,7 +46,7 @@ def test_settings_follow_the_client(maria):
         assert "ANSI" in one(a, "SELECT @@sql_mode")
         assert one(a, "SELECT @@time_zone") == "+05:00"
         assert one(a, "SELECT @@collation_connection") == "utf8mb4_bin"
-        assert float(one(a, "SELECT @@long_query_time")) == 2.5
+        assert float(one(a, f"SELECT @@{DURATION}")) == 2.5
         assert one(a, "SELECT @@foreign_key_checks") == 0
         assert one(a, f"SELECT @@{ISOLATION}") == "READ-COMMITTED"
         assert (one(a, "SELECT @x"), float(one(a, "SELECT @n"))) == ("it's", -2.5)
@@ -422,7 +422,7 @@ def test_a_role_does_not_outlive_its_client(maria):
     maria.primary.run("CREATE ROLE clerk", "GRANT clerk TO app@'%'")
     with maria.connect() as c:
         run(c, "SET ROLE clerk")
-        assert "clerk" in one(c, "SELECT CURRENT_ROLE()")
+        assert one(c, "SELECT CURRENT_ROLE()") == ("`clerk`@`%`" if IS_MYSQL else "clerk")
     assert maria.no_pins()
     assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {"NONE" if IS_MYSQL else None}
 
@@ -496,7 +496,7 @@ def test_reading_back_variables_does_not_erase_warnings(maria):
 @mariadb_only
 def test_set_statement_pins_like_the_statement_in_it(maria):
     with maria.connect() as c:
-        run(c, "SET STATEMENT sql_mode = '' FOR CREATE TABLE limited (n INT)", "DO 1")
+        run(c, "SET STATEMENT sql_mode = '' FOR CREATE OR REPLACE TABLE limited (n INT)", "DO 1")
         assert maria.no_pins()
         run(c, "SET STATEMENT lock_wait_timeout = 9 FOR LOCK TABLES limited READ")
         assert maria.pins()

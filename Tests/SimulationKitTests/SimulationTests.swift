@@ -57,8 +57,8 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         #expect(summary.refused > 0)
     }
 
-    /// The search stops at the first violation. Without `repairBeforeTruncation`, one seed in a thousand has one. The
-    /// rules not listed need rare coincidences too; transcript tests show what each prevents.
+    /// Disabling the other rules needs rarer coincidences than 500 seeds produce. Transcript tests show what each
+    /// prevents.
     @Test(arguments: [
         ("refuseOldEpochs", "off"), ("acknowledgeAfterFlush", "off"), ("writeQuorum", "3"),
         ("truncateOnTakeover", "off"),
@@ -68,9 +68,11 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("readNeedsSCL", "off"),
     ])
     func `disabling a safety rule causes a detected violation`(rule: String, value: String) {
-        let isUnsafe = (1...5000).lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
+        // Without this rule, only one seed in a thousand loses data.
+        let seeds: UInt64 = rule == "repairBeforeTruncation" ? 5000 : 500
+        let isUnsafe = (1...seeds).lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
             .contains { $0.violation != nil && !$0.isStalled }
-        #expect(isUnsafe, "no safety violation in 5,000 seeds without \(rule)")
+        #expect(isUnsafe, "no safety violation in \(seeds) seeds without \(rule)")
     }
 }
 
