@@ -13,6 +13,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, Bank, create, invariants
+from harness.cluster import remove, verify
 from harness.region import Failed, amcheck, kill, timestamp, until
 
 
@@ -34,20 +35,6 @@ def region(request, make_region, tmp_path_factory):
 def clone(region, name, source="demo"):
     """Returns the URL of the new cluster."""
     return json.loads(region.command("clone", name, "--cluster", source, "--json").stdout)["url"]
-
-
-def remove(region, name):
-    def is_gone():
-        region.perform("removeInstance", instance=f"{name}-1")
-        return region.perform("removeCluster", cluster=name)
-    until(f"{name} is gone", is_gone)
-
-
-def verify(region, name):
-    def is_sound():
-        result = region.command("volume", "verify", "--cluster", name, "--json", check=False)
-        return result.returncode == 0 and json.loads(result.stdout.splitlines()[-1])["isSound"]
-    until(f"all copies of {name} are intact", is_sound, 120, 1)
 
 
 def strays(region):

@@ -6,15 +6,14 @@ metadata, keys, certificates, backups and the control plane's state. The kernel 
 """
 
 import os
-import pathlib
 import subprocess
 import time
 
 import psycopg
 import pytest
 
-from harness.image import region_on_image
-from harness.region import is_alive, kill, title, until
+from harness.image import cut_power, region_on_image
+from harness.region import until
 
 pytestmark = pytest.mark.long
 
@@ -25,18 +24,8 @@ class Machine:
     def __init__(self, region, image):
         self.region, self.image = region, image
 
-    def processes(self):
-        """The region's processes. Unlike its status, this also works while it starts."""
-        pids = (int(path.name) for path in pathlib.Path("/proc").glob("[0-9]*"))
-        return [pid for pid in pids if str(self.region.directory) in title(pid) and is_alive(pid)]
-
     def cut_power(self):
-        memory = self.region.shared_memory()
-        self.image.cut_power()
-        until("all processes have exited", lambda: not [kill(pid) for pid in self.processes()])
-        for path in memory:
-            path.unlink(missing_ok=True)
-        self.image.remount()
+        cut_power(self.region, self.image)
 
     def query(self, statement, cluster="demo"):
         def url():

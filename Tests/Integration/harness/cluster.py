@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A region's one cluster: its instances, and waiting until all of them serve."""
+"""A cluster's instances, and steps that wait until a cluster reaches a state."""
 
+import json
 import time
+
+from .region import until
 
 
 def instances(cluster):
@@ -39,3 +42,17 @@ def fail_over(region, committer, act):
     act(before)
     wait_writer_other_than(region, before["writer"]["id"])
     return (before, *committer.gap_after(moment))
+
+
+def remove(region, name):
+    def is_gone():
+        region.perform("removeInstance", instance=f"{name}-1")
+        return region.perform("removeCluster", cluster=name)
+    until(f"{name} is gone", is_gone)
+
+
+def verify(region, name):
+    def is_sound():
+        result = region.command("volume", "verify", "--cluster", name, "--json", check=False)
+        return result.returncode == 0 and json.loads(result.stdout.splitlines()[-1])["isSound"]
+    until(f"all copies of {name} are intact", is_sound, 120, 1)

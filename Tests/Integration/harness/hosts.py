@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A region of three machines, each simulated by a data directory and a local address."""
 
+import signal
 import threading
 
 from .region import children, free_port, is_alive, kill, until
@@ -58,6 +59,14 @@ class Machines:
         for pid in pids:
             until(f"process {pid} has exited", lambda pid=pid: not is_alive(pid), 60, 0.02)
 
+    def freeze(self, zone):
+        """Sends SIGSTOP to all of a machine's processes, and returns their ids."""
+        pids = [self.by_zone[zone].supervisor()]
+        for pid in pids:
+            kill(pid, signal.SIGSTOP)
+            pids += children(pid)
+        return pids
+
     def start(self, zone):
         """Restarts a host from its saved state."""
         self.by_zone[zone].command("host", "--detach")
@@ -69,3 +78,14 @@ class Machines:
             return found[0] if found else None
         self.region = until("a machine runs the supervisor", look)
         return self.region
+
+    def agreed_supervisor(self):
+        """Like `find_supervisor`, but also waits until no other machine claims to be it or follows another."""
+        def look():
+            statuses = {zone: region.status() for zone, region in self.by_zone.items()}
+            if not all(statuses.values()):
+                return False
+            named = {s.get("supervisor") if s.get("host") else self.address(zone) for zone, s in statuses.items()}
+            return len(named) == 1
+        until("the machines agree on a supervisor", look)
+        return self.find_supervisor()

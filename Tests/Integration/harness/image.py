@@ -5,13 +5,14 @@ import contextlib
 import fcntl
 import mmap
 import os
+import pathlib
 import shutil
 import struct
 import subprocess
 
 import pytest
 
-from .region import until
+from .region import is_alive, kill, title, until
 
 # The ioctl that stops all I/O of a file system (`FS_IOC_SHUTDOWN`), and its flag for not flushing anything first.
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
@@ -66,6 +67,19 @@ class Image:
         subprocess.run(["umount", self.directory], check=True)
         subprocess.run(["tune2fs", "-O", "encrypt", self.path], capture_output=True, check=True)
         self.mount()
+
+
+def cut_power(region, image):
+    """Ends a region as a power failure would, even while it starts, and mounts its image again."""
+    def processes():
+        pids = (int(path.name) for path in pathlib.Path("/proc").glob("[0-9]*"))
+        return [pid for pid in pids if str(region.directory) in title(pid) and is_alive(pid)]
+    memory = region.shared_memory()
+    image.cut_power()
+    until("all processes have exited", lambda: not [kill(pid) for pid in processes()])
+    for path in memory:
+        path.unlink(missing_ok=True)
+    image.remount()
 
 
 @contextlib.contextmanager
