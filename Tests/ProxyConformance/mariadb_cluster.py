@@ -39,7 +39,7 @@ else:
 ACCOUNT = [f"--user={ENGINE_USER}"] if os.getuid() == 0 else []
 
 mariadb_only = pytest.mark.skipif(IS_MYSQL, reason="needs MariaDB")
-reads_state_back = pytest.mark.skipif(IS_MYSQL, reason="on MySQL, the proxy pins instead of reading state back")
+reads_state_back = pytest.mark.skipif(IS_MYSQL, reason="on MySQL, the proxy pins instead of reading user variables back")
 
 
 def sequence(count):

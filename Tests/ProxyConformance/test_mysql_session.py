@@ -294,7 +294,6 @@ def test_sql_prepare_is_replayed(maria):
     assert maria.no_pins()
 
 
-@reads_state_back
 def test_pins_are_shown_and_released(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE t (x int, y varchar(9) DEFAULT 'secret')")
@@ -438,7 +437,6 @@ def test_set_transaction_applies_to_the_next_transaction(maria):
         assert maria.no_pins()
 
 
-@reads_state_back
 def test_variables_that_the_server_does_not_report_follow_the_client_without_a_pin(maria):
     with maria.connect() as a, maria.connect() as b:
         run(a, "SET @@foreign_key_checks = 0, max_join_size = 100000")

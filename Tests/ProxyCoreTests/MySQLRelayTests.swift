@@ -551,6 +551,29 @@ private enum Server {
         #expect(relay.releases == 1)
     }
 
+    @Test func `a failed audit pins even if variables are excused`() throws {
+        let relay = Relay()
+        relay.client.excusedPins = .variableSets
+        try relay.say(.query, "SELECT 1 INTO @a")
+        try relay.answer(Server.packets([Server.ok()]))
+        try relay.answer(Server.packets([Server.error(1146)]))
+        #expect(relay.client.pins == .processState)
+    }
+
+    @Test(arguments: [("SELECT 1 INTO @b", true), ("DO RELEASE_LOCK('x')", false)])
+    func `on MySQL, an audit pins only if user variables may have changed`(text: String, pins: Bool) throws {
+        let relay = Relay(backend: .init(connectionID: 5, status: .autocommit, tracks: true, isMariaDB: false))
+        for text in ["SET @a=1", text] {
+            try relay.say(.query, text)
+            _ = relay.takeSent()
+            try relay.answer(Server.packets([Server.ok()]))
+        }
+        #expect(!relay.takeSentText().contains("information_schema"))
+        try relay.answer(Server.rows([]))
+        #expect(relay.client.pins == (pins ? .userVariable : []))
+        #expect(relay.client.settings.content.variables == ["@a": "1"])
+    }
+
     @Test(arguments: [true, false])
     func `losing unread variables is fatal only if their statement succeeded`(succeeds: Bool) throws {
         let relay = Relay()

@@ -178,7 +178,9 @@ public struct MySQLBackendLogin {
         return .ready(
             MySQLBackendSession(
                 connectionID: handshake.connectionID, status: status,
-                tracks: handshake.capabilities.contains(.sessionTrack)),
+                tracks: handshake.capabilities.contains(.sessionTrack),
+                isMariaDB: !handshake.capabilities.contains(.longPassword)
+                    || handshake.serverVersion.contains("MariaDB")),
             handshake)
     }
 

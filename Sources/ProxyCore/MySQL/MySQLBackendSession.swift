@@ -86,6 +86,7 @@ public final class MySQLBackendSession {
 
     public let connectionID: UInt32
     public let tracks: Bool
+    let isMariaDB: Bool
     public internal(set) var status: MySQLStatus
     public internal(set) var settings = MySQLSettings.none
     var queue = CircularBuffer<Expectation>(initialCapacity: 4)
@@ -116,10 +117,11 @@ public final class MySQLBackendSession {
     private var internalFinished = false
     private var capturedAnswer: ByteBuffer?
 
-    public init(connectionID: UInt32, status: MySQLStatus, tracks: Bool) {
+    public init(connectionID: UInt32, status: MySQLStatus, tracks: Bool, isMariaDB: Bool = true) {
         self.connectionID = connectionID
         self.status = status
         self.tracks = tracks
+        self.isMariaDB = isMariaDB
     }
 
     public var isQuiet: Bool { queue.isEmpty && carry.isEmpty }

@@ -127,6 +127,8 @@ public final class MySQLClientSession {
     var textVariables: [String] = []
     /// The session changed in a way that no statement text explains. This pins unless the audit finds a variable.
     var suspicious = false
+    /// User variables may have values that no statement text shows.
+    var hasAssigned = false
     /// A procedure may have made a temporary table: the audit asks whether any was made on this connection.
     var hasCalled = false
     /// A procedure failed, which discards the report of its system variables: the audit compares them with `settings`.
@@ -301,9 +303,7 @@ public final class MySQLClientSession {
         temporaryTables = []
         unknownTemporary = false
         needsAudit = false
-        unreported = []
-        suspicious = false
-        (hasCalled, hasCallFailed) = (false, false)
+        forgetAuditQuestions()
         needsInsertID = false
     }
 
@@ -472,7 +472,7 @@ public final class MySQLClientSession {
         if needsAudit {
             needsAudit = false
             phase = .auditing
-            return .sendInternal(backend.beginStatement(auditText))
+            return .sendInternal(backend.beginStatement(auditText(for: backend)))
         }
         if isPinned { return .pump }
         if needsInsertID {
