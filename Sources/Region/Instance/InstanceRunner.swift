@@ -28,7 +28,7 @@ internal import VolumeModel
 package final class InstanceRunner: Sendable {
     /// How long an engine may take to shut down before it is told to quit, and then before it is killed.
     private static let stopMilliseconds = 60_000
-    /// An engine that is still starting has nothing to write out, and MariaDB was seen to miss a signal during startup.
+    /// An engine that is still starting has nothing to write out, and MariaDB may ignore a signal then, or hang.
     private static let startingMilliseconds = 3_000
     private static let quitMilliseconds = 5_000
     /// How long to wait after abandoning the driver. Operations still in progress then end by themselves.
@@ -61,6 +61,8 @@ package final class InstanceRunner: Sendable {
         var backoff = Backoff()
         var isReleased = false
         var tending = Tending()
+
+        var isStarting: Bool { phase == .recovering || phase == .creating }
     }
 
     let role: RoleConfiguration.Instance
@@ -137,7 +139,7 @@ package final class InstanceRunner: Sendable {
         let (process, driver, isStarting) = state.withLock { state in
             defer { state.phase = .stopping }
             state.isStopping = true
-            return (state.process, state.driver, [.recovering, .creating].contains(state.phase))
+            return (state.process, state.driver, state.isStarting)
         }
         // Without an engine there is only an attach or a detach to wait for, which may wait for a quorum for ever.
         var patience =
@@ -197,12 +199,10 @@ package final class InstanceRunner: Sendable {
 
     /// Stops the engine, throws the local cache away and attaches again. Returns at once.
     package func dropCache() {
-        let process = state.withLock { state in
+        shutEngineDown { state in
             state.dropsCache = true
             state.endedByItself = false
-            return state.process
         }
-        process?.signal(engine.stopSignal)
     }
 
     /// - Parameter isBrief: omit the driver's status
@@ -262,12 +262,25 @@ package final class InstanceRunner: Sendable {
 
     /// The engine shuts down, and starts again with its settings.
     func restartEngine(_ reason: String) {
-        let process = state.withLock { state in
+        shutEngineDown { state in
             state.tending.isRestarting = true
             state.reason = reason
-            return state.process
         }
-        process?.signal(engine.stopSignal)
+    }
+
+    /// Signals the engine and returns. An engine that was still starting is killed if it does not exit soon.
+    private func shutEngineDown(noting note: (inout State) -> Void) {
+        let (process, isStarting) = state.withLock { state in
+            note(&state)
+            return (state.process, state.isStarting)
+        }
+        guard let process else { return }
+        process.signal(engine.stopSignal)
+        guard isStarting else { return }
+        Thread.detachNewThread {
+            waitUntil(timeout: .milliseconds(Self.startingMilliseconds)) { process.poll() != nil }
+            process.signal(SIGKILL)
+        }
     }
 
     // MARK: - The sequence
