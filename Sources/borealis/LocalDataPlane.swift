@@ -44,6 +44,7 @@ struct LocalDataPlane: DataPlane {
             observed.isFilled = cluster.isFilled ?? true
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == .locked
+            observed.isStopped = cluster.status == .stopped
             observed.isPublic = report.network != nil || report.supervisor != nil
             observed.allowed = cluster.allowed
             observed.readers = cluster.readers.map { Self.observed($0, .reader, directory) }

@@ -2,6 +2,7 @@
 """Clusters with real engines, from creation to deletion."""
 
 import contextlib
+import signal
 
 import psycopg
 import pymysql
@@ -400,3 +401,25 @@ def test_everything_survives_a_restart(api, postgres, maria):
         until("the cluster is available", lambda: api.cluster(name)["Status"] == "available", 60)
         assert lasting(api.cluster(name)) == before[name]
         assert ask(api, name, "SELECT COUNT(*) FROM t") > 0
+
+
+def test_an_instance_created_while_the_last_one_is_being_deleted_becomes_the_writer(api):
+    """A MariaDB reader cannot start without its writer, so there can be no failover."""
+    name = api.create("aurora-mysql", DatabaseName="shop")
+    ask(api, name, "CREATE TABLE kept AS SELECT 7 n")
+
+    def found():
+        return next(cluster for cluster in api.region.status()["clusters"] if cluster["id"] == name)
+    engine = found()["writer"]["pid"]
+    kill(engine, signal.SIGSTOP)
+    api.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
+    until("the writer is stopping", lambda: found()["status"] == "stopping")
+    api.rds.create_db_instance(
+        DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine="aurora-mysql", DBInstanceClass="db.r6g.large")
+    until("there is a reader", lambda: found()["readers"])
+    kill(engine)
+    api.wait("db_instance_deleted", DBInstanceIdentifier=f"{name}-1")
+    api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-2")
+    ask(api, name, "INSERT INTO kept VALUES (8)")
+    assert ask(api, name, "SELECT sum(n) FROM kept") == 15
+    api.delete(name)

@@ -260,6 +260,8 @@ package struct ObservedCluster: Sendable {
     package var masterKey: String?
     /// Whether the writer cannot start because the master key is unusable.
     package var isLocked = false
+    /// Whether no writer is running or meant to run.
+    package var isStopped = false
     /// Whether it listens where other machines may reach it.
     package var isPublic = false
     /// The clients that the endpoints admit; nil allows all.

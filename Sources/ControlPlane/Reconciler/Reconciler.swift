@@ -494,7 +494,8 @@ package actor Reconciler {
     private func remove(
         _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
     ) async throws {
-        if isWriter(instance, cluster) {
+        // An instance created after the writer was stopped has nobody to follow. The data plane promotes it.
+        if isWriter(instance, cluster), found?.isStopped != true {
             let others = others(of: instance)
             let heirs = others.filter { $0.status != .deleting }
             if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters }) {

@@ -549,11 +549,17 @@ package final class MetadataStore: Sendable {
             arguments: [instance.id, instance.cluster])
     }
 
-    /// Deletes an instance. Deleting a cluster's last instance leaves it without a writer.
+    /// Deletes an instance. If it is still the writer, a running instance succeeds it, or the cluster has no writer.
     package func removeInstance(_ id: String) throws {
         try database.write {
             try $0.execute(sql: "DELETE FROM instance WHERE id = ?", arguments: [id])
-            try $0.execute(sql: "UPDATE cluster SET writer = NULL WHERE writer = ?", arguments: [id])
+            try $0.execute(
+                sql: """
+                    UPDATE cluster SET writer = (
+                        SELECT id FROM instance WHERE instance.cluster = cluster.id AND isRunning ORDER BY tier, id)
+                    WHERE writer = ?
+                    """,
+                arguments: [id])
             // A failover to this instance could never complete, and would block all requested ones.
             try $0.execute(
                 sql: """
