@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import AWSProtocol
+internal import Engines
+internal import Foundation
+
+/// Starting, reconfiguring, stopping and deleting instances.
+extension Reconciler {
+    /// An engine that keeps exiting for this long is considered to have incompatible parameters.
+    private static let failingSecondsMax: Int64 = 20
+    /// The grace period for statements running on a PostgreSQL reader after its deletion is requested, as at AWS.
+    private static let graceSecondsMax: Int64 = 180
+    private static let graceInterval: Duration = .milliseconds(500)
+
+    func step(_ instance: InstanceRecord, _ observed: [ObservedCluster]) async throws {
+        // Reload both records: the cluster's step may just have changed them.
+        guard let instance = keeper.state.instances[instance.id], let cluster = keeper.state.clusters[instance.cluster]
+        else { return }
+        let found = observed.first { $0.id == cluster.planeID }
+        switch instance.status {
+        case .creating, .rebooting, .modifying, .starting, .incompatibleParameters:
+            if cluster.status == .failingOver, instance.status == .rebooting, isWriter(instance, cluster) {
+                return try await judgeFailure(of: instance, found?.instance(instance.planeID))
+            }
+            // Leave the instances alone while the data plane moves the writer.
+            guard ![.creating, .failingOver, .backtracking].contains(cluster.status) else { return }
+            // An instance with incompatible parameters is left alone, unless it has come up after all.
+            guard instance.status != .incompatibleParameters || serving(instance, found) != nil else { return }
+            try await bringUp(instance, cluster, found)
+        case .available:
+            if try await beginMaintenance(of: instance, cluster) { return }
+            try await keepInSync(instance, cluster, found)
+        case .renaming: try await settle(instance, .available, nil) { _ in }
+        case .stopping:
+            // Readers stop first.
+            guard !isWriter(instance, cluster) || others(of: instance).allSatisfy({ $0.status == .stopped }) else {
+                return
+            }
+            try await plane.ensureInstance(spec(instance, cluster, isRunning: false))
+            crash.pass("instance-stopped")
+            guard let found, found.instance(instance.planeID).map({ $0.phase == .stopped }) ?? true else { return }
+            try await settle(instance, .stopped, .instanceStopped) { _ in }
+        case .deleting: try await remove(instance, cluster, found)
+        case .stopped, .resettingMasterCredentials, .failingOver, .backtracking: break
+        }
+    }
+
+    /// The observed instance, if its engine is available at the requested generation.
+    private func serving(_ instance: InstanceRecord, _ found: ObservedCluster?) -> ObservedCluster.Instance? {
+        guard let running = found?.instance(instance.planeID), running.generation == instance.generation,
+            running.isAvailable
+        else { return nil }
+        return running
+    }
+
+    func isWriter(_ instance: InstanceRecord, _ cluster: ClusterRecord) -> Bool {
+        keeper.state.isWriter(instance, of: cluster)
+    }
+
+    private func others(of instance: InstanceRecord) -> [InstanceRecord] {
+        keeper.state.members(of: instance.cluster).filter { $0.id != instance.id }
+    }
+
+    func spec(
+        _ instance: InstanceRecord, _ cluster: ClusterRecord, isRunning: Bool, settings: [String: String]? = nil
+    ) -> InstanceSpec {
+        InstanceSpec(
+            id: instance.planeID, cluster: cluster.planeID, isRunning: isRunning, generation: instance.generation,
+            settings: settings, zone: account.letter(ofZone: instance.zone), promotionTier: instance.promotionTier,
+            memoryBytes: InstanceClass.of(instance, in: cluster)?.memoryBytes ?? 0,
+            instanceClass: instance.generation > 0 ? instance.instanceClass : nil)
+    }
+
+    /// A writer first fails over to a reader, if any will remain. Otherwise it is removed last.
+    private func remove(
+        _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
+    ) async throws {
+        // An instance created after the writer was stopped has nobody to follow. The data plane promotes it.
+        if isWriter(instance, cluster), found?.isStopped != true {
+            let others = others(of: instance)
+            let heirs = others.filter { $0.status != .deleting }
+            if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters }) {
+                return try await note(.deletionWaits(instance.id), of: cluster)
+            }
+            guard heirs.isEmpty else { return try await handOver(cluster, to: heirs, found) }
+            guard others.isEmpty else { return }
+        }
+        guard try await isQuiet(instance, cluster, found) else { return }
+        try await plane.removeInstance(instance.planeID)
+        crash.pass("instance-removed")
+        looked[instance.id] = nil
+        guard found?.instanceIDs.contains(instance.planeID) != true else { return }
+        let account = account
+        try await keeper.update { state in
+            guard state.instances.removeValue(forKey: instance.id) != nil else { return }
+            state.tellEndpoints(of: instance.id)
+            state.note(.instanceDeleted, instance: instance, account: account, now: .now)
+            state.note(
+                .targetRemoved(instance.id), proxiesOf: state.clusters[instance.cluster], account: account, now: .now)
+        }
+    }
+
+    /// Drains a reader. Returns true once its statements have finished or the grace period has expired.
+    private func isQuiet(
+        _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
+    ) async throws -> Bool {
+        guard cluster.engine == .postgres, let running = found?.instance(instance.planeID), running.role == .reader,
+            let asked = instance.deleted, Timestamp.now.seconds - asked.seconds < Self.graceSecondsMax,
+            let session = session(cluster, running)
+        else { return true }
+        if let last = looked[instance.id], last.duration(to: .now) < Self.graceInterval { return false }
+        looked[instance.id] = .now
+        try await plane.retireInstance(instance.planeID)
+        // A reader that does not respond counts as drained.
+        return try await Blocking.run { ((try? session.runningStatements()) ?? 0) == 0 }
+    }
+
+    private func handOver(
+        _ cluster: ClusterRecord, to heirs: [InstanceRecord], _ found: ObservedCluster?
+    ) async throws {
+        guard cluster.status == .available, cluster.failoverWish == nil, let found,
+            let heir = heirs.filter({ found.serves($0.planeID) })
+                .min(by: { $0.isPromoted(before: $1, in: cluster) })
+        else { return }
+        let request = ClusterRecord.FailoverRequest(
+            target: heir.planeID, after: found.failover?.number ?? 0, asked: .now)
+        try await settle(cluster, .failingOver, nil) { $0.failoverWish = request }
+    }
+
+    private func bringUp(_ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
+        // Unless a start was requested, the engine keeps its previous settings, for example after a failover. An
+        // adopted engine keeps them until a request changes the instance.
+        let isAsked = instance.applied?.generation != instance.generation && instance.generation > 0
+        let given = isAsked ? try await settings(forStartOf: instance, cluster) : nil
+        try await plane.ensureInstance(spec(instance, cluster, isRunning: true, settings: given?.settings))
+        crash.pass("instance-wanted")
+        guard let running = serving(instance, found) else {
+            return try await judgeFailure(of: instance, found?.instance(instance.planeID))
+        }
+        failingSince[instance.id] = nil
+        guard let session = session(cluster, running) else { return }
+        // MariaDB rejects our login if a user has changed the password in SQL. Ignore that error here: the cluster's
+        // step retries.
+        if running.role == .writer, cluster.password != nil, (try? await givePassword(of: cluster, session)) != nil {
+            try await settle(cluster, cluster.status, nil) { $0.password = nil }
+            // The next pass sees a URL with the new password.
+            return
+        }
+        try await learnCatalog(cluster, session)
+        if let name = cluster.databaseName, !cluster.isDatabaseMade, running.role == .writer {
+            try await Blocking.run { try session.ensureDatabase(name) }
+            crash.pass("database-made")
+            try await keeper.update { $0.clusters[cluster.id]?.isDatabaseMade = true }
+        }
+        crash.pass("instance-available")
+        let event: EventKind =
+            switch instance.status {
+            case .creating: .instanceCreated
+            case .rebooting, .incompatibleParameters: .instanceRestarted
+            case .starting: .instanceStarted
+            default: .classChanged
+            }
+        try await settle(instance, .available, event) {
+            if let given { $0.applied = given }
+            $0.given = nil
+            $0.enginePID = running.enginePID
+        }
+    }
+
+    /// Fixes the settings once per start, since the engine may read its configuration before a later change arrives.
+    private func settings(
+        forStartOf instance: InstanceRecord, _ cluster: ClusterRecord
+    ) async throws -> InstanceRecord.Applied {
+        if let given = instance.given, given.generation == instance.generation { return given }
+        let given = InstanceRecord.Applied(
+            settings: InstanceSettings(instance, cluster, keeper.state).wanted, clusterGroup: cluster.parameterGroup,
+            instanceGroup: instance.parameterGroup, generation: instance.generation)
+        try await keeper.update { $0.instances[instance.id]?.given = given }
+        return given
+    }
+
+    /// Applies an instance's pending class in its maintenance window. An activity stream may force an earlier restart.
+    private func beginMaintenance(of instance: InstanceRecord, _ cluster: ClusterRecord) async throws -> Bool {
+        let isClassDue =
+            instance.pendingClass != nil && TimeWindow(instance.maintenanceWindow)?.contains(.now) == true
+        guard cluster.status == .available, isClassDue || isActivityDue(of: instance, in: cluster) else { return false }
+        try await settle(instance, isClassDue ? .modifying : .rebooting, isClassDue ? .classChanging : nil) {
+            $0.instanceClass = $0.pendingClass ?? $0.instanceClass
+            $0.pendingClass = nil
+            $0.generation += 1
+        }
+        return true
+    }
+
+    /// Marks an instance `incompatibleParameters` if its engine has kept exiting since it got new settings.
+    private func judgeFailure(of instance: InstanceRecord, _ found: ObservedCluster.Instance?) async throws {
+        guard let found, found.generation == instance.generation, let reason = found.reason,
+            ExitReason.isReported(in: reason)
+        else {
+            failingSince[instance.id] = nil
+            return
+        }
+        let since = failingSince[instance.id] ?? .now
+        failingSince[instance.id] = since
+        // An engine with a process may be recovering, and filling the volume may still succeed.
+        guard found.enginePID == nil, found.phase != .preparing,
+            Timestamp.now.seconds - since.seconds > Self.failingSecondsMax
+        else { return }
+        try await settle(instance, .incompatibleParameters, .incompatibleParameters(reason)) { _ in }
+    }
+
+    /// Gives a running engine the changes that it can take without a restart.
+    private func keepInSync(
+        _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
+    ) async throws {
+        guard let running = found?.instance(instance.planeID), let session = session(cluster, running) else { return }
+        try await learnCatalog(cluster, session)
+        if running.promotionTier != instance.promotionTier {
+            try await plane.ensureInstance(spec(instance, cluster, isRunning: true))
+        }
+        let settings = InstanceSettings(instance, cluster, keeper.state)
+        guard !settings.changesNow.isEmpty, let applied = instance.applied else { return }
+        var next = applied.settings
+        for name in settings.changesNow { next[name] = settings.wanted[name] }
+        let given = next
+        try await plane.configureInstance(instance.planeID, settings: given)
+        crash.pass("instance-configured")
+        try await settle(instance, .available, nil) { $0.applied?.settings = given }
+    }
+
+    /// Queries an engine for its parameter catalog once and stores the result.
+    private func learnCatalog(_ cluster: ClusterRecord, _ session: EngineSession) async throws {
+        guard let offer = offers.first(where: { $0.kind == cluster.engine }),
+            keeper.state.catalogs[offer.family]?.isCurrent(for: offer) != true,
+            !catalogsFailed.contains(offer.family)
+        else { return }
+        // After a failure, retry when the control plane next starts, not twenty times a second.
+        catalogsFailed.insert(offer.family)
+        let catalog = try await Blocking.run { try session.parameterCatalog(of: offer) }
+        try await keeper.update { $0.catalogs[offer.family] = catalog }
+        catalogsFailed.remove(offer.family)
+    }
+
+    private func settle(
+        _ instance: InstanceRecord, _ status: ResourceStatus, _ event: EventKind?,
+        _ change: @Sendable (inout InstanceRecord) -> Void
+    ) async throws {
+        let account = account
+        try await withoutActuallyEscaping(change) { change in
+            try await keeper.update { state in
+                guard var record = state.instances[instance.id], record.status == instance.status,
+                    record.generation == instance.generation
+                else { return }
+                record.status = status
+                change(&record)
+                state.instances[instance.id] = record
+                guard let event else { return }
+                state.note(event, instance: record, account: account, now: .now)
+                guard instance.status == .creating else { return }
+                state.note(
+                    .targetAdded(record.id), proxiesOf: state.clusters[record.cluster], account: account, now: .now)
+            }
+        }
+    }
+}
