@@ -85,6 +85,8 @@ struct Up: ParsableCommand {
             }
         }
         _ = signals.wait()
+        // A machine that was told to stop does so, even if it is superseded meanwhile.
+        let superseded = supervisor.superseded
         if !background {
             let scope = supervisor.leavesRegionRunning ? " this machine only" : ""
             Terminal.note("shutting down\(scope); ^C again to kill it")
@@ -95,7 +97,7 @@ struct Up: ParsableCommand {
             _exit(130)
         }
         supervisor.stop()
-        guard let error = supervisor.superseded else { return nil }
+        guard let error = superseded else { return nil }
         logger.warning("\(error)")
         try supervisor.retire()
         try start.become(.host)

@@ -271,3 +271,16 @@ def test_many_groups_share_the_memory_for_the_log(make_region, layout):
         assert connection.execute("SELECT count(DISTINCT body) FROM part_11").fetchone() == (4000,)
     assert region.cluster()["driver"]["groups"] > 4
     region.wait_caught_up()
+
+
+def test_a_second_request_to_stop_does_not_abort_the_shutdown(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    engine = region.writer_pid()
+    kill(engine, signal.SIGSTOP)
+    for _ in range(2):
+        assert region.ask({"command": "stop"})["ok"]
+        region.wait("the writer is stopping", lambda status: region.cluster(status)["status"] == "stopping", 20)
+    kill(engine, signal.SIGCONT)
+    until("the supervisor has exited", lambda: region.supervisor() is None)
+    assert "database system is shut down" in (region.directory / "instances/demo-1/engine/postgres.log").read_text()

@@ -1,46 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three networked machines. Each is a network namespace whose link to a bridge can be disconnected."""
+"""Machines that lose their network. Unlike in `test_hosts.py`, they share no loopback addresses."""
 
-import os
-import subprocess
+import signal
 import urllib.parse
 
 import psycopg
 import pytest
 
-from harness.hosts import Machines
-from harness.region import until
-
-NAME, LAN = f"br{os.getpid()}", f"10.212.{os.getpid() % 250}"
-ADDRESSES = {zone: f"{LAN}.{number}" for number, zone in enumerate("abc", 2)}
-
-
-def ip(*line):
-    return subprocess.run(["ip", *line], check=True, capture_output=True, text=True).stdout
+from harness.cluster import wait_all
+from harness.lan import ADDRESSES, NAME, ip, machines_on_network, network, set_link
+from harness.region import kill, until
 
 
 @pytest.fixture(scope="module")
 def lan():
-    if subprocess.run(["ip", "link", "add", NAME, "type", "bridge"], capture_output=True).returncode:
-        pytest.skip("needs root to create a network")
-    try:
-        ip("addr", "add", f"{LAN}.1/24", "dev", NAME)
-        ip("link", "set", NAME, "up")
-        for zone, address in ADDRESSES.items():
-            ip("netns", "add", NAME + zone)
-            ip("link", "add", NAME + zone, "master", NAME, "up", "type", "veth", "peer", "name", "eth0", "netns", NAME + zone)
-            for line in [["addr", "add", f"{address}/24", "dev", "eth0"], ["link", "set", "eth0", "up"], ["link", "set", "lo", "up"]]:
-                ip("-n", NAME + zone, *line)
+    with network():
         yield
-    finally:
-        for line in [["link", "delete", NAME], *(["netns", "delete", NAME + zone] for zone in ADDRESSES)]:
-            subprocess.run(["ip", *line], capture_output=True)
-
-
-@pytest.fixture(scope="module")
-def machines(lan, make_region):
-    return Machines(
-        make_region, "--take-over-after", 0, addresses=ADDRESSES, launcher=lambda zone: ["ip", "netns", "exec", NAME + zone])
 
 
 def connect(machines, zone):
@@ -55,8 +30,9 @@ def connections(zone, to):
 
 
 @pytest.mark.long
-def test_a_machine_that_falls_silent(machines):
+def test_a_machine_that_falls_silent(lan, make_region):
     """As in a power failure, peers are not notified that the machine's connections are gone."""
+    machines = machines_on_network(make_region, "--take-over-after", 0)
     region = machines.region
     assert region.cluster()["writer"]["az"] == "a"
     with connect(machines, "a") as near, connect(machines, "c") as far:
@@ -65,14 +41,31 @@ def test_a_machine_that_falls_silent(machines):
         # A response still in flight would be retransmitted for 15 minutes.
         until(
             "no data is in flight", lambda: all(line.split()[1] == "0" for line in connections("a", "c").splitlines()))
-        ip("link", "set", NAME + "c", "down")
+        set_link("c", "down")
         far.close()
         # The lock is released, and two zones form a quorum.
         near.execute("SET statement_timeout = '120s'; UPDATE counter SET n = n + 1")
         until(
             "the dead connections are closed", lambda: not connections("a", "c"), context=lambda: connections("a", "c"))
-        ip("link", "set", NAME + "c", "up")
+        set_link("c", "up")
         region.wait_caught_up()
-        ip("link", "set", NAME + "b", "down")
+        set_link("b", "down")
         assert near.execute("UPDATE counter SET n = n + 1 RETURNING n").fetchone() == (2,)
-        ip("link", "set", NAME + "b", "up")
+        set_link("b", "up")
+
+
+@pytest.mark.long
+def test_a_supervisor_that_wakes_up_superseded_becomes_a_host(lan, make_region):
+    """Both other machines tell it so."""
+    machines = machines_on_network(make_region, "--readers", 1, "--take-over-after", "5s")
+    wait_all(machines.region, 2)
+    frozen = machines.freeze("a")
+    try:
+        until("a host has taken over", lambda: any(
+            (machines.by_zone[zone].status() or {"host": True}).get("host") is None for zone in "bc"))
+    finally:
+        for pid in reversed(frozen):
+            kill(pid, signal.SIGCONT)
+    new = machines.agreed_supervisor()
+    new.wait_nodes("up")
+    wait_all(new, 2)

@@ -97,7 +97,7 @@ extension HostAgent {
         }
         guard hasWon else { throw RegionError.refused(answer) }
         standing.withLock { $0.victory = Election.Victory(attempt: attempt, term: term) }
-        kill(getpid(), SIGTERM)
+        SignalWaiter.requestStop()
     }
 
     // MARK: - Endpoints

@@ -221,7 +221,7 @@ package final class HostAgent: Sendable {
     private func answerOwner(_ request: AdminRequest) throws -> AdminReply {
         var reply = AdminReply(ok: true)
         switch request.command {
-        case .stop, .leave: kill(getpid(), SIGTERM)
+        case .stop, .leave: SignalWaiter.requestStop()
         case .status: reply.region = status()
         case .endpoints:
             endpointReport.withLock { $0 = request.endpoints }

@@ -42,7 +42,7 @@ package enum Mount {
                 case .available: return ready(instance.url)
                 case .failed:
                     failure.text.withLock { $0 = instance.reason ?? "the mount failed" }
-                    kill(getpid(), SIGTERM)
+                    SignalWaiter.requestStop()
                     return
                 case .starting, .attaching, .creating, .recovering:
                     let detail = instance.reason ?? instance.progress

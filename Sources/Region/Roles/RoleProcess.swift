@@ -152,7 +152,7 @@ package final class RoleProcess: Sendable {
             var brief = status(isBrief: true)
             brief.instances = instances.map { $0.status() }
             reply.process = brief
-        case .stop: kill(getpid(), SIGTERM)
+        case .stop: SignalWaiter.requestStop()
         case .fault:
             guard let fault = request.fault else { throw Self.unclear }
             reply.note = try inject(fault)

@@ -259,7 +259,7 @@ package final class Supervisor: Sendable {
     /// Shuts this process down in favour of another supervisor.
     func makeWay(for other: Superseded) {
         successor.withLock { $0 = other }
-        kill(getpid(), SIGTERM)
+        SignalWaiter.requestStop()
     }
 
     /// The supervisor that has replaced this one, if any.
@@ -335,10 +335,10 @@ package final class Supervisor: Sendable {
         case .status: reply.region = status()
         case .stop:
             isDownRequested.store(true, ordering: .releasing)
-            kill(getpid(), SIGTERM)
+            SignalWaiter.requestStop()
         case .leave:
             try checkDeparture()
-            kill(getpid(), SIGTERM)
+            SignalWaiter.requestStop()
         case .fault:
             guard let fault = request.fault else { throw Self.unclear }
             reply.note = try inject(fault)

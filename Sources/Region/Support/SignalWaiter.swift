@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Glibc
+internal import Synchronization
 
 /// Receives termination signals on an ordinary thread instead of in a handler: SIGINT, SIGTERM, and the SIGHUP of a
 /// closed terminal, unless that is ignored as under `nohup`.
@@ -8,6 +9,7 @@ internal import Glibc
 /// Create it on the first thread before any other starts: it blocks the signals, and new threads inherit the mask.
 /// Spawned programs get an empty mask.
 package struct SignalWaiter: Sendable {
+    private static let isStopping = Atomic(false)
     private let set: sigset_t
 
     package init() {
@@ -28,6 +30,12 @@ package struct SignalWaiter: Sendable {
         var set = set
         var number: Int32 = 0
         while sigwait(&set, &number) != 0 {}
+        Self.isStopping.store(true, ordering: .relaxed)
         return number
+    }
+
+    /// Wakes this process's waiter, unless it is already shutting down. A second signal would abort the shutdown.
+    static func requestStop() {
+        if !isStopping.exchange(true, ordering: .relaxed) { kill(getpid(), SIGTERM) }
     }
 }
