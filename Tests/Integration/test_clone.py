@@ -89,6 +89,18 @@ def test_a_clone_outlives_its_source_and_a_node(region):
     remove(region, "third")
 
 
+def test_a_clone_of_a_cluster_that_has_lost_its_last_instance(region):
+    """The API accepts a clone while the source's instance is being deleted."""
+    with psycopg.connect(clone(region, "bare"), autocommit=True) as connection:
+        connection.execute("CREATE TABLE newest AS SELECT 42 AS n")
+    until("the instance is gone", lambda: region.perform("removeInstance", instance="bare-1") and not any(
+        "bare-1" in cluster["instances"] for cluster in region.status()["clusters"]))
+    with psycopg.connect(clone(region, "heir", "bare")) as connection:
+        assert connection.execute("SELECT n FROM newest").fetchone() == (42,)
+    remove(region, "bare")
+    remove(region, "heir")
+
+
 def test_a_clone_waits_for_every_node(region):
     """If the requester stops waiting, nothing is left of the clone."""
     region.fault("kill-node", "c1")

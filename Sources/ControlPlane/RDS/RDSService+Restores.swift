@@ -82,7 +82,7 @@ extension RDSService {
         return try await add(cluster, like: source.cluster, from: origin, input)
     }
 
-    /// A clone shares the source's volume, so the source must exist and have an instance that knows where the log ends.
+    /// A clone shares the source's volume, so the source must exist. As at AWS, it also needs an instance.
     private func checkClonable(_ source: Source) throws(AWSError) {
         let cluster = source.cluster
         guard !source.isRetained else {

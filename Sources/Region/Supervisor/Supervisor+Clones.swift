@@ -60,13 +60,13 @@ extension Supervisor {
         try awaken(name)
         // The clone's engine recovers from the latest checkpoint.
         if let writer = source.writer { settle(writer) }
-        let writer = instances().first { $0.cluster == name && $0.part == .writer && $0.phase == .available }
-        guard source.state == .available, let end = writer?.driver?.vdl else {
-            throw RegionError("\(name) has no available writer", remedy: "wait for it, or start it")
+        guard source.state == .available else {
+            throw RegionError("\(name) is still being created", remedy: "wait until it is available")
         }
+        let end = try backups.durableEnd(of: volume.id, told: durableEnd(of: source))
         let note = try backups.note(of: source)
         let (clone, nodes) = try share(volume, of: name, under: masterKey, emit: emit) { reader, _ in
-            try reader.tail(reaching: LSN(end))
+            try reader.tail(reaching: end)
         }
         return VolumeClone(volume: clone, nodes: nodes, note: note)
     }
