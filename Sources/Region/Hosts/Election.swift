@@ -56,17 +56,29 @@ struct Election: Sendable {
         }
     }
 
-    /// Requests the other machines' votes in parallel.
+    /// Requests the other machines' votes in parallel. With a majority, it does not wait for the lost machine.
     func claim(_ term: Term, isManual: Bool) throws -> Answer {
         let context = try HostLine.context(LocalAuthority(existingIn: directory.tls))
         let claim = Succession.Claim(term, knowledge: knowledge, isManual: isManual)
+        let tally = Tally()
+        for host in others {
+            let line = HostLine(host, context, from: directory, in: nil)
+            Thread.detachNewThread { tally.ask(line, for: claim) }
+        }
+        waitUntil {
+            tally.answer.withLock { Succession.isEnough($0.votes) || $0.votes + $0.refusals.count == others.count }
+        }
+        return tally.answer.withLock { $0 }
+    }
+
+    private final class Tally: Sendable {
         let answer = Mutex(Answer())
-        others.forEachAtOnce { host in
+
+        func ask(_ line: HostLine, for claim: Succession.Claim) {
             var request = AdminRequest(.host)
             request.order = .claim(claim)
-            let line = HostLine(host, context, from: directory, in: nil)
             do {
-                _ = try AdminClient(line).send(request, timeoutSeconds: Self.claimSeconds)
+                _ = try AdminClient(line).send(request, timeoutSeconds: claimSeconds)
                 answer.withLock { $0.votes += 1 }
             } catch {
                 answer.withLock { answer in
@@ -75,7 +87,6 @@ struct Election: Sendable {
                 }
             }
         }
-        return answer.withLock { $0 }
     }
 
     /// Installs the copy of the region's state, which turns the host's directory into a supervisor's. Idempotent.
