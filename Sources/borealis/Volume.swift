@@ -88,10 +88,10 @@ extension Volume {
             let cluster = try target.find()
             let command = VolumeCommand(.detachCache, cluster: cluster.id)
             let note = try target.region.client.send(AdminRequest(.volume, volume: command)).note ?? "done"
-            // Until the epoch changes, "available" refers to the old engine.
+            // Until the epoch changes, "available" refers to the old engine. A backtrack restarts the epochs.
             let epoch = cluster.epoch ?? 0
             _ = try target.wait(for: cluster.id, in: cluster.id) { now -> StatusReport.Cluster? in
-                now.status == .available && (now.epoch ?? 0) > epoch ? now : nil
+                now.status == .available && ((now.epoch ?? 0) > epoch || now.volume != cluster.volume) ? now : nil
             }
             target.json ? try ["note": note].printJSON() : print(note)
         }
