@@ -21,7 +21,7 @@ import Testing
 
     /// The same, and whether it is a standby.
     private func start(
-        _ state: String, files: [String] = [], asked: String = "0"
+        _ state: String, files: [String] = [], asked: String = "0", isGlobal: Bool = false
     ) throws -> (line: String, isStandby: Bool) {
         let path = FileManager.default.temporaryDirectory.path + "/postgres-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -34,10 +34,14 @@ import Testing
             try text.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)
             try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: "\(path)/\(name)")
         }
-        let engine = PostgresEngine(
-            EngineSettings(
-                engine: .postgres, binaries: path, account: nil, directory: path, host: "127.0.0.1", port: 5432,
-                superuser: "postgres", password: "secret", overrides: ["max_prepared_transactions": asked]))
+        var settings = EngineSettings(
+            engine: .postgres, binaries: path, account: nil, directory: path, host: "127.0.0.1", port: 5432,
+            superuser: "postgres", password: "secret", overrides: ["max_prepared_transactions": asked])
+        settings.replication = ReplicationSettings(
+            source: nil, account: ReplicationAccount(user: "replica", password: "secret"), hasReaders: false,
+            serverNumber: 1, minimums: [:])
+        settings.replication?.isPrimary = isGlobal ? true : nil
+        let engine = PostgresEngine(settings)
         let exit = try ChildProcess.spawn(engine.launch(EngineMount(root: path, environment: [:]))).wait()
         #expect(exit == .code(0))
         let isStandby = FileManager.default.fileExists(atPath: "\(path)/pgdata/standby.signal")
@@ -45,8 +49,16 @@ import Testing
     }
 
     @Test func `a server that has replayed another one's log is a standby until it is promoted`() throws {
-        for state in ["in archive recovery", "shut down in recovery"] { #expect(try start(state).isStandby) }
-        for state in ["in production", "shut down", "in crash recovery"] { #expect(try !start(state).isStandby) }
+        for state in ["in archive recovery", "shut down in recovery"] {
+            #expect(try start(state, isGlobal: true).isStandby)
+        }
+        for state in ["in production", "shut down", "in crash recovery"] {
+            #expect(try !start(state, isGlobal: true).isStandby)
+        }
+    }
+
+    @Test func `a writer that was stopped during crash recovery is no standby`() throws {
+        #expect(try !start("shut down in recovery").isStandby)
     }
 
     private static let kept = " -c max_prepared_transactions=50\n"

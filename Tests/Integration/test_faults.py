@@ -3,6 +3,7 @@
 nothing is lost."""
 
 import json
+import re
 import signal
 import threading
 import time
@@ -284,3 +285,25 @@ def test_a_second_request_to_stop_does_not_abort_the_shutdown(make_region):
     kill(engine, signal.SIGCONT)
     until("the supervisor has exited", lambda: region.supervisor() is None)
     assert "database system is shut down" in (region.directory / "instances/demo-1/engine/postgres.log").read_text()
+
+
+@pytest.mark.long
+def test_a_writer_that_was_stopped_during_crash_recovery_takes_writes_again(make_region):
+    """PostgreSQL then records the same state as a standby does."""
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE long AS SELECT generate_series(1, 2000000) AS n")
+    log = region.directory / "instances/demo-1/engine/postgres.log"
+    region.fault("crash-writer")
+    redo = until("recovery has begun", lambda: re.search(r"\[(\d+)\] LOG:  redo starts", log.read_text()), pause=0.002)
+    kill(int(redo[1]), signal.SIGSTOP)
+    region.ask({"command": "stop"})
+    until("the engine is told", lambda: "shutdown request" in log.read_text(), pause=0.01)
+    kill(int(redo[1]), signal.SIGCONT)
+    until("the supervisor has exited", lambda: region.supervisor() is None)
+    region.up()
+    assert "was shut down in recovery" in log.read_text()
+    with region.connect() as connection:
+        connection.execute("INSERT INTO long VALUES (0)")
+        assert connection.execute("SELECT count(*) FROM long").fetchone() == (2000001,)

@@ -209,9 +209,11 @@ package struct PostgresEngine: EngineAdapter {
         // The volume's files can only be read through the shim, so a script determines the limits that the server
         // needs.
         let limits = EngineKind.postgres.sharedMinimums.keys.sorted().map { "\($0)=\(configuration.limit($0))" }
+        let isGlobal = settings.replication?.isPrimary != nil
         var arguments = [
             "-c", Self.startScript, data, settings.binaries, limits.joined(separator: " "), statements,
-            configuration.resetsAlterSystem ? "reset" : "", "\(settings.binaries)/postgres",
+            configuration.resetsAlterSystem ? "reset" : "", isGlobal && statements.isEmpty ? "global" : "",
+            "\(settings.binaries)/postgres",
         ]
         arguments += mode + ["-D", data]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }
@@ -219,8 +221,8 @@ package struct PostgresEngine: EngineAdapter {
     }
 
     /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
-    /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, and the rest the server's command line. `$3`
-    /// and `$4` may be empty.
+    /// single-user mode, `$4` whether to discard ALTER SYSTEM settings, `$5` whether the server may have been a
+    /// secondary cluster's, and the rest its command line. `$3` to `$5` may be empty.
     ///
     /// A standby with lower limits than its writer does not start: postgresql.org/docs/15/hot-standby.html. The last
     /// server's limits are in pg_control, and ALTER SYSTEM may have lowered them since. Prepared transactions are in
@@ -229,17 +231,17 @@ package struct PostgresEngine: EngineAdapter {
     ///
     /// A secondary cluster's server replays the primary's log until it is promoted. If it exited before that, it
     /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
-    /// cluster's.
+    /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
     ///
     /// Statements are given for files restored from a backup. Their replication slots have no consumers: the retained
     /// WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are therefore
     /// removed: postgresql.org/docs/15/continuous-archiving.html.
     private static let startScript = """
         facts=$("$1/pg_controldata" "$0")
-        limits=$2 statements=$3 reset=$4
-        shift 4
+        limits=$2 statements=$3 reset=$4 global=$5
+        shift 5
         case $facts in
-            *'in archive recovery'* | *'shut down in recovery'*) [ -n "$statements" ] || : >"$0/standby.signal" ;;
+            *'in archive recovery'* | *'shut down in recovery'*) [ -z "$global" ] || : >"$0/standby.signal" ;;
         esac
         [ -z "$reset" ] || [ ! -s "$0/postgresql.auto.conf" ] || mv "$0/postgresql.auto.conf" "$0/postgresql.auto.conf.old"
         for limit in $limits; do
