@@ -227,11 +227,13 @@ package final class VolumeBackup: Sendable {
         var failures = 0
         while true {
             let copy = try reader.copy(group, reaching: end)
+            var hasRead = false
             do {
                 return try segment.advance(to: copy.description, keeping: lsn) { layer, number in
                     let writer = try ArchiveWriter(
                         layer, number: number, of: volume, group, dataKey: dataKey, directory: staging)
                     try copy.read(layer.number) { try writer.append($0) }
+                    hasRead = true
                     let bytes = try writer.finish()
                     let file = "\(staging)/\(ArchivedSegment.fileName(number))"
                     defer { try? FileManager.default.removeItem(atPath: file) }
@@ -241,6 +243,8 @@ package final class VolumeBackup: Sendable {
                     return bytes
                 }
             } catch {
+                // The node's layer may be damaged.
+                if !hasRead, reader.avoid(copy.node) { continue }
                 // A node abandons a copy that is idle for too long, as during a slow upload of a large layer. The retry
                 // skips the layers already uploaded.
                 failures += 1

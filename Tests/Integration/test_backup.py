@@ -383,3 +383,14 @@ def test_backtrack_from_a_backup(make_region, layout):
     amcheck(region.url)
     # A new cluster gets the same data.
     assert query(restore(region, "then", "--cluster", "demo", "--time", then), "SELECT n FROM kept") == (1,)
+
+
+def test_a_snapshot_passes_over_damaged_copies(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT generate_series(1, 1000)")
+    for node in ["a1", "a2", "b1"]:
+        region.fault("corrupt", node, "--blocks", 5)
+    region.command("backup", "create", "sound")
+    assert query(restore(region, "again", "--snapshot", "sound"), "SELECT count(*) FROM kept") == (1000,)

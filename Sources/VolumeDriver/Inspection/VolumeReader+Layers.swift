@@ -95,12 +95,15 @@ extension VolumeReader {
         try awaitingVDL { try beginCopy(of: group, reaching: lsn) }
     }
 
-    /// Nodes are tried in a fixed order, because they may have merged their layers differently. A node that has timed
-    /// out once goes last.
+    /// Makes later copies prefer the other nodes. Returns false if they already did.
+    @discardableResult
+    package func avoid(_ node: NodeID) -> Bool { avoided.withLock { $0.insert(node).inserted } }
+
+    /// Nodes are tried in a fixed order, because they may have merged their layers differently.
     private func beginCopy(of group: GroupID, reaching lsn: LSN) throws -> SegmentCopy {
         var failures: [String] = []
-        let silent = self.silent.withLock { $0 }
-        for node in transport.nodes.filter({ !silent.contains($0) }) + silent.sorted() {
+        let avoided = self.avoided.withLock { $0 }
+        for node in transport.nodes.filter({ !avoided.contains($0) }) + avoided.sorted() {
             let asked = ContinuousClock.now
             do {
                 var answer = try transport.call(
@@ -113,7 +116,7 @@ extension VolumeReader {
                     transport: transport)
             } catch {
                 failures.append("\(node): \(error)")
-                if ContinuousClock.now - asked >= PendingCall.limit { _ = self.silent.withLock { $0.insert(node) } }
+                if ContinuousClock.now - asked >= PendingCall.limit { avoid(node) }
             }
         }
         throw DriverError("no storage node can supply the layers of \(group): \(failures.joined(separator: "; "))")

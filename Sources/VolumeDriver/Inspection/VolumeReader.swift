@@ -12,8 +12,8 @@ package import VolumeModel
 package final class VolumeReader: Sendable {
     package let volume: VolumeID
     let transport: any StorageTransport
-    /// Nodes that have not answered in time: asked last for layers.
-    let silent = Mutex<Set<NodeID>>([])
+    /// Nodes that timed out or failed to supply a layer. They are asked last for layers.
+    let avoided = Mutex<Set<NodeID>>([])
 
     /// How long connections to other processes may take.
     private static let connectionLimit: Duration = .seconds(1)
