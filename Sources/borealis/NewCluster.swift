@@ -34,8 +34,10 @@ struct NewCluster: ParsableArguments {
 
     func checkIsNew(_ target: ClusterTarget) throws {
         let clusters = try target.region.status().clusters
-        guard !clusters.contains(where: { $0.id == name }) else {
-            throw RegionError("cluster \(name) already exists", remedy: "choose another name")
+        if let known = clusters.first(where: { $0.id == name }) {
+            // An interrupted command may have created it without its instance.
+            let finish = known.instances == [] ? ", or start it with `borealis instance add --cluster \(name)`" : ""
+            throw RegionError("cluster \(name) already exists", remedy: "choose another name\(finish)")
         }
         for cluster in clusters where cluster.members.contains(where: { $0.id == firstInstance }) {
             throw RegionError(
