@@ -7,6 +7,7 @@ so only the cluster is measured.
 
 import contextlib
 import os
+import random
 import socket
 import threading
 import time
@@ -147,3 +148,24 @@ class Committer(threading.Thread):
         assert not lost, f"{len(lost)} acknowledged commits are lost: {sorted(lost)[:5]}"
         unknown = found - set(self.acknowledged) - set(self.doubtful)
         assert not unknown, f"commits that nobody made: {sorted(unknown)[:5]}"
+
+
+class ScatteringCommitter(Committer):
+    """Each commit also changes rows all over a table of 40 MB, and each read checks that table."""
+
+    SCHEMA = [
+        TABLE, "CREATE TABLE wide (id int PRIMARY KEY, n int, filler text) WITH (fillfactor = 70)",
+        "INSERT INTO wide SELECT i, 0, repeat(md5(i::text), 16) FROM generate_series(0, 49999) i"]
+
+    @staticmethod
+    def insert(connection, number):
+        connection.execute(
+            """WITH noted AS (INSERT INTO heard (n) VALUES (%s))
+               UPDATE wide SET n = n + 1, filler = repeat(md5(filler), 16) WHERE id = ANY(%s::int[])""",
+            (number, random.sample(range(50000), 20)))
+
+    @staticmethod
+    def numbers(connection):
+        numbers, rows, changes = connection.execute("SELECT array(SELECT n FROM heard), count(*), sum(n) FROM wide").fetchone()
+        assert (rows, changes) == (50000, 20 * len(numbers))
+        return sorted(numbers)
