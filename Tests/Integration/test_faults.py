@@ -287,9 +287,9 @@ def test_a_second_request_to_stop_does_not_abort_the_shutdown(make_region):
     assert "database system is shut down" in (region.directory / "instances/demo-1/engine/postgres.log").read_text()
 
 
-@pytest.mark.long
-def test_a_writer_that_was_stopped_during_crash_recovery_takes_writes_again(make_region):
-    """PostgreSQL then records the same state as a standby does."""
+@pytest.fixture
+def recovering(make_region):
+    """A region, its writer's log, and the id of the writer's recovery process, which is frozen."""
     region = make_region(arguments=["--no-api"])
     region.up()
     with region.connect() as connection:
@@ -298,9 +298,25 @@ def test_a_writer_that_was_stopped_during_crash_recovery_takes_writes_again(make
     region.fault("crash-writer")
     redo = until("recovery has begun", lambda: re.search(r"\[(\d+)\] LOG:  redo starts", log.read_text()), pause=0.002)
     kill(int(redo[1]), signal.SIGSTOP)
+    return region, log, int(redo[1])
+
+
+@pytest.mark.long
+def test_an_engine_that_hangs_when_stopped_during_startup_is_killed(recovering):
+    """MariaDB can hang by itself at that moment."""
+    region, _, _ = recovering
+    region.command("volume", "detach-cache", "--timeout", 60)
+    with region.connect() as connection:
+        assert connection.execute("SELECT count(*) FROM long").fetchone() == (2000000,)
+
+
+@pytest.mark.long
+def test_a_writer_that_was_stopped_during_crash_recovery_takes_writes_again(recovering):
+    """PostgreSQL then records the same state as a standby does."""
+    region, log, frozen = recovering
     region.ask({"command": "stop"})
     until("the engine is told", lambda: "shutdown request" in log.read_text(), pause=0.01)
-    kill(int(redo[1]), signal.SIGCONT)
+    kill(frozen, signal.SIGCONT)
     until("the supervisor has exited", lambda: region.supervisor() is None)
     region.up()
     assert "was shut down in recovery" in log.read_text()
