@@ -16,13 +16,11 @@ from test_resources import refused
 
 def connect(api, name, password=PASSWORD, dbname="shop", **options):
     cluster = api.cluster(name)
+    options = {"host": cluster["Endpoint"], "port": cluster["Port"], "user": cluster["MasterUsername"],
+               "password": password, "autocommit": True, "connect_timeout": 10, **options}
     if cluster["Engine"] == "aurora-mysql":
-        return pymysql.connect(
-            host=cluster["Endpoint"], port=cluster["Port"], user=cluster["MasterUsername"], password=password, database=dbname,
-            autocommit=True, connect_timeout=10, **options)
-    return psycopg.connect(
-        host=cluster["Endpoint"], port=cluster["Port"], user=cluster["MasterUsername"], password=password, dbname=dbname, autocommit=True,
-        connect_timeout=10, **options)
+        return pymysql.connect(database=dbname, **options)
+    return psycopg.connect(dbname=dbname, **options)
 
 
 def ask(api, name, sql, **options):

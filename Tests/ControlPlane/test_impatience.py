@@ -18,7 +18,8 @@ from botocore.exceptions import ClientError
 
 from conftest import PASSWORD, running
 from harness.nemesis import Nemesis
-from harness.region import timestamp, until
+from harness.region import log, until
+from test_clusters import ask
 from test_region_crashes import volumes
 
 CLUSTER = {"DBClusterIdentifier": "shop"}
@@ -33,7 +34,7 @@ class Client:
 
     def __init__(self, api, engine, rng):
         self.api, self.rds, self.engine, self.rng = api, api.once, engine, rng
-        self.password, self.members, self.is_stopped, self.rows = PASSWORD, {"shop-1"}, False, 0
+        self.members, self.is_stopped, self.rows = {"shop-1"}, False, 0
         self.snapshots, self.copies, self.endpoints, self.passwords = set(), set(), set(), [PASSWORD]
         family = self.rds.describe_db_engine_versions(Engine=engine)["DBEngineVersions"][0]["DBParameterGroupFamily"]
         self.rds.create_db_cluster_parameter_group(
@@ -55,7 +56,6 @@ class Client:
     def set_password(self):
         password = self.api.name("secret")
         self.rds.modify_db_cluster(**CLUSTER, MasterUserPassword=password, ApplyImmediately=True)
-        self.password = password
         self.passwords.append(password)
 
     def set_parameter(self):
@@ -270,18 +270,9 @@ class Client:
             return error
 
     def ask(self, instance, statement, password=None):
-        endpoint = self.api.instance(instance)["Endpoint"]
-        options = {"host": endpoint["Address"], "port": endpoint["Port"], "user": "app", "autocommit": True,
-                   "password": password or self.password, "connect_timeout": 10}
-        is_mysql = self.engine == "aurora-mysql"
-        connection = pymysql.connect(database="shop", **options) if is_mysql else psycopg.connect(dbname="shop", **options)
-        with contextlib.closing(connection), connection.cursor() as cursor:
-            cursor.execute(statement)
-            return cursor.fetchone()[0] if cursor.description else None
-
-
-def log(*words):
-    print(timestamp(time.time()), *words, flush=True)
+        found = self.api.instance(instance)
+        return ask(self.api, found["DBClusterIdentifier"], statement, password=password or self.passwords[-1],
+                   host=found["Endpoint"]["Address"], port=found["Endpoint"]["Port"])
 
 
 @pytest.mark.long

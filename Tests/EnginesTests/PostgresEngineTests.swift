@@ -53,6 +53,7 @@ import Testing
             #expect(try start(state, isGlobal: true).isStandby)
         }
         for state in ["in production", "shut down", "in crash recovery"] {
+            #expect(try !start(state).isStandby)
             #expect(try !start(state, isGlobal: true).isStandby)
         }
     }

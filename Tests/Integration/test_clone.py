@@ -7,14 +7,13 @@ import contextlib
 import json
 import signal
 import sqlite3
-import time
 
 import psycopg
 import pytest
 
 from harness.bank import SETTINGS, Bank, create, invariants
 from harness.cluster import remove, verify
-from harness.region import Failed, amcheck, kill, timestamp, until
+from harness.region import Failed, amcheck, kill, moment, until
 
 
 @pytest.fixture(scope="module", params=["compact", pytest.param("zones", marks=pytest.mark.long)])
@@ -128,12 +127,6 @@ def test_a_supervisor_crash_during_a_clone_leaves_nothing_behind(region, step):
 def go_back(region, *arguments):
     """Returns when the cluster accepts connections again."""
     region.command("backtrack", "--cluster", "demo", *arguments)
-
-
-def moment():
-    """Returns a current time that includes all earlier commits. The log gets a timestamp about once a second."""
-    time.sleep(1.1)
-    return timestamp(time.time())
 
 
 def test_a_busy_cluster_backtracks_in_place(region, seed):

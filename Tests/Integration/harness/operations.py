@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .cluster import instances, remove, verify
-from .region import timestamp, until
+from .region import log, moment, until
 
 
 @dataclass
@@ -71,9 +71,7 @@ class Operator:
         """Takes back one commit. It would also take back the commits of a load."""
         if self.committer.is_alive():
             return None
-        # The log gets a timestamp about once a second.
-        time.sleep(1.1)
-        then, url = timestamp(time.time()), self._cluster()["writer"]["url"]
+        then, url = moment(), self._cluster()["writer"]["url"]
         with self.client.connect(url) as connection:
             self.client.insert(connection, 0)
         return Operation(["backtrack", "--cluster", "demo", "--to", then])
@@ -147,8 +145,8 @@ class Operator:
 
     def finish(self):
         verify(self.region, "demo")
-        log = (self.region.directory / "logs/region.log").read_text()
-        crashes = re.findall(r".*exit=signal (?!9 |15 ).*", log)
+        text = (self.region.directory / "logs/region.log").read_text()
+        crashes = re.findall(r".*exit=signal (?!9 |15 ).*", text)
         assert not crashes, crashes
 
     def _run_with_faults(self, operations):
@@ -209,4 +207,4 @@ class Operator:
         return next((cluster for cluster in self.region.status()["clusters"] if cluster["id"] == name), None)
 
     def _log(self, *words):
-        print(timestamp(time.time()), f"round {self.rounds}:", *words, flush=True)
+        log(f"round {self.rounds}:", *words)

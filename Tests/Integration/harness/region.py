@@ -62,6 +62,16 @@ def timestamp(moment):
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(moment)) + f"{moment % 1:.3f}"[1:] + "Z"
 
 
+def moment():
+    """Returns a current time that includes all earlier commits. The log gets a timestamp about once a second."""
+    time.sleep(1.1)
+    return timestamp(time.time())
+
+
+def log(*words):
+    print(timestamp(time.time()), *words, flush=True)
+
+
 def is_alive(pid):
     """Whether a process runs; a zombie does not."""
     try:

@@ -11,7 +11,7 @@ import time
 from botocore.exceptions import BotoCoreError, ClientError
 
 from .nemesis import Nemesis
-from .region import timestamp, until
+from .region import log, until
 from .regions import CLUSTERS
 
 
@@ -22,12 +22,11 @@ class Switchovers:
         self.rounds = 0
 
     def switch_over(self, name):
-        targets = sorted(set(self.regions.rds) - {self._primary(name)})
         self.regions.rds[name].switchover_global_cluster(
-            GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.regions.arn(self.rng.choice(targets)))
+            GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.regions.arn(self._secondary(name)))
 
     def fail_over(self, name):
-        self.regions.fail_over(self.rng.choice(sorted(set(self.regions.rds) - {self._primary(name)})))
+        self.regions.fail_over(self._secondary(name))
 
     def fail_over_locally(self, name):
         self.regions.rds[name].failover_db_cluster(DBClusterIdentifier=CLUSTERS[name])
@@ -58,7 +57,7 @@ class Switchovers:
                     outcome = step(name) or ""
                 except (BotoCoreError, ClientError) as error:
                     outcome = error
-                print(timestamp(time.time()), name, step.__name__, outcome, flush=True)
+                log(name, step.__name__, outcome)
                 time.sleep(self.rng.uniform(0, 2))
             primary = until("the regions have settled", self._settled_primary, context=self.regions.context)
             committer.wait(20)
@@ -79,6 +78,9 @@ class Switchovers:
     def _primary(self, asked):
         members = self.regions.describe(asked)["GlobalClusterMembers"]
         return next((member["DBClusterArn"].split(":")[3] for member in members if member["IsWriter"]), None)
+
+    def _secondary(self, asked):
+        return self.rng.choice(sorted(set(self.regions.rds) - {self._primary(asked)}))
 
     def _settled_primary(self):
         statuses, primaries = set(), set()
