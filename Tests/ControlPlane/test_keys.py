@@ -4,12 +4,14 @@
 import contextlib
 import datetime
 import json
+import signal
 import sqlite3
+import subprocess
 
 import pytest
 
 from conftest import PASSWORD, running
-from harness.region import Failed, until
+from harness.region import Failed, kill, moment, until
 from test_backups import ENGINE, restore
 from test_clusters import ask
 from test_resources import refused
@@ -174,6 +176,34 @@ def test_a_cluster_under_a_key(own):
     assert ask(own, name, "SELECT count(*) FROM t") == 1000
     for cluster in (name, plain):
         own.delete(cluster)
+
+
+@pytest.mark.long
+def test_a_key_is_disabled_during_a_backtrack(own):
+    """The backtrack completes once the key is enabled again."""
+    kms, region = own.client("kms"), own.region
+    key = kms.create_key()["KeyMetadata"]["KeyId"]
+    name = own.create(DatabaseName="shop", KmsKeyId=key)
+    ask(own, name, "CREATE TABLE t AS SELECT generate_series(1, 1000) n")
+    then = moment()
+    moment()
+    ask(own, name, "DROP TABLE t")
+    # A frozen engine holds the backtrack just before it switches volumes.
+    before = state(region, name)
+    kill(before["writer"]["pid"], signal.SIGSTOP)
+    try:
+        backtrack = subprocess.Popen([region.program, "backtrack", "--cluster", name, "--to", then, "--data", region.directory])
+        until("the backtrack stops the engine", lambda: state(region, name)["status"] == "backtracking")
+        kms.disable_key(KeyId=key)
+    finally:
+        kill(before["writer"]["pid"], signal.SIGCONT)
+    until("the volume is switched", lambda: state(region, name)["volume"] != before["volume"])
+    until("the API reports the lock", lambda: own.cluster(name)["Status"] == LOCKED)
+    kms.enable_key(KeyId=key)
+    until("the cluster is available", lambda: state(region, name)["status"] == own.cluster(name)["Status"] == "available")
+    backtrack.wait(60)
+    assert ask(own, name, "SELECT count(*) FROM t") == 1000
+    own.delete(name)
 
 
 def test_a_key_is_deleted_only_when_no_data_needs_it(own):

@@ -155,18 +155,14 @@ extension Supervisor {
     }
 
     private func look(at cluster: ClusterRecord, _ records: [InstanceRecord]) throws {
-        guard let writer = cluster.writer, cluster.state == .available, try !lookAfterPause(of: cluster, records) else {
-            return
-        }
+        guard let writer = cluster.writer else { return }
+        guard cluster.state == .available else { return startMissing(records.filter { $0.id == writer }, of: cluster) }
+        guard try !lookAfterPause(of: cluster, records) else { return }
         if let failover = cluster.failover, !failover.isComplete {
             try complete(failover, of: cluster, records)
             remind(failover, of: cluster)
         }
-        let mayStart = setup.keyObstacle(to: cluster) == nil
-        for record in records where mayStart && isMissed(record) {
-            logger.notice("an instance is missing from its process", metadata: ["instance": "\(record.id)"])
-            Thread.detachNewThread { [self] in adoptAtOnce(record.id) }
-        }
+        startMissing(records, of: cluster)
         guard records.count > 1 else { return }
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
         let members = records.map(member)
@@ -184,6 +180,14 @@ extension Supervisor {
             adoptAtOnce(writer)
         }
         if let mark = status.watch.mark { tell(mark, to: cluster.id, records) }
+    }
+
+    private func startMissing(_ records: [InstanceRecord], of cluster: ClusterRecord) {
+        guard setup.keyObstacle(to: cluster) == nil else { return }
+        for record in records where isMissed(record) {
+            logger.notice("an instance is missing from its process", metadata: ["instance": "\(record.id)"])
+            Thread.detachNewThread { [self] in adoptAtOnce(record.id) }
+        }
     }
 
     /// Whether an instance has been missing for a while from a process that is reporting. That happens when commands
