@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Logging
+internal import Region
 internal import Synchronization
 
 /// Lets a message through a few times a minute and counts the rest, so that an error that repeats cannot fill the disk.
@@ -20,6 +21,7 @@ struct RepeatLimiter: LogHandler {
     }
 
     private static let counts = Mutex<[String: Count]>([:])
+    private static let output = DiskQueue()
 
     private var next: StreamLogHandler
 
@@ -41,12 +43,14 @@ struct RepeatLimiter: LogHandler {
     }
 
     func log(event: LogEvent) {
-        guard event.level > .debug else { return next.log(event: event) }
+        guard event.level > .debug else { return write(event) }
         guard let suppressed = Self.admit("\(event.message)", now: .now) else { return }
         var event = event
         if suppressed > 0 { event.metadata = (event.metadata ?? [:]).merging(["suppressed": "\(suppressed)"]) { $1 } }
-        next.log(event: event)
+        write(event)
     }
+
+    private func write(_ event: LogEvent) { Self.output.run { [next] in next.log(event: event) } }
 
     /// Returns nil to suppress the message, or else the number suppressed since it was last logged.
     private static func admit(_ text: String, now: ContinuousClock.Instant) -> Int? {

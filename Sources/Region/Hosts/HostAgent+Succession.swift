@@ -20,6 +20,8 @@ extension HostAgent {
         var trouble: String?
         /// Set once this host has won an election.
         var victory: Election.Victory?
+        /// Whether the last attempt to save the heartbeat failed.
+        var isHeartbeatUnsaved = false
 
         init(_ invitation: Invitation, in directory: DataDirectory) throws {
             succession = Succession(
@@ -37,12 +39,13 @@ extension HostAgent {
     /// Caps each tick: time during which this machine was suspended says nothing about the others.
     private static let lookMillisecondsMax = 1000
 
-    /// Applies a change and persists any new term before returning.
+    /// Applies a change and persists any new term before returning. If that fails, nothing changes.
     private func promise(_ change: (inout Succession) throws -> Void) throws {
         try standing.withLock { standing in
-            let before = standing.succession.term
-            try change(&standing.succession)
-            if standing.succession.term != before { try TermStore(directory).save(standing.succession.term) }
+            var changed = standing.succession
+            try change(&changed)
+            if changed.term != standing.succession.term { try TermStore(directory).save(changed.term) }
+            standing.succession = changed
         }
     }
 
@@ -59,11 +62,23 @@ extension HostAgent {
         logger.notice("this host follows a new supervisor", metadata: ["address": "\(claim.term.holder)"])
     }
 
-    func receive(_ heartbeat: Heartbeat) throws {
-        guard standing.withLock({ $0.succession.heartbeat != heartbeat }) else { return }
-        try ConfigurationFile.save(heartbeat, to: directory.heartbeat)
-        standing.withLock { $0.succession.heartbeat = heartbeat }
-        try serveEndpoints()
+    /// Takes effect even if the disk has failed, because clients must be routed to the current writer.
+    func receive(_ heartbeat: Heartbeat) {
+        let mustSave = standing.withLock { standing in
+            defer { (standing.succession.heartbeat, standing.isHeartbeatUnsaved) = (heartbeat, false) }
+            return standing.succession.heartbeat != heartbeat || standing.isHeartbeatUnsaved
+        }
+        if mustSave { heartbeatWrites.run { [self] in saveHeartbeat() } }
+    }
+
+    private func saveHeartbeat() {
+        do {
+            try ConfigurationFile.save(standing.withLock { $0.succession.heartbeat }, to: directory.heartbeat)
+            try serveEndpoints()
+        } catch {
+            standing.withLock { $0.isHeartbeatUnsaved = true }
+            logger.warning("cannot save the supervisor's heartbeat", metadata: ["error": "\(error)"])
+        }
     }
 
     func watchSupervisor() {

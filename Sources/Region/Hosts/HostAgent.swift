@@ -36,6 +36,7 @@ package final class HostAgent: Sendable {
     let standing: Mutex<Standing>
     /// The endpoint process's latest report.
     let endpointReport = Mutex<EndpointReport?>(nil)
+    let heartbeatWrites = DiskQueue()
     /// Signalled when a process exits.
     private let news = EventCount()
     /// Processes that have exited and await the supervisor's permission to restart.
@@ -320,7 +321,7 @@ package final class HostAgent: Sendable {
         case .makeNodeDirectory(let path): try machine.makeNodeDirectory(path)
         case .keep: try parcel?.unpack(in: directory)
         case .report: break
-        case .heartbeat(let heartbeat): try receive(heartbeat)
+        case .heartbeat(let heartbeat): receive(heartbeat)
         case .claim: throw Self.unclear
         }
         return nil
