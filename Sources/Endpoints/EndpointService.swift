@@ -120,6 +120,11 @@ package final class EndpointService: Sendable {
         for place in wanted where listeners.withLock({ $0[place]?.channel == nil }) { await listen(place) }
     }
 
+    /// Call before exiting. A hung disk may delay the exit, and new clients would wait on the open sockets.
+    package func stopListening() {
+        for listener in listeners.withLock({ $0 }).values { try? listener.channel?.close().wait() }
+    }
+
     private func listen(_ place: Place) async {
         var listener = Listener()
         let before = listeners.withLock { $0[place]?.reason }

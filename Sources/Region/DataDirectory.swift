@@ -15,6 +15,7 @@ internal import Keyring
 ///     host.json           on a host, which has no metadata of its own: its invitation (0600)
 ///     supervisor.json     on a host: the last heartbeat from the supervisor (0600)
 ///     term.json           on a host: which supervisor it follows (0600)
+///     probe               in a multi-machine region: rewritten to test the disk
 ///     keys/ tls/          the key ring; the local authority and each process's certificate (0700)
 ///     run/                settings, sockets and locks of the processes; layers on their way to a backup (0700)
 ///     backups/            backups in the `BackupCatalog` layout, unless stored elsewhere (0700)
@@ -56,6 +57,7 @@ package struct DataDirectory: Sendable {
     package func invitation(_ zone: String) -> String { "\(path)/hosts/\(zone).json" }
     package var ownInvitation: String { "\(path)/host.json" }
     var heartbeat: String { "\(path)/supervisor.json" }
+    var probe: String { "\(path)/probe" }
     package var keyring: String { "\(path)/keys/keyring.json" }
     package var tls: String { "\(path)/tls" }
     package var run: String { "\(path)/run" }

@@ -28,6 +28,7 @@ struct EndpointRole: ParsableCommand {
         let client = AdminClient(path: configuration.regionSocket)
         Task { try await service.run { try await Self.ask(client, $0) } }
         _ = signals.wait()
+        service.stopListening()
         // Clients notice when the process exits, so they need no cleanup here.
         withExtendedLifetime(lock) {}
     }

@@ -28,6 +28,9 @@ struct Status: ParsableCommand {
         if let supervisor = report.supervisor { showSupervisor(supervisor, report.host) }
         for fault in report.faults { warn("active fault: \(fault)") }
         for trouble in report.network?.troubles ?? [] { warn(trouble) }
+        for (zone, trouble) in (report.failedDisks ?? [:]).sorted(by: <) {
+            warn("the disk of zone \(zone)'s machine has failed: \(trouble)")
+        }
         let supervisor = report.processes.first { $0.role == "supervisor" }?.pid
         if let supervisor, Executable.differs(from: supervisor) {
             warn("the region is running another build of borealis: to switch, run `borealis down`, then `borealis up`")

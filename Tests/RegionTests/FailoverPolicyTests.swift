@@ -73,7 +73,25 @@ import Testing
         #expect(Self.choice(Self.reader("b", tier: 0, answering: nil), Self.reader("c", tier: 1)) == "b")
     }
 
+    @Test func `a reader with a failed disk is not promoted`() {
+        var first = Self.reader("b", tier: 0)
+        first.disk = .hung
+        #expect(Self.choice(first, Self.reader("c")) == "c")
+    }
+
     // MARK: - Detecting a lost writer
+
+    @Test func `a writer with a failed disk is replaced, unless the disk only seems hung and commits go on`() {
+        func isLost(_ disk: DiskTrouble?, _ phase: InstanceStatus.Phase) -> Bool {
+            var writer = Self.writer(.seen(Self.status(.writer, phase), agoMilliseconds: 100))
+            writer.disk = disk
+            return Policy(members: [writer, Self.reader("r")], writer: "w").loss != nil
+        }
+        #expect(isLost(.error("full"), .available))
+        #expect(isLost(.hung, .attaching))
+        #expect(!isLost(.hung, .available))
+        #expect(!isLost(nil, .attaching))
+    }
 
     @Test func `a writer is given time to respond after the machine wakes from sleep`() {
         func loss(lost: String? = nil, awake: Int) -> String? {

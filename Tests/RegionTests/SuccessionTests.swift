@@ -58,6 +58,20 @@ import Testing
         #expect(Self.attempt(of: &new, within: 300)?.after == Self.patience + 30)
     }
 
+    @Test(arguments: [(10, false), (30, true)])
+    func `a supervisor is replaced only if it keeps resigning`(seconds: Int, isReplaced: Bool) throws {
+        var host = try Self.host("b")
+        var attempts: [Int] = []
+        for second in 1...30 {
+            try host.hear(Self.first)
+            if second <= seconds { host.hearResignation() }
+            if host.pass(milliseconds: 1000) != nil { attempts.append(second) }
+        }
+        #expect(attempts == (isReplaced ? [Self.patience] : []))
+        let hasVoted = (try? host.grant(Self.claim(Term(number: 2, holder: "c")), knowing: Self.known)) != nil
+        #expect(hasVoted == isReplaced)
+    }
+
     /// The network is cut between a and b, and not between a and c.
     @Test func `a host cannot depose a supervisor that the other host still hears`() throws {
         var (b, c) = (try Self.host("b"), try Self.host("c"))

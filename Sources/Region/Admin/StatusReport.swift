@@ -211,6 +211,8 @@ package struct StatusReport: Codable, Sendable {
     package var supervisor: String?
     /// Omitted on the supervisor's machine.
     package var host: Host?
+    /// Why machines cannot write to their data directory, by zone; omitted if all can.
+    package var failedDisks: [String: String]?
 
     /// Connection commands for local and remote clients: each cluster's endpoints, the writer's first.
     package var clientLines: [(cluster: String, lines: [String])] {

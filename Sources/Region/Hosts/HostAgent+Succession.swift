@@ -102,6 +102,7 @@ extension HostAgent {
     }
 
     private func takeOver(in term: Term) throws {
+        if let trouble = disk.trouble { throw RegionError("its disk has failed: \(trouble)", remedy: "repair it") }
         logger.info("the region's supervisor is not responding: this host is trying to take over")
         let attempt = try Election(in: directory, logger: logger)
         let answer = try attempt.claim(term, isManual: false)

@@ -36,6 +36,7 @@ package final class HostAgent: Sendable {
     let standing: Mutex<Standing>
     /// The endpoint process's latest report.
     let endpointReport = Mutex<EndpointReport?>(nil)
+    let disk = DiskProbe()
     let heartbeatWrites = DiskQueue()
     /// Signalled when a process exits.
     private let news = EventCount()
@@ -155,6 +156,7 @@ package final class HostAgent: Sendable {
                 sleep(HostAgent.logSeconds)
             }
         }
+        disk.start(in: directory)
         Thread.detachNewThread { [self] in watchSupervisor() }
         logger.notice(
             "the host is listening", metadata: ["zone": "\(invitation.zone)", "address": "\(invitation.address)"])
@@ -322,6 +324,8 @@ package final class HostAgent: Sendable {
         case .keep: try parcel?.unpack(in: directory)
         case .report: break
         case .heartbeat(let heartbeat): receive(heartbeat)
+        // With a failed disk of its own, this host could neither take over nor vote.
+        case .resign: if disk.trouble == nil { standing.withLock { $0.succession.hearResignation() } }
         case .claim: throw Self.unclear
         }
         return nil
@@ -383,7 +387,7 @@ package final class HostAgent: Sendable {
                     role: keeper.role, pid: keeper.pid, restarts: keeper.restarts, residentBytes: keeper.residentBytes,
                     heldBy: keeper.heldBy, reason: keeper.reason,
                     isWaiting: waiting.withLock { $0.contains(keeper.role) })
-            }, instances: [:], endpoints: endpointReport.withLock { $0 })
+            }, instances: [:], endpoints: endpointReport.withLock { $0 }, disk: disk.trouble)
         do { report.instances = try instances() } catch { report.instancesProblem = "\(error)" }
         return report
     }
@@ -400,7 +404,8 @@ package final class HostAgent: Sendable {
         var report = StatusReport(
             clusters: [], nodes: [], processes: keepers.map { StatusReport.Process($0) },
             layout: Layout.zones.rawValue, directory: directory.path,
-            uptimeSeconds: started.duration(to: .now) / .seconds(1), faults: [])
+            uptimeSeconds: started.duration(to: .now) / .seconds(1), faults: [],
+            failedDisks: disk.trouble.map { [invitation.zone: "\($0)"] })
         (report.supervisor, report.host) = standing.withLock {
             ($0.succession.term?.holder, $0.report(invitation.zone))
         }

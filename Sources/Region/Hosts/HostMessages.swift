@@ -24,6 +24,8 @@ package enum AgentCommand: Codable, Sendable {
     case report
     /// Stores the supervisor's heartbeat.
     case heartbeat(Heartbeat)
+    /// Asks the host to treat the supervisor as silent. Repeated every second while the supervisor's disk fails.
+    case resign
     /// Requests this host's vote for a machine that is taking over the region.
     case claim(Succession.Claim)
 }
@@ -65,4 +67,6 @@ package struct HostReport: Codable, Sendable {
     package var instancesProblem: String?
     /// The latest report of the host's endpoint process.
     package var endpoints: EndpointReport?
+    /// Nil while the host's disk works.
+    package var disk: DiskTrouble?
 }

@@ -33,6 +33,8 @@ protocol RoleKeeper: AnyObject, Sendable {
     var residentBytes: UInt64? { get }
     /// The address of the process's machine, or nil for this machine.
     var machine: String? { get }
+    /// Whether the process is on another machine, whose disk has failed.
+    var hasFailedDisk: Bool { get }
     /// The fault that keeps it down.
     var heldBy: String? { get }
     /// Why the process is not running, or why it last exited.
@@ -55,6 +57,8 @@ protocol RoleKeeper: AnyObject, Sendable {
 }
 
 extension RoleKeeper {
+    var hasFailedDisk: Bool { false }
+
     /// Whether the process hosts storage nodes (and, in the `compact` layout, the instances too).
     var hostsNodes: Bool { role.hasPrefix("storage") }
 }

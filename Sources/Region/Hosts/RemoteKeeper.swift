@@ -53,6 +53,7 @@ final class RemoteKeeper: RoleKeeper {
     var restarts: Int { host.process(role)?.restarts ?? 0 }
     var machine: String? { host.line.host.address?.host }
     var residentBytes: UInt64? { host.process(role)?.residentBytes }
+    var hasFailedDisk: Bool { host.report?.disk != nil }
     var heldBy: String? { state.withLock { $0.heldBy } }
     var reason: String? {
         let (fault, trouble) = state.withLock { ($0.heldBy, $0.trouble) }

@@ -8,7 +8,7 @@
 ///   supervisor, and a majority refuses the previous supervisor.
 /// - *A failed attempt changes nothing* for the candidate, which adopts its own term last. A host that is cut off only
 ///   from the supervisor therefore does not depose it.
-/// - *A live supervisor is never replaced.* A host that has heard from it recently grants no vote.
+/// - *A live supervisor is never replaced* unless it resigns. A host that has heard from it recently grants no vote.
 /// - *Candidates take turns*, in the order set by the supervisor. If two still try at once, at most one wins, and the
 ///   order separates their next attempts.
 package struct Succession: Sendable {
@@ -51,6 +51,8 @@ package struct Succession: Sendable {
     /// The highest term number seen, including terms that this host does not follow.
     private var highest: Int
     private var sinceHeard = 0
+    /// How much longer the supervisor's resignation holds, unless it is repeated.
+    private var resignation = 0
     /// How long this host has been waiting for a supervisor.
     private var waited = -Self.graceMilliseconds
 
@@ -65,11 +67,15 @@ package struct Succession: Sendable {
     /// Records a command from the supervisor of `term`.
     package mutating func hear(_ term: Term) throws(Superseded) {
         try follow(term)
-        (sinceHeard, waited) = (0, 0)
+        if resignation == 0 { (sinceHeard, waited) = (0, 0) }
     }
+
+    /// Treats the current supervisor as silent for the next `presenceMilliseconds`, although its commands still arrive.
+    package mutating func hearResignation() { resignation = Self.presenceMilliseconds }
 
     private mutating func follow(_ new: Term) throws(Superseded) {
         if let term, term != new, term.number >= new.number { throw Superseded(term: term) }
+        if term != new { resignation = 0 }
         term = new
         highest = max(highest, new.number)
     }
@@ -93,6 +99,7 @@ package struct Succession: Sendable {
     package mutating func pass(milliseconds: Int) -> Term? {
         sinceHeard += milliseconds
         waited += milliseconds
+        resignation = max(0, resignation - milliseconds)
         guard !heartbeat.isLast, heartbeat.patienceSeconds > 0, let turn = heartbeat.successors.firstIndex(of: zone),
             waited >= heartbeat.patienceSeconds * 1000 + turn * Self.turnMilliseconds
         else { return nil }

@@ -131,6 +131,12 @@ extension RegionSetup {
     /// Undoes `openNetwork`.
     func closeNetwork() throws { try Self.closeNetwork(metadata) }
 
+    /// Stops answering for the network's addresses, without touching the disk.
+    func dropRoute() {
+        guard let network, network.count > 1 else { return }
+        _ = bx_change_local_range(network.address(at: 0), CInt(network.bits), false)
+    }
+
     static func closeNetwork(_ metadata: MetadataStore) throws {
         guard let range = try routedRange(metadata) else { return }
         _ = bx_change_local_range(range.address(at: 0), CInt(range.bits), false)

@@ -30,13 +30,16 @@ package struct FailoverPolicy {
         package var tier: Int
         package var memoryBytes: Int
         package var sight: Sight
+        /// Nil while its machine's disk works.
+        package var disk: DiskTrouble?
 
-        package init(id: String, zone: String, tier: Int, memoryBytes: Int, sight: Sight) {
+        package init(id: String, zone: String, tier: Int, memoryBytes: Int, sight: Sight, disk: DiskTrouble? = nil) {
             self.id = id
             self.zone = zone
             self.tier = tier
             self.memoryBytes = memoryBytes
             self.sight = sight
+            self.disk = disk
         }
     }
 
@@ -76,6 +79,10 @@ package struct FailoverPolicy {
             return isFailing ? "it does not start" : nil
         case .seen(let status, let ago):
             if let lost = status.watch.lost { return lost }
+            // A disk that seems hung may only be slow. Once the engine serves, its commits tell which.
+            if let disk = member.disk, disk != .hung || status.phase != .available {
+                return "its machine's disk has failed: \(disk)"
+            }
             guard awakeMilliseconds > Self.silenceLimitMilliseconds else { return nil }
             if ago > Self.silenceLimitMilliseconds { return "its process has not reported for \(ago) ms" }
             let sinceFailure = Self.waitsForNodes(status) ? 0 : status.watch.sinceFailureMilliseconds ?? 0
@@ -147,12 +154,12 @@ package struct FailoverPolicy {
         }
     }
 
-    /// The serving readers, in promotion order.
+    /// The serving readers with a working disk, in promotion order.
     package var ranked: [Member] { ranked(by: Self.isReady) }
 
     private func ranked(by isFit: (Member) -> Bool) -> [Member] {
         let zone = members.first { $0.id == writer }?.zone
-        return members.filter { $0.id != writer && isFit($0) }.sorted { left, right in
+        return members.filter { $0.id != writer && $0.disk == nil && isFit($0) }.sorted { left, right in
             if left.tier != right.tier { return left.tier < right.tier }
             if left.memoryBytes != right.memoryBytes { return left.memoryBytes > right.memoryBytes }
             if (left.zone == zone) != (right.zone == zone) { return right.zone == zone }

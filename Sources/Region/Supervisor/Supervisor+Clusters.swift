@@ -312,18 +312,20 @@ extension Supervisor {
     /// Skips a process that is not running, which will read its settings when it starts.
     private func tell(_ adoption: Adoption, to keeper: any RoleKeeper) {
         guard let pid = keeper.pid else { return }
+        // The request would fail or time out, and other commands would wait for that.
+        guard !keeper.hasFailedDisk else { return tell(adoption, onceReady: keeper, as: pid) }
         var request = AdminRequest(.adopt)
         request.adoption = adoption
         do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
             logger.info(
                 "cannot send settings to a process", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
-            if !keeper.client.isListening { tell(adoption, onceListening: keeper, as: pid) }
+            if !keeper.client.isListening { tell(adoption, onceReady: keeper, as: pid) }
         }
     }
 
     /// A process that has just started may have read stale settings and not accept commands yet. A single thread waits
     /// for it, however many commands it misses, because its machine may be down for days.
-    private func tell(_ adoption: Adoption, onceListening keeper: any RoleKeeper, as pid: Int32) {
+    private func tell(_ adoption: Adoption, onceReady keeper: any RoleKeeper, as pid: Int32) {
         let process = "\(keeper.role) \(pid)"
         let isAwaited = memory.withLock { memory in
             defer { memory.untold[process, default: [:]][adoption.subject] = adoption }
@@ -331,7 +333,9 @@ extension Supervisor {
         }
         guard !isAwaited else { return }
         Thread.detachNewThread { [self] in
-            waitUntil(every: .milliseconds(100)) { isEnding || keeper.pid != pid || keeper.client.isListening }
+            waitUntil(every: .milliseconds(100)) {
+                isEnding || keeper.pid != pid || !keeper.hasFailedDisk && keeper.client.isListening
+            }
             let missed = memory.withLock { $0.untold.removeValue(forKey: process) } ?? [:]
             for adoption in missed.values where !isEnding && keeper.pid == pid { tellAgain(adoption, to: keeper) }
         }

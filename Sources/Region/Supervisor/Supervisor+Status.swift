@@ -21,7 +21,7 @@ extension Supervisor {
             clusters: clusters(answers), nodes: nodes(answers),
             processes: ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
-            faults: faults.withLock { $0.texts }, network: network())
+            faults: faults.withLock { $0.texts }, network: network(), failedDisks: failedDisks)
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
         return report
     }
@@ -46,15 +46,20 @@ extension Supervisor {
 
     /// The answers of the processes that run and answer, by role.
     func processes(_ question: AdminRequest.Command = .status) -> [String: ProcessStatus] {
-        var answers: [String: ProcessStatus] = [:]
-        for keeper in volumeKeepers where keeper.pid != nil {
-            // A frozen process would delay every status request.
-            if let last = memory.withLock({ $0.heard[keeper.role] }), last.at.duration(to: .now) > Self.frozenAfter {
-                continue
-            }
-            answers[keeper.role] = try? keeper.client.send(AdminRequest(question), timeoutSeconds: 2).process
+        let answers = Mutex<[String: ProcessStatus]>([:])
+        // A frozen process would delay every status request.
+        let live = volumeKeepers.filter { keeper in
+            keeper.pid != nil
+                && memory.withLock { $0.heard[keeper.role]?.at.duration(to: .now) ?? .zero } <= Self.frozenAfter
         }
-        return answers
+        @Sendable func ask(_ keeper: any RoleKeeper) {
+            let answer = try? keeper.client.send(AdminRequest(question), timeoutSeconds: 2).process
+            answers.withLock { $0[keeper.role] = answer }
+        }
+        for keeper in live where keeper.machine == nil { ask(keeper) }
+        // All processes of a faulty machine may time out.
+        live.filter { $0.machine != nil }.forEachAtOnce(ask)
+        return answers.withLock { $0 }
     }
 
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }

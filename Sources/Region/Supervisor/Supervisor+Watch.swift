@@ -119,7 +119,8 @@ extension Supervisor {
             }
         }
         return FailoverPolicy.Member(
-            id: record.id, zone: record.zone, tier: record.tier, memoryBytes: record.memoryBytes, sight: sight)
+            id: record.id, zone: record.zone, tier: record.tier, memoryBytes: record.memoryBytes, sight: sight,
+            disk: diskTrouble(inZone: record.zone))
     }
 
     // MARK: - Clusters

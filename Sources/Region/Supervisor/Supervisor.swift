@@ -44,6 +44,8 @@ package final class Supervisor: Sendable {
     private let local: LocalMachine
     /// The other machines, by zone.
     let hosts: [String: RemoteMachine]
+    /// Started only in a multi-machine region.
+    let disk = DiskProbe()
     let logger: Logger
     /// Faults in force, as text, and the nodes they keep down.
     let faults = Mutex(Faults())
@@ -211,9 +213,13 @@ package final class Supervisor: Sendable {
         for host in hosts.values {
             host.start { [self] error in makeWay(for: error) }
             Thread.detachNewThread { [self] in tidy(host) }
+            Thread.detachNewThread { [self] in resignWhileDiskFails(to: host) }
             lead(host)
         }
-        if !hosts.isEmpty { Thread.detachNewThread { [self] in watchControlState() } }
+        if !hosts.isEmpty {
+            disk.start(in: directory)
+            Thread.detachNewThread { [self] in watchControlState() }
+        }
         for keeper in keepers { keeper.start() }
         for keeper in volumeKeepers { watchProcess(keeper) }
         Thread.detachNewThread { [setup] in setup.announceNetwork() }
@@ -259,6 +265,8 @@ package final class Supervisor: Sendable {
     /// Shuts this process down in favour of another supervisor.
     func makeWay(for other: Superseded) {
         successor.withLock { $0 = other }
+        // The successor uses the addresses now, and a failed disk may hold up the shutdown.
+        setup.dropRoute()
         SignalWaiter.requestStop()
     }
 
@@ -274,8 +282,11 @@ package final class Supervisor: Sendable {
         withExtendedLifetime(lock) {}
     }
 
-    /// Makes this machine a host under the new supervisor. Call after `stop`.
-    package func retire() throws { try Retirement.run(in: directory, for: superseded?.term, logger: logger) }
+    /// Makes this machine a host under the new supervisor. Call after `stop`. Waits for a failed disk to recover.
+    package func retire() throws {
+        waitUntil(every: .milliseconds(500)) { disk.trouble == nil }
+        try Retirement.run(in: directory, for: superseded?.term, logger: logger)
+    }
 
     var isEnding: Bool { isStopping.load(ordering: .acquiring) }
 
