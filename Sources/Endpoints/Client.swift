@@ -98,6 +98,9 @@ final class Client {
         }
         let bound = NIOLoopBound((self, Relay(), Relay()), eventLoop: eventLoop)
         relayed { bound.value.1 }.connect(to: address).whenComplete { result in
+            if case .failure(let error) = result {
+                bound.value.0.service.reachability.note(error, connectingTo: address, on: bound.eventLoop)
+            }
             // Nothing has been read from the client yet, so it can still go to another instance.
             guard case .success(let engine) = result else { return bound.value.0.part(lease, isRefused: true) }
             bound.value.0.open { bound.value.2 }.whenComplete { result in

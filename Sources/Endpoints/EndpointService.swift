@@ -40,6 +40,7 @@ package final class EndpointService: Sendable {
     }
 
     let state = EndpointState()
+    let reachability = Reachability()
     private let group: MultiThreadedEventLoopGroup
     private let logger: Logger
     private let listeners = Mutex<[Place: Listener]>([:])
@@ -109,6 +110,7 @@ package final class EndpointService: Sendable {
 
     /// Applies a topology. Connections are updated first, so that no endpoint leads to an instance that lost its role.
     package func apply(_ topology: EndpointTopology) async throws {
+        let topology = topology.avoiding(reachability.unreachable)
         state.update(topology)
         let wanted = topology.openEndpoints.flatMap { endpoint -> [Place] in
             [Place(endpoint, host: endpoint.host)] + (endpoint.networkHost.map { [Place(endpoint, host: $0)] } ?? [])

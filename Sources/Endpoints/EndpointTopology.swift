@@ -51,9 +51,11 @@ package struct EndpointTopology: Codable, Sendable, Equatable {
         package var excluded: [String]
         /// The client addresses that may connect (see `AddressRange.admits`). Nil allows all.
         package var allowed: [AddressRange]?
-        /// Whether another process listens on this address, so that only clients already accepted are routed. Nil means
+        /// Whether only clients already accepted are routed, as when another process listens on this address. Nil means
         /// false.
         package var isShut: Bool?
+        /// Whether clients know other machines' addresses to try if this one refuses them. Nil means false.
+        package var hasAlternatives: Bool?
 
         package init(
             id: String, kind: Kind, host: String, port: Int, networkHost: String? = nil, members: [String]? = nil,
@@ -124,6 +126,24 @@ extension EndpointTopology {
             clusters: clusters.map { cluster in
                 var cluster = cluster
                 cluster.endpoints = cluster.endpoints.filter(isWanted)
+                return cluster
+            })
+    }
+
+    /// Returns a copy for a machine that cannot reach these hosts. Their instances get no clients. If one is a writer,
+    /// the endpoints with alternatives are shut: clients move on to the next address only if they cannot connect.
+    package func avoiding(_ hosts: Set<String>) -> EndpointTopology {
+        EndpointTopology(
+            clusters: clusters.map { cluster in
+                var cluster = cluster
+                for (index, instance) in cluster.instances.enumerated()
+                where instance.isAvailable && hosts.contains(instance.host) {
+                    cluster.instances[index].isAvailable = false
+                    guard instance.isWriter else { continue }
+                    for index in cluster.endpoints.indices where cluster.endpoints[index].hasAlternatives == true {
+                        cluster.endpoints[index].isShut = true
+                    }
+                }
                 return cluster
             })
     }

@@ -59,4 +59,17 @@ import Testing
     @Test func `an unknown endpoint has no targets`() {
         #expect(Self.topology(writer: "i1").targets(of: "x") { _ in 0 }.isEmpty)
     }
+
+    @Test func `an unreachable instance gets no clients, and only an unreachable writer shuts an endpoint`() {
+        var topology = Self.topology(writer: "i1")
+        topology.clusters[0].endpoints[0].hasAlternatives = true
+        topology.clusters[0].instances[0].host = "10.0.0.1"
+        topology.clusters[0].instances[1].host = "10.0.0.2"
+        func shut(_ host: String) -> [String] {
+            topology.avoiding([host]).clusters[0].endpoints.filter { $0.isShut == true }.map(\.id)
+        }
+        #expect(Self.targets(.reader, topology.avoiding(["10.0.0.2"])) == ["i3", "i1"])
+        #expect(shut("10.0.0.2") == [])
+        #expect(shut("10.0.0.1") == ["writer"])
+    }
 }

@@ -361,6 +361,8 @@ package struct WatchFacts: Codable, Sendable, Equatable {
     package var commitsWait = false
     /// Writer: time since the volume's log last advanced. Nil unless available.
     package var stillMilliseconds: Int?
+    /// Reader: how long it has had no replication stream. Nil if it has one, or is not available.
+    package var deafMilliseconds: Int?
     /// Writer: the newest position of the stream that was durable when the volume was durable up to `vdl`.
     package var mark: StreamMark?
 }

@@ -481,6 +481,7 @@ extension InstanceRunner {
         let isWriter = role.part == .writer
         let facts = isWriter && silent != nil ? state.driver?.status(isBrief: true) : nil
         let answeringFor = state.tending.answering.map { $0.since.duration(to: .now) }
+        let deafSince = state.phase == .available ? state.tending.deafSince : nil
         return WatchFacts(
             lost: state.tending.lost, failingMilliseconds: failing(state),
             sinceFailureMilliseconds: state.tending.failures.map { Int($0.last.duration(to: .now) / .milliseconds(1)) },
@@ -489,6 +490,7 @@ extension InstanceRunner {
             answeringMilliseconds: answeringFor.map { Int($0 / .milliseconds(1)) },
             commitsWait: isSilent && facts?.waiting != nil,
             stillMilliseconds: facts.map { Int(stillness($0.vdl) / .milliseconds(1)) },
+            deafMilliseconds: deafSince.map { Int($0.duration(to: .now) / .milliseconds(1)) },
             mark: isWriter ? state.tending.mark : nil)
     }
 

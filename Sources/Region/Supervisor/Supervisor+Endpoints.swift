@@ -33,23 +33,43 @@ extension Supervisor {
                         networkHost: networkHosts[endpoint.id], members: endpoint.members,
                         excluded: endpoint.excluded, allowed: allowed)
                 }
-                let atMachines = (machines[cluster.id] ?? []).map { endpoint in
-                    EndpointTopology.Endpoint(
-                        id: endpoint.id, kind: .writer, host: endpoint.host, port: cluster.port, allowed: allowed)
+                let atMachines = (machines[cluster.id] ?? []).map { machine in
+                    var endpoint = EndpointTopology.Endpoint(
+                        id: machine.id, kind: .writer, host: machine.host, port: cluster.port, allowed: allowed)
+                    endpoint.hasAlternatives = true
+                    return endpoint
                 }
                 return EndpointTopology.Cluster(
                     id: cluster.id, endpoints: shared + atMachines + ownEndpoints(of: members, in: cluster),
                     instances: members.map { member in
-                        let isWriter = member.id == cluster.writer
                         let isHere = setup.host(ofZone: member.zone) == nil
                         return EndpointTopology.Instance(
                             id: member.id, host: member.host, port: member.port ?? cluster.port,
                             mailbox: isHere ? EngineSettings.mailbox(in: directory.engine(member.id)) : nil,
-                            isWriter: isWriter,
-                            isAvailable: isOpen && serves(member.id, as: isWriter ? .writer : .reader)
-                                && (isWriter || !retired.withLock { $0.contains(member.id) }))
+                            isWriter: member.id == cluster.writer,
+                            isAvailable: isOpen && takesClients(member, among: members, of: cluster))
                     })
             })
+    }
+
+    private func takesClients(_ member: InstanceRecord, among members: [InstanceRecord], of cluster: ClusterRecord)
+        -> Bool
+    {
+        guard member.id == cluster.writer else {
+            return serves(member.id, as: .reader) && !isCutOff(member.id, from: cluster.writer)
+                && !retired.withLock { $0.contains(member.id) }
+        }
+        // No failover will come if all instances are on the unreachable machine, which others may still reach.
+        if let host = hosts[member.zone], host.contact == nil, members.allSatisfy({ $0.zone == member.zone }) {
+            return true
+        }
+        return serves(member.id, as: .writer)
+    }
+
+    /// Whether a reader receives nothing from a writer that is serving, so that its data grows ever older.
+    func isCutOff(_ reader: String, from writer: String?) -> Bool {
+        guard let writer, let deaf = heard(of: reader)?.status.watch.deafMilliseconds else { return false }
+        return deaf > FailoverPolicy.silenceLimitMilliseconds && serves(writer, as: .writer)
     }
 
     /// The instances' own addresses. Once all engines of a paused cluster have exited, clients wait there too. Any

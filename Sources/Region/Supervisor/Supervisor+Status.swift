@@ -92,7 +92,9 @@ extension Supervisor {
                 id: record.id, engine: record.engine.rawValue, status: status, vdl: writer?.driver?.vdl,
                 writer: shown,
                 readers: own.filter { $0.id != record.writer }.map { reader in
-                    report(reader, instances.first { $0.id == reader.id }, obstacle, isPaused: isPaused)
+                    var shown = report(reader, instances.first { $0.id == reader.id }, obstacle, isPaused: isPaused)
+                    if isCutOff(reader.id, from: record.writer) { shown.reason = "it is cut off from the writer" }
+                    return shown
                 }, volume: "\(record.volume)", epoch: writer?.driver?.epoch, reason: reason, driver: writer?.driver,
                 host: record.host,
                 port: record.port, superuser: record.superuser, instances: own.map(\.id),

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Glibc
+internal import NIOCore
+internal import NIOPosix
+internal import Synchronization
+
+/// Tracks the machines that this one cannot connect to. The supervisor may still reach them over other links.
+///
+/// A machine is probed only after a client's connection to it has failed, because engines log every probe.
+final class Reachability: Sendable {
+    /// Long enough for a failover, which gives the waiting clients another machine to go to.
+    private static let patience: Duration = .seconds(10)
+    private static let probeInterval = TimeAmount.seconds(1)
+
+    /// When connections began to fail, by address.
+    private let failing = Mutex<[String: ContinuousClock.Instant]>([:])
+
+    /// The addresses that have been unreachable for a while.
+    var unreachable: Set<String> {
+        failing.withLock { Set($0.filter { $0.value.duration(to: .now) > Self.patience }.keys) }
+    }
+
+    /// Records a failed connection, and probes its machine until it answers.
+    func note(_ error: any Error, connectingTo address: SocketAddress, on eventLoop: any EventLoop) {
+        guard !Self.isAnswer(error), let host = address.ipAddress else { return }
+        let isNew = failing.withLock { failing in
+            guard failing[host] == nil else { return false }
+            failing[host] = .now
+            return true
+        }
+        if isNew { probe(address, of: host, on: eventLoop) }
+    }
+
+    private func probe(_ address: SocketAddress, of host: String, on eventLoop: any EventLoop) {
+        let connection = ClientBootstrap(group: eventLoop).connectTimeout(Self.probeInterval).connect(to: address)
+        connection.flatMap { $0.close() }.whenComplete { [self] result in
+            if case .failure(let error) = result, !Self.isAnswer(error) {
+                eventLoop.scheduleTask(in: Self.probeInterval) { [self] in probe(address, of: host, on: eventLoop) }
+            } else {
+                failing.withLock { $0[host] = nil }
+            }
+        }
+    }
+
+    private static func isAnswer(_ error: any Error) -> Bool { (error as? IOError)?.errnoCode == ECONNREFUSED }
+}
