@@ -250,7 +250,9 @@ package struct PostgresConfiguration: Sendable {
         }
         guard let source = replication.source else { return lines }
         let password = ("password", replication.account.password)
-        let information = connection(to: source, replication.account, authority: authority, password)
+        var information = connection(to: source, replication.account, authority: authority, password)
+        // A writer's shutdown waits this long for a reader on a lost machine. Other replicas keep the default.
+        if replication.isReader { information += " options='-c wal_sender_timeout=10s'" }
         return lines + [Self.line("primary_conninfo", information, "the writer")]
     }
 
