@@ -151,8 +151,8 @@ struct Failover: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             """
-            The reader to promote. Default: chosen by promotion tier, then largest class, then a different zone, then \
-            name.
+            The reader to promote. Default: chosen by promotion tier, then largest class, then not lagging, then a \
+            different zone, then name.
             """,
             valueName: "id"))
     var target: String?

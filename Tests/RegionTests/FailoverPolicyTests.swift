@@ -66,6 +66,17 @@ import Testing
         #expect(Self.choice(Self.reader("c"), Self.reader("b")) == "b")
     }
 
+    @Test func `among equal readers, one that lags far behind comes last`() {
+        func reader(_ id: String, tier: Int = 1, lag: Int) -> Member {
+            var status = Self.status(.reader)
+            status.lagMilliseconds = lag
+            return Member(id: id, zone: "b", tier: tier, memoryBytes: 0, sight: .seen(status, agoMilliseconds: 100))
+        }
+        #expect(Self.choice(reader("b", lag: 30_000), reader("c", lag: 6000)) == "c")
+        #expect(Self.choice(reader("b", lag: 7000), reader("c", lag: 4000)) == "b")
+        #expect(Self.choice(reader("b", tier: 0, lag: 30_000), reader("c", lag: 10)) == "b")
+    }
+
     @Test func `only a reader that serves is promoted`() {
         #expect(Self.choice(Self.reader("b", phase: .recovering)) == nil)
         #expect(Self.choice(Self.reader("b", ago: Policy.silenceLimitMilliseconds)) == nil)

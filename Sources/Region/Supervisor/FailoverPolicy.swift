@@ -20,6 +20,8 @@ package struct FailoverPolicy {
     package static let absenceLimitMilliseconds = 20_000
     /// A writer is abandoned only this soon after a failed start: an attempt that has run longer may be a long replay.
     package static let verdictLimitMilliseconds = 5000
+    /// A reader that lags this much more than another probably has a slow link or machine.
+    package static let lagMarginMilliseconds = 5000
     /// A driver that reaches fewer nodes than this while others reach enough is cut off.
     private static let quorum = Membership.writeQuorum
 
@@ -131,7 +133,8 @@ package struct FailoverPolicy {
             && status.watch.answeringMilliseconds ?? 0 >= absenceLimitMilliseconds
     }
 
-    /// The reader to promote: by promotion tier, then larger class, then a zone other than the writer's, then name.
+    /// The reader to promote: by promotion tier, then larger class, then one that keeps up, then a zone other than the
+    /// writer's, then name.
     ///
     /// If the writer fails to start, the cause may affect every instance. Its successor must therefore have reached a
     /// quorum of storage nodes for long enough that the writer would have reported one too, and must not have been
@@ -159,12 +162,21 @@ package struct FailoverPolicy {
 
     private func ranked(by isFit: (Member) -> Bool) -> [Member] {
         let zone = members.first { $0.id == writer }?.zone
-        return members.filter { $0.id != writer && $0.disk == nil && isFit($0) }.sorted { left, right in
+        let fit = members.filter { $0.id != writer && $0.disk == nil && isFit($0) }
+        // Relative, because all readers' lag grows while there is no writer.
+        let lagLimit = (fit.compactMap(Self.lag).min() ?? 0) + Self.lagMarginMilliseconds
+        func lags(_ member: Member) -> Bool { Self.lag(of: member) ?? 0 > lagLimit }
+        return fit.sorted { left, right in
             if left.tier != right.tier { return left.tier < right.tier }
             if left.memoryBytes != right.memoryBytes { return left.memoryBytes > right.memoryBytes }
+            if lags(left) != lags(right) { return lags(right) }
             if (left.zone == zone) != (right.zone == zone) { return right.zone == zone }
             return left.id < right.id
         }
+    }
+
+    private static func lag(of member: Member) -> Int? {
+        if case .seen(let status, _) = member.sight { status.lagMilliseconds } else { nil }
     }
 
     private static func isReady(_ member: Member) -> Bool {

@@ -34,9 +34,15 @@ extension Supervisor {
             }
         }
         if let failover = cluster.failover, !failover.isComplete {
-            throw RegionError(
-                "a failover of \(id) to \(failover.to) is under way",
-                remedy: "wait until `borealis status` says available")
+            let age = memory.withLock { $0.decided[id] }?.duration(to: .now) ?? uptime
+            let isOverdue = age > .milliseconds(FailoverPolicy.absenceLimitMilliseconds)
+            guard isOverdue, command.instance != nil else {
+                throw RegionError(
+                    "a failover of \(id) to \(failover.to) is under way",
+                    remedy: isOverdue
+                        ? "wait, or choose another reader with --target" : "wait until `borealis status` says available"
+                )
+            }
         }
         let policy = FailoverPolicy(
             members: records.map(member).filter {
