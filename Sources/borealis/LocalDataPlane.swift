@@ -262,6 +262,7 @@ struct LocalDataPlane: DataPlane {
         command.generation = spec.generation
         command.settings = spec.settings
         command.zone = spec.zone
+        command.fallbackZones = spec.fallbackZones
         command.tier = spec.promotionTier
         command.memoryBytes = spec.instanceClass == nil ? nil : spec.memoryBytes
         command.instanceClass = spec.instanceClass

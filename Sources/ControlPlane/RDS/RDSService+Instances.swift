@@ -70,7 +70,8 @@ extension RDSService {
             record.monitoring = cluster.monitoring
             try change(&record, cluster, input, in: state)
             record.instanceClass = try checkedClass(input.required("DBInstanceClass"), of: cluster)
-            record.zone = try zone(input, cluster, members, in: state)
+            let zones = try zones(input, cluster, members, in: state)
+            (record.zone, record.fallbackZones) = (zones.first ?? account.zones[0], Array(zones.dropFirst()))
             state.instances[id] = record
             state.tellEndpoints(of: id)
             return ["DBInstance": describe(record, cluster, state)]
@@ -96,15 +97,15 @@ extension RDSService {
         }
     }
 
-    /// The requested zone, or else the subnet group's zone with the fewest of the cluster's instances.
-    private func zone(
+    /// The requested zone, or else the subnet group's zones, those with the fewest of the cluster's instances first.
+    private func zones(
         _ input: Input, _ cluster: ClusterRecord, _ members: [InstanceRecord], in state: DesiredState
-    ) throws -> String {
+    ) throws -> [String] {
         let subnets = state.subnetGroup(cluster.subnetGroup, account)?.subnets.map(\.zone) ?? account.zones
         let zones = account.zones.filter(subnets.contains)
         guard let wanted = input.string("AvailabilityZone") else {
             let used = Dictionary(grouping: members, by: \.zone).mapValues(\.count)
-            return zones.min { used[$0] ?? 0 < used[$1] ?? 0 } ?? account.zones[0]
+            return zones.sorted { used[$0] ?? 0 < used[$1] ?? 0 }
         }
         guard account.zones.contains(wanted) else {
             throw AWSError.invalidValue(
@@ -116,7 +117,7 @@ extension RDSService {
                 "The subnet group \(cluster.subnetGroup) has no subnet in \(wanted): it covers "
                     + "\(zones.joined(separator: ", ")).")
         }
-        return wanted
+        return [wanted]
     }
 
     private func checkedClass(_ name: String, of cluster: ClusterRecord) throws(AWSError) -> String {

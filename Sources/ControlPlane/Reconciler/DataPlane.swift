@@ -146,6 +146,8 @@ package struct InstanceSpec: Sendable {
     package var settings: [String: String]?
     /// The availability zone's letter, `a` to `c`; nil lets the data plane choose. Fixed at creation.
     package var zone: String?
+    /// Where to create the instance instead if `zone` is down, best first.
+    package var fallbackZones: [String]?
     /// 0 is promoted first, 15 last.
     package var promotionTier = 1
     /// The instance class's memory, or 0 if unknown. Within a tier, the larger instance is promoted first.

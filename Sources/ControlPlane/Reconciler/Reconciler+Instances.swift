@@ -66,7 +66,8 @@ extension Reconciler {
     ) -> InstanceSpec {
         InstanceSpec(
             id: instance.planeID, cluster: cluster.planeID, isRunning: isRunning, generation: instance.generation,
-            settings: settings, zone: account.letter(ofZone: instance.zone), promotionTier: instance.promotionTier,
+            settings: settings, zone: account.letter(ofZone: instance.zone),
+            fallbackZones: instance.fallbackZones?.compactMap(account.letter), promotionTier: instance.promotionTier,
             memoryBytes: InstanceClass.of(instance, in: cluster)?.memoryBytes ?? 0,
             instanceClass: instance.generation > 0 ? instance.instanceClass : nil)
     }

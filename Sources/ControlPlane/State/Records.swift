@@ -171,6 +171,8 @@ package struct InstanceRecord: StateRecord {
     package var pendingClass: String?
     package var status: ResourceStatus
     package var zone: String
+    /// The subnet group's other zones, best first. Empty if the zone was requested.
+    package var fallbackZones: [String]?
     package var created: Timestamp
     package var promotionTier: Int
     package var parameterGroup: String

@@ -72,11 +72,15 @@ extension RegionSetup {
         }
     }
 
-    /// The zone with the fewest of a cluster's instances. Ties are broken alphabetically.
-    private func chooseZone(for cluster: ClusterRecord) throws -> String {
+    /// The zone for a new instance: the first wanted one that is up, or else the one with the fewest of the cluster's
+    /// instances. Ties are broken alphabetically.
+    private func chooseZone(for cluster: ClusterRecord, wanted: [String] = [], down: [String] = []) throws -> String {
         let used = try metadata.instances().filter { $0.cluster == cluster.id }.map(\.zone)
-        let zones = zones(for: cluster)
-        return zones.min { left, right in used.count { $0 == left } < used.count { $0 == right } } ?? zones[0]
+        let possible = zones(for: cluster).sorted { left, right in
+            used.count { $0 == left } < used.count { $0 == right }
+        }
+        let zones = wanted.contains(where: possible.contains) ? wanted.filter(possible.contains) : possible
+        return zones.first { !down.contains($0) } ?? zones[0]
     }
 
     /// Adds any missing requested readers to the clusters of `up`.
@@ -90,7 +94,7 @@ extension RegionSetup {
                 number += 1
                 guard !members.contains(id) else { continue }
                 var record = InstanceRecord(id: id, cluster: cluster.id)
-                try completeNewInstance(&record, zone: nil)
+                try completeNewInstance(&record)
                 try metadata.save(record)
                 members.append(id)
             }
@@ -115,7 +119,11 @@ extension RegionSetup {
     }
 
     /// Checks that a cluster can have another instance, and gives it its zone and its address.
-    func completeNewInstance(_ record: inout InstanceRecord, zone: String?) throws {
+    ///
+    /// - Parameters:
+    ///   - zones: the acceptable zones, best first; empty for any
+    ///   - down: the zones whose machines cannot run an instance now
+    func completeNewInstance(_ record: inout InstanceRecord, zones: [String] = [], down: [String] = []) throws {
         let id = record.cluster
         guard let cluster = try metadata.clusters().first(where: { $0.id == id }) else {
             throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
@@ -137,13 +145,13 @@ extension RegionSetup {
                 "the server of \(id) is MySQL, for which readers are not supported",
                 remedy: "add readers to a MariaDB or PostgreSQL cluster")
         }
-        if let zone, !RegionDefaults.zones.contains(zone) {
+        if let zone = zones.first(where: { !RegionDefaults.zones.contains($0) }) {
             throw RegionError("there is no zone \(zone)", remedy: "the zones are a, b and c")
         }
         guard (0...15).contains(record.tier) else {
             throw RegionError("there is no promotion tier \(record.tier)", remedy: "the tiers are 0 to 15")
         }
-        record.zone = try zone.flatMap { zones(for: cluster).contains($0) ? $0 : nil } ?? chooseZone(for: cluster)
+        record.zone = try chooseZone(for: cluster, wanted: zones, down: down)
         try place(&record, in: cluster)
         record.number = (others.map(\.number).max() ?? 0) + 1
         // No instance is filling the volume yet, and one of its nodes may have been replaced.

@@ -101,6 +101,8 @@ package struct ClusterCommand: Codable, Sendable {
     package var settings: [String: String]?
     /// The letter of an instance's availability zone. If nil, it is unchanged, or chosen at creation.
     package var zone: String?
+    /// Where to create the instance instead if `zone` is down, best first.
+    package var fallbackZones: [String]?
     /// The promotion tier, 0 to 15. If nil, it is unchanged, or 1 at creation.
     package var tier: Int?
     /// The instance class's memory, which breaks promotion ties. If nil, it is unchanged, or 0 at creation.

@@ -187,7 +187,9 @@ extension Supervisor {
         let isKnown = try setup.metadata.instances().contains { $0.id == id }
         if !isKnown || record != before {
             if !isKnown {
-                try setup.completeNewInstance(&record, zone: command.zone)
+                let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
+                let down = hosts.filter { $0.value.contact == nil || $0.value.report?.disk != nil }.map(\.key)
+                try setup.completeNewInstance(&record, zones: zones, down: down)
                 if let cluster = try setup.metadata.clusters().first(where: { $0.id == cluster }) {
                     backups.reopen(cluster.volume)
                 }
