@@ -90,10 +90,10 @@ class HungDisk:
         self.image.create(self.megabytes)
 
     def break_it(self):
-        subprocess.run(["fsfreeze", "--freeze", self.image.directory], check=True)
+        self.image.freeze()
 
     def mend_it(self):
-        subprocess.run(["fsfreeze", "--unfreeze", self.image.directory], capture_output=True)
+        self.image.repair()
 
     def close(self):
         self.mend_it()

@@ -9,6 +9,8 @@ import pathlib
 import shutil
 import struct
 import subprocess
+import tempfile
+import threading
 
 import pytest
 
@@ -21,6 +23,7 @@ SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
 class Image:
     def __init__(self, path, directory, file_system="ext4"):
         self.path, self.directory, self.file_system = path, directory, file_system
+        self.repaired = threading.Event()
 
     def has(self, text):
         """Whether the data appears anywhere in the image after a sync."""
@@ -49,6 +52,24 @@ class Image:
             pytest.skip(f"this kernel cannot shut {self.file_system} down: {error}")
         finally:
             os.close(directory)
+
+    def freeze(self):
+        """Every write blocks uninterruptibly until `repair`."""
+        subprocess.run(["fsfreeze", "--freeze", self.directory], check=True)
+
+    def fill(self):
+        """Takes all free space until `repair`, including any that is freed meanwhile."""
+        def keep_full():
+            with tempfile.TemporaryFile(dir=self.directory) as file:
+                while not self.repaired.wait(0.005):
+                    with contextlib.suppress(OSError):
+                        os.posix_fallocate(file.fileno(), 0, self.path.stat().st_size)
+        self.repaired.clear()
+        threading.Thread(target=keep_full, daemon=True).start()
+
+    def repair(self):
+        self.repaired.set()
+        subprocess.run(["fsfreeze", "--unfreeze", self.directory], capture_output=True)
 
     def remount(self):
         until("it is unmounted", lambda: subprocess.run(["umount", self.directory], capture_output=True).returncode == 0)
@@ -91,6 +112,7 @@ def region_on_image(region, file_system):
     try:
         yield image
     finally:
+        image.repair()
         region.destroy(keep=True)
         image.remove()
 

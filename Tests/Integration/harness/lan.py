@@ -35,10 +35,28 @@ def network():
             subprocess.run(["ip", *line], capture_output=True)
 
 
+def inside(zone):
+    """The prefix that runs a command on a machine. Unlike `ip netns exec`, it shares the test's mounts."""
+    return ["nsenter", f"--net=/run/netns/{NAME}{zone}"]
+
+
 def machines_on_network(make_region, *arguments):
-    return Machines(make_region, *arguments, addresses=ADDRESSES, launcher=lambda zone: ["ip", "netns", "exec", NAME + zone])
+    return Machines(make_region, *arguments, addresses=ADDRESSES, launcher=inside)
 
 
 def set_link(zone, state):
     """`state` is "up" or "down"."""
     ip("link", "set", NAME + zone, state)
+
+
+@contextlib.contextmanager
+def broken_link(one, other):
+    """Silently drops all packets between two machines, by sending them to an Ethernet address that nobody has."""
+    ends = [(NAME + one, ADDRESSES[other]), (NAME + other, ADDRESSES[one])]
+    for namespace, peer in ends:
+        ip("-n", namespace, "neigh", "replace", peer, "lladdr", "02:00:00:00:00:01", "dev", "eth0")
+    try:
+        yield
+    finally:
+        for namespace, peer in ends:
+            ip("-n", namespace, "neigh", "flush", "to", peer, "nud", "permanent")

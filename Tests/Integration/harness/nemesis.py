@@ -2,13 +2,14 @@
 """Random faults that may strike at any moment, whichever clusters, instances and nodes the region has by then."""
 
 import concurrent.futures
+import contextlib
 import glob
 import signal
 import time
 
 from .cluster import instances
 from .image import cut_power
-from .lan import set_link
+from .lan import broken_link, set_link
 from .region import is_alive, kill, until
 
 
@@ -130,8 +131,9 @@ class MachineNemesis(Nemesis):
         super().__init__(machines.region, rng)
         self.machines = machines
         self.faults.remove(self.kill_supervisor)
-        self.faults += [self.kill_machine, self.freeze_machine, self.unplug_machine] * 5
+        self.faults += [self.kill_machine, self.freeze_machine, self.unplug_machine, self.break_link] * 4
         self.lost = set()
+        self.links = contextlib.ExitStack()
 
     def strike(self):
         """Without a supervisor there is no status, and only machines can be struck."""
@@ -141,6 +143,7 @@ class MachineNemesis(Nemesis):
 
     def heal(self):
         self._thaw()
+        self.links.close()
         for zone in self.lost:
             set_link(zone, "up")
         down = [machine for machine in self.machines.by_zone.values() if not machine.supervisor()]
@@ -164,6 +167,12 @@ class MachineNemesis(Nemesis):
         zone = self._lose_machine()
         set_link(zone, "down")
         return f"machine {zone} is unplugged"
+
+    def break_link(self, _):
+        zones = self.rng.sample("abc", 2)
+        self.links.close()
+        self.links.enter_context(broken_link(*zones))
+        return f"the link between {' and '.join(zones)} is broken"
 
     def _lose_machine(self):
         zone = self.rng.choice(sorted(set("abc") - self.lost))

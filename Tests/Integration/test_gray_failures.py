@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Machines that keep answering although their disk or one of their links has failed."""
+
+import contextlib
+import socket
+import subprocess
+import urllib.parse
+
+import psycopg
+import pytest
+
+from harness.cluster import instances, wait_all, wait_writer_other_than
+from harness.commits import TABLE, Committer
+from harness.image import Image, region_on_image
+from harness.lan import ADDRESSES, broken_link, inside, machines_on_network, network, set_link
+from harness.region import until
+from maria_commits import SCHEMA, MariaCommitter
+
+pytestmark = pytest.mark.long
+CLIENTS = {"postgres": (Committer, [TABLE]), "mariadb": (MariaCommitter, SCHEMA)}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def lan():
+    with network():
+        yield
+
+
+@pytest.fixture
+def start(make_region):
+    """Starts three machines with an instance each. `disks` has their images, by zone."""
+    with contextlib.ExitStack() as stack:
+        def start(writer, engine="postgres"):
+            images = []
+
+            def on_image(**options):
+                region = make_region(**options)
+                images.append(stack.enter_context(region_on_image(region, "ext4")))
+                return region
+            machines = machines_on_network(on_image, "--engine", engine, "--readers", 2, "--take-over-after", "5s")
+            machines.disks = dict(zip("abc", images))
+            # Before the machines stop one by one, which would cause takeovers.
+            stack.callback(lambda: machines.region.destroy(keep=True))
+            for image in images:
+                stack.callback(image.repair)
+            wait_all(machines.region, 3)
+            if writer != "a":
+                machines.region.command("failover", "--target", instance_in(machines.region, writer)["id"])
+            assert wait_all(machines.region, 3)["writer"]["az"] == writer
+            return machines
+        yield start
+
+
+def instance_in(region, zone):
+    return next(instance for instance in instances(region.cluster()) if instance["az"] == zone)
+
+
+def url_through(machines, zone):
+    url = urllib.parse.urlsplit(machines.region.url)
+    return url._replace(netloc=f"{url.username}:{url.password}@{ADDRESSES[zone]}:{machines.region.port}").geturl()
+
+
+@contextlib.contextmanager
+def commits_through(machines, zone, engine="postgres"):
+    """A client that knows only one machine. Checks in the end that no acknowledged commit is lost."""
+    kind, schema = CLIENTS[engine]
+    committer = kind([url_through(machines, zone)], pause=0.02)
+    with contextlib.closing(until("the writer answers", committer.open)) as connection:
+        for statement in schema:
+            connection.execute(statement)
+    committer.start()
+    try:
+        committer.wait(20)
+        yield committer
+        committer.wait(20)
+    finally:
+        committer.stop()
+    with contextlib.closing(kind.connect(committer.urls[0])) as connection:
+        committer.check(connection)
+
+
+def is_listening(machines, zone):
+    with socket.socket() as probe:
+        return probe.connect_ex((ADDRESSES[zone], machines.region.port)) == 0
+
+
+@pytest.mark.parametrize("fault", [Image.freeze, Image.fill, Image.cut_power])
+def test_the_disk_of_the_supervisor_fails(start, fault):
+    machines = start(writer="a")
+    with commits_through(machines, "c") as committer:
+        fault(machines.disks["a"])
+        machines.region = until("a host has taken over", lambda: next(
+            (machines.by_zone[zone] for zone in "bc" if "host" not in (machines.by_zone[zone].status() or ["host"])), None))
+        wait_writer_other_than(machines.region, "demo-1")
+        committer.wait(20)
+        if fault is not Image.cut_power:
+            machines.disks["a"].repair()
+            machines.agreed_supervisor().wait_nodes("up")
+            wait_all(machines.region, 3)
+
+
+@pytest.mark.parametrize("engine, fault", [("postgres", Image.freeze), ("mariadb", Image.fill)])
+def test_the_disk_of_the_writer_fails(start, engine, fault):
+    """Its own machine routes the client to the new writer."""
+    machines = start(writer="b", engine=engine)
+    region = machines.region
+    with commits_through(machines, "b", engine) as committer:
+        old = region.cluster()["writer"]["id"]
+        fault(machines.disks["b"])
+        wait_writer_other_than(region, old)
+        committer.wait(20)
+        region.wait("the disk is reported", lambda s: list(s.get("failedDisks", [])) == ["b"])
+        machines.disks["b"].repair()
+        region.wait("the disk works", lambda s: "failedDisks" not in s)
+        region.wait_nodes("up")
+        wait_all(region, 3)
+
+
+def test_a_host_cannot_reach_the_writer(start):
+    machines = start(writer="b")
+    region = machines.region
+    [readers] = [endpoint["url"] for endpoint in region.cluster()["endpoints"] if endpoint["kind"] == "reader"]
+    region.command("instance", "remove", instance_in(region, "a")["id"])
+
+    def reads_from():
+        line = [*inside("a"), "psql", readers, "-Atc", "SELECT inet_server_addr()"]
+        return subprocess.run(line, capture_output=True, text=True, timeout=60).stdout.strip()
+    until("the reader gets clients", lambda: reads_from() == ADDRESSES["c"])
+    with commits_through(machines, "c"), broken_link("b", "c"):
+        until("c refuses clients", lambda: not is_listening(machines, "c"))
+        with psycopg.connect(url_through(machines, "c"), host=f"{ADDRESSES['c']},{ADDRESSES['a']}") as connection:
+            assert connection.info.host == ADDRESSES["a"]
+        until("the reader gets no clients", lambda: reads_from() == ADDRESSES["b"])
+        assert "cut off" in instance_in(region, "c")["reason"]
+    until("the reader gets clients again", lambda: reads_from() == ADDRESSES["c"])
+
+
+def test_only_the_supervisor_cannot_reach_a_lone_writer(start):
+    machines = start(writer="b")
+    region = machines.region
+    for zone in "ac":
+        region.command("instance", "remove", instance_in(region, zone)["id"])
+    url = url_through(machines, "c")
+    with commits_through(machines, "a"), broken_link("a", "b"):
+        until("a refuses clients", lambda: not is_listening(machines, "a"))
+        with psycopg.connect(url) as connection:
+            connection.execute("CREATE TABLE through_c ()")
+
+
+@pytest.mark.parametrize("engine", CLIENTS)
+def test_a_lone_writer_is_replaced_by_hand_after_its_machine_is_lost(start, engine):
+    """New instances avoid the lost zone, although it has the fewest."""
+    machines = start(writer="b", engine=engine)
+    region = machines.region
+    for zone in "ac":
+        region.command("instance", "remove", instance_in(region, zone)["id"])
+    with commits_through(machines, "c", engine) as committer:
+        old = region.cluster()["writer"]["id"]
+        set_link("b", "down")
+        try:
+            region.wait_nodes("down", ["b1", "b2"])
+            for _ in range(4):
+                region.command("instance", "add")
+            wait_writer_other_than(region, old)
+            committer.wait(20)
+        finally:
+            set_link("b", "up")
+        assert sorted(instance["az"] for instance in instances(wait_all(region, 5))) == list("aabcc")
