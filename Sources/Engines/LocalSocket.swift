@@ -75,7 +75,8 @@ package enum LocalSocket {
         let fd = socket(family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard fd >= 0 else { return nil }
         guard attempt(fd) else {
-            let code = errno
+            // This is how a blocking connect reports its timeout.
+            let code = errno == EINPROGRESS ? ETIMEDOUT : errno
             close(fd)
             errno = code
             return nil
