@@ -14,8 +14,6 @@ public struct NodeReplacements: Sendable {
 
     private var old: [NodeID] = []
     private var new: NodeID?
-    /// Counts the calls of `fillVacancies`.
-    private var turn = 0
 
     public init() {}
 
@@ -54,25 +52,5 @@ public struct NodeReplacements: Sendable {
             }
         }
         return actions
-    }
-
-    /// Invites the nodes that a group lacks because they were down when it was created. Each call serves the next such
-    /// group, since the nodes may stay down for days.
-    ///
-    /// - Parameter known: all nodes of the region, reachable or not
-    public mutating func fillVacancies(from known: [NodeID], in writer: inout WriterMachine?) -> [WriterAction] {
-        guard let groups = writer?.groupsWithVacancies, !groups.isEmpty else { return [] }
-        turn += 1
-        let group = groups[turn % groups.count]
-        let members = writer?.membership(of: group)?.nodes ?? []
-        let staying = known.filter { !concerns($0) }
-        let missing = staying.filter { node in
-            // A node that is to replace a member must not join beside it. A third node in the zone means a replacement
-            // that has not been announced yet.
-            let zone = staying.filter { $0.zone == node.zone }
-            return !members.contains(node) && zone.count == Membership.copiesPerZone
-                && members.allSatisfy { $0.zone != node.zone || zone.contains($0) }
-        }
-        return writer?.admit(missing, to: group) ?? []
     }
 }

@@ -31,38 +31,6 @@ extension WriterMachine {
         return actions
     }
 
-    /// Open groups with fewer than six members, and no change under way.
-    var groupsWithVacancies: [GroupID] {
-        groups.compactMap { group in
-            let sets = group.tenure.membership.sets
-            let isSteady = group.isOpen && sets.count == 1 && group.plan.isEmpty && group.pending.isEmpty
-            return isSteady && sets[0].count < Membership.copies ? group.group : nil
-        }
-    }
-
-    /// Adds those of `nodes` to one of `groupsWithVacancies` that have their segment, and asks the others to create it.
-    ///
-    /// One step is enough. Every write quorum before and after is four of the same six nodes, so a new member is no
-    /// different from one that has been down.
-    mutating func admit(_ nodes: [NodeID], to group: GroupID) -> [WriterAction] {
-        guard !isFenced, let place = place(of: group) else { return [] }
-        var actions: [WriterAction] = []
-        var ready: [NodeID] = []
-        for node in nodes {
-            // Repeat a request that got no answer.
-            if let index = groups[place].index(of: node), !groups[place].nodes[index].isKnown {
-                actions.append(propose(to: groups[place].nodes[index], of: groups[place]))
-            } else if prepare(node, at: place, into: &actions) {
-                ready.append(node)
-            }
-        }
-        let sets = [(groups[place].tenure.membership.nodes + ready).sorted()]
-        guard !ready.isEmpty, groups[place].canDecide(sets, rules) else { return actions }
-        groups[place].plan = [.init(sets: sets, outcome: .replaced)]
-        step(place, into: &actions)
-        return actions
-    }
-
     /// Abandons a membership change and reverts to the old set. Possible until the last step is proposed.
     public mutating func reverse(group: GroupID) -> [WriterAction] {
         guard !isFenced, let place = place(of: group) else { return [] }
@@ -85,7 +53,7 @@ extension WriterMachine {
         groups[place].plan = [.init(sets: [sets[1]], after: new, outcome: .replaced)]
     }
 
-    /// Creates the next group, on the nodes of group 0, unless one is being created. `opened` follows when all have
+    /// Creates the next group, on the nodes of group 0, unless one is being created. `opened` follows when all six have
     /// their segment and batches may name the group; until then the last group keeps filling.
     public mutating func grow() -> [WriterAction] {
         guard !isFenced, let last = groups.last, last.isOpen else { return [] }

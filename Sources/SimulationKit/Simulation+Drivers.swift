@@ -230,7 +230,6 @@ extension Simulation {
         guard var actions = driver.writer?.tick(), let groups = driver.writer?.openGroups else { return }
         if groups.count < groupsWanted { actions += makeGroup(driver) }
         actions += driver.replacements.pursue(in: &driver.writer)
-        actions += driver.replacements.fillVacancies(from: knownNodes, in: &driver.writer)
         perform(actions, of: driver)
         tellVDL(driver)
         tendNodes(driver)

@@ -300,8 +300,8 @@ extension Simulation {
             if random.chance(1, in: 16) { callOff() }
             return
         }
-        guard let wanted, drivers[wanted].writer != nil else { return }
-        replace(random.pick(placement))
+        guard let wanted, let members = drivers[wanted].writer?.membership(of: .namespace)?.nodes else { return }
+        replace(random.pick(members))
         isRivalDue = random.chance(1, in: 2)
         // Take another node down, so that it returns in the middle of the change.
         if random.chance(1, in: 2) { crash(random.pick(0...(nodes.count - 1)), for: random.pick(5000...60000)) }

@@ -75,46 +75,4 @@ import VolumeModel
         _ = requests.pursue(in: &machine)
         #expect(machine?.membership(of: .namespace)?.sets == [sixNodes])
     }
-
-    // MARK: - Vacancies
-
-    /// A writer that has heard from all of its group's members.
-    private static func shortWriter(members count: Int) -> WriterMachine? {
-        let members = Array(sixNodes.suffix(count))
-        let tenure = Tenure(
-            truncations: [Truncation(epoch: VolumeEpoch(2), from: .zero, bound: .zero)],
-            membership: Membership(epoch: MembershipEpoch(2), sets: [members]))
-        var machine = WriterMachine(
-            RecoveredVolume(
-                volume: VolumeID(1), epoch: VolumeEpoch(2), vdl: .zero, start: .zero,
-                groups: [.init(group: .namespace, tenure: tenure, end: .zero)]), lal: 100)
-        machine.acknowledge(0, 0, members)
-        return machine
-    }
-
-    private static func invited(_ actions: [WriterAction]) -> [NodeID] {
-        actions.compactMap { if case .create(_, let node, _) = $0 { node } else { nil } }
-    }
-
-    @Test func `a returning node fills its vacancy although another stays down`() {
-        var (machine, requests) = (Self.shortWriter(members: 4), NodeReplacements())
-        for _ in 1...2 {
-            #expect(Self.invited(requests.fillVacancies(from: sixNodes, in: &machine)) == [sixNodes[0], sixNodes[1]])
-        }
-        #expect(machine?.membership(of: .namespace)?.nodes.count == 4)
-        _ = machine?.install(0, [sixNodes[1]])
-        _ = requests.fillVacancies(from: sixNodes, in: &machine)
-        #expect(machine?.membership(of: .namespace)?.sets == [Array(sixNodes.suffix(5))])
-    }
-
-    @Test func `a new node fills a vacancy only if it replaces the absent node`() {
-        func invited(replacing old: NodeID?) -> [NodeID] {
-            var (machine, requests) = (Self.shortWriter(members: 5), NodeReplacements())
-            if let old { _ = requests.replace([old], by: spareNode, in: &machine) }
-            return Self.invited(requests.fillVacancies(from: sixNodes + [spareNode], in: &machine))
-        }
-        #expect(invited(replacing: sixNodes[0]) == [spareNode])
-        #expect(invited(replacing: sixNodes[1]) == [])
-        #expect(invited(replacing: nil) == [])
-    }
 }

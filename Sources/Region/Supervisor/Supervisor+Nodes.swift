@@ -149,8 +149,8 @@ extension Supervisor {
             do {
                 try noteGroups(instances(), &noted)
                 isBusy = try advanceReplacement(&noted)
+                if !isBusy { endStandIns() }
                 try removeLeaving()
-                if !isBusy { try runStandInsForVacancies() }
             } catch {
                 logger.error("cannot monitor the storage nodes", metadata: ["error": "\(error)"])
             }

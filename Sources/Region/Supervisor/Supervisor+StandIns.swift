@@ -1,21 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Keyring
-internal import StorageNode
 internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Changing the members of volumes that have no writer.
+/// Replacing a storage node in volumes that have no writer.
 ///
 /// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or
 /// without instances, and for the volume that a cluster had before a backtrack, the supervisor runs a *stand-in*: a
 /// driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it and continues
 /// the change, as after any takeover.
 extension Supervisor {
-    /// The running stand-ins. They know only the nodes that existed when they started.
+    /// The drivers that are bringing in one new node. They know only the nodes that existed when they started.
     struct StandIns {
-        /// The new node that they are bringing in; nil if they only fill vacancies.
         var node: NodeID?
         var drivers: [VolumeID: VolumeDriver] = [:]
     }
@@ -25,30 +23,10 @@ extension Supervisor {
     ///
     /// - Throws: if a volume cannot be taken over now
     func runStandIns(replacing old: [NodeID], by new: NodeID) throws {
-        try runStandIns(for: unattendedVolumes(), bringingIn: new) { $0.replace(old, by: new) }
-    }
-
-    /// The same, but only for volumes with a vacancy that a running node can fill.
-    func runStandInsForVacancies() throws {
-        let unattended = try unattendedVolumes()
-        // Ask the nodes: a writer may have stopped before the metadata learned of its members.
-        let nodes = unattended.isEmpty ? [] : processes().values.flatMap(\.nodes).filter { $0.state == .up }
-        let vacant = nodes.copies.map(\.segment).filter { segment in
-            segment.sets.contains { set in set.count < Membership.copies && nodes.contains { !set.contains($0.node) } }
-        }
-        let names = Set(vacant.map(\.volume))
-        try runStandIns(for: unattended.filter { names.contains("\($0)") }, bringingIn: nil) { _ in }
-    }
-
-    private func unattendedVolumes() throws -> [VolumeID] {
-        try setup.metadata.clusters().filter(isUnattended).map(\.volume) + formerVolumes()
-    }
-
-    private func runStandIns(for volumes: [VolumeID], bringingIn new: NodeID?, instruct: (VolumeDriver) -> Void) throws
-    {
+        let unattended = try setup.metadata.clusters().filter(isUnattended).map(\.volume) + formerVolumes()
         let isSameNode = standIns.withLock { exchange(&$0.node, with: new) == new }
-        endStandIns { !isSameNode || !volumes.contains($0.configuration.volume) || $0.isFenced }
-        for volume in volumes where standIns.withLock({ $0.drivers[volume] == nil }) {
+        endStandIns { !isSameNode || !unattended.contains($0.configuration.volume) || $0.isFenced }
+        for volume in unattended where standIns.withLock({ $0.drivers[volume] == nil }) {
             let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
             let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
             try driver.standIn {
@@ -57,12 +35,12 @@ extension Supervisor {
                 }
                 return clusters.filter { $0.volume == volume }.allSatisfy(isUnattended)
             }
-            instruct(driver)
+            driver.replace(old, by: new)
             standIns.withLock { $0.drivers[volume] = driver }
         }
     }
 
-    private func endStandIns(where isOver: (VolumeDriver) -> Bool) {
+    func endStandIns(where isOver: (VolumeDriver) -> Bool = { _ in true }) {
         for (volume, driver) in standIns.withLock({ $0.drivers }) where isOver(driver) {
             standIns.withLock { $0.drivers[volume] = nil }
             driver.detach()

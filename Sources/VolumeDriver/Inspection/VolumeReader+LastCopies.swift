@@ -39,7 +39,7 @@ extension VolumeReader {
             return newest.sets.compactMap { members in
                 let lost = members.filter { member in !copies.contains { $0.node == member } }
                 let empty = lost.filter { member in up.contains { $0.node == member } }
-                guard lost.count == members.count - Membership.readQuorum,
+                guard lost.count == Membership.copies - Membership.readQuorum,
                     lost.allSatisfy({ empty.contains($0) || failed.contains($0) })
                 else { return nil }
                 let ends = Set(copies.filter { members.contains($0.node) }.map(\.segment.scl))
