@@ -53,4 +53,7 @@ public struct NodeReplacements: Sendable {
         }
         return actions
     }
+
+    /// The nodes that may fill vacancies, given all nodes of the region, reachable or not.
+    public func vacancies(among known: [NodeID]) -> Vacancies { Vacancies(known: known, leaving: old, successor: new) }
 }

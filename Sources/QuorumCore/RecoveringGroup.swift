@@ -11,7 +11,7 @@ struct RecoveringGroup: Sendable {
     var reports: [(node: NodeID, report: SegmentReport)] = []
     /// Nodes that have promised the epoch to another claimant, and the round in which each first refused.
     var refusals: [(node: NodeID, round: Int)] = []
-    /// The newest tenure reported.
+    /// The newest tenure reported, plus the member that this takeover adds to it, if any (``Vacancies``).
     var tenure: Tenure?
     var wanted: [Part] = []
     var proposed: Tenure?

@@ -7,6 +7,8 @@ public import VolumeModel
 public enum RecoveryAction: Hashable, Sendable {
     /// Send the message; report the answer with `replied`.
     case send(GroupID, NodeID, SegmentMessage)
+    /// Create the segment with this tenure, unless it exists.
+    case create(GroupID, NodeID, Tenure)
     /// Ask the segment for the part's payload (`.pull`); report it with `pulled`.
     case pull(GroupID, NodeID, BatchHeader)
     /// Send the part, with the payload that was pulled, as `.push`.
@@ -199,12 +201,17 @@ public struct RecoveryMachine: Sendable {
         case .claiming:
             // The membership may be newer than the hint, so ask its nodes too.
             ask(place, groups[place].tenure?.membership.nodes ?? [], into: &actions)
-            if place == 0 { discover(into: &actions) }
-            guard isSettled(after: place, { [rules] group in group.hasQuorum(rules) { _ in true } }) else { return }
-            findEnd(into: &actions)
+            countPromises(after: place, into: &actions)
         case .repairing: repair(place, into: &actions)
         case .installing, .done, .lost: break
         }
+    }
+
+    /// Ends the claim if all groups have their quorum, after a change in the one at `place`.
+    mutating func countPromises(after place: Int, into actions: inout [RecoveryAction]) {
+        if place == 0 { discover(into: &actions) }
+        guard isSettled(after: place, { [rules] group in group.hasQuorum(rules) { _ in true } }) else { return }
+        findEnd(into: &actions)
     }
 
     /// Whether all groups have a quorum, after an answer from the one at `place`.

@@ -72,6 +72,9 @@ struct WriterGroup: Sendable {
 
     func index(of node: NodeID) -> Int? { nodes.firstIndex { $0.node == node } }
 
+    /// False while a new group waits for its members to create their segments.
+    var isPopulated: Bool { !pending.contains { $0.outcome == .populated } }
+
     /// All its parts are durable, and none of its members is changing.
     var isIdle: Bool { durableEnd == end && pending.isEmpty && plan.isEmpty }
 

@@ -53,7 +53,7 @@ extension WriterMachine {
         groups[place].plan = [.init(sets: [sets[1]], after: new, outcome: .replaced)]
     }
 
-    /// Creates the next group, on the nodes of group 0, unless one is being created. `opened` follows when all six have
+    /// Creates the next group, on the nodes of group 0, unless one is being created. `opened` follows when all have
     /// their segment and batches may name the group; until then the last group keeps filling.
     public mutating func grow() -> [WriterAction] {
         guard !isFenced, let last = groups.last, last.isOpen else { return [] }
@@ -125,7 +125,7 @@ extension WriterMachine {
     /// Proposes a map of all groups whose segments exist.
     private mutating func remap(into actions: inout [WriterAction]) {
         var tenure = groups[0].tenure
-        let populated = groups.filter { !$0.pending.contains { $0.outcome == .populated } }
+        let populated = groups.filter(\.isPopulated)
         tenure.groups = populated.map { GroupPlacement(group: $0.group, nodes: $0.tenure.membership.nodes) }
             .sorted { $0.group < $1.group }
         guard tenure.groups != groups[0].tenure.groups || populated.contains(where: { !$0.isOpen }) else { return }
@@ -143,17 +143,22 @@ extension WriterMachine {
         }
         // A proposal binds the next writer even if undecided, so one that cannot reach a quorum would cause an outage.
         guard groups[place].canDecide(next.sets, rules) else { return }
-        groups[place].plan.removeFirst()
+        take(groups[place].plan.removeFirst(), at: place, into: &actions)
+    }
+
+    /// Proposes a step's members.
+    mutating func take(_ next: WriterGroup.Step, at place: Int, into actions: inout [WriterAction]) {
         var tenure = groups[place].tenure
         tenure.membership = Membership(epoch: tenure.membership.epoch.next, sets: next.sets)
         propose(tenure, at: place, next.outcome, into: &actions)
         groups[place].goal = groups[place].pgcl
-        // A group that is being created follows group 0 to its new members: an old one may be gone for good.
-        if place == 0, let last = groups.last, !last.isOpen { actions += make(last.group) }
+        // A group that is being created follows group 0 to its new members: an old one may be gone for good. Once a
+        // map names it, it must not start over: it would open without its new segments, and drop out of the next map.
+        if place == 0, let last = groups.last, !last.isPopulated { actions += make(last.group) }
     }
 
     /// Requests the creation of a segment outside the membership. Returns whether it exists yet.
-    private mutating func prepare(_ node: NodeID, at place: Int, into actions: inout [WriterAction]) -> Bool {
+    mutating func prepare(_ node: NodeID, at place: Int, into actions: inout [WriterAction]) -> Bool {
         if let index = groups[place].index(of: node) { return groups[place].nodes[index].isKnown }
         let member = WriterGroup.Member(node: node, isFresh: true)
         groups[place].nodes.append(member)

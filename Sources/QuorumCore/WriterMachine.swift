@@ -57,6 +57,8 @@ public struct WriterMachine: Sendable {
     private var lastTick: (vdl: LSN, end: LSN)
     /// Counts the calls of `heartbeats`, up to the end of a round.
     private var turn = 0
+    /// Counts the calls of `fill` that found a vacancy.
+    var vacancyTurn = 0
 
     /// - Parameter lal: at most the limit that the recovery used
     public init(_ recovered: RecoveredVolume, lal: Int, rules: SafetyRules = .all) {

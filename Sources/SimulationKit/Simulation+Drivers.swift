@@ -43,6 +43,7 @@ extension Simulation {
             if case .ready = action {} else if diesMidway(driver, profile.deaths, in: 300) { return }
             switch action {
             case .send(let group, let node, let message): send(message, to: node, group, by: driver)
+            case .create(let group, let node, let tenure): create(group, on: node, tenure, by: driver)
             case .pull(let group, let node, let header):
                 send(.pull(end: header.end, epoch: driver.epoch), to: node, group, by: driver)
             case .push(let group, let node, let header):
@@ -92,6 +93,13 @@ extension Simulation {
         send(
             .toSegment(group, message, payload: payload, from: .driver(UInt64(driver.id))), node: index,
             from: slot(ofDriver: driver.id), to: index)
+    }
+
+    private func create(_ group: GroupID, on node: NodeID, _ tenure: Tenure, by driver: SimulatedDriver) {
+        guard let index = index(of: node) else { return }
+        send(
+            .create(group, tenure, from: .driver(UInt64(driver.id))), node: index, from: slot(ofDriver: driver.id),
+            to: index)
     }
 
     func deliver(
@@ -189,11 +197,7 @@ extension Simulation {
                 if isOvertaken(driver, changing: group) { return }
             case .create(let group, let node, let tenure):
                 if diesMidway(driver, profile.deaths, in: 150) { return }
-                guard let index = index(of: node) else { continue }
-                send(
-                    .create(group, tenure, from: .driver(UInt64(driver.id))), node: index,
-                    from: slot(ofDriver: driver.id),
-                    to: index)
+                create(group, on: node, tenure, by: driver)
             case .resend(let group, let node):
                 for header in driver.writer?.undurable(group: group, node: node) ?? [] {
                     append(header, to: node, by: driver)
@@ -226,10 +230,15 @@ extension Simulation {
         mix(9, UInt64(driver.id))
         queue.schedule(.driverTick(driver.id), at: max(driver.pausedUntil, now + UInt64(random.pick(8000...20000))))
         guard driver.pausedUntil <= now else { return }
-        if let actions = driver.recovery?.tick() { return perform(actions, of: driver) }
+        let vacancies = driver.replacements.vacancies(among: knownNodes)
+        if let invitations = driver.recovery?.fill(vacancies), let retries = driver.recovery?.tick() {
+            tendNodes(driver)
+            return perform(invitations + retries, of: driver)
+        }
         guard var actions = driver.writer?.tick(), let groups = driver.writer?.openGroups else { return }
         if groups.count < groupsWanted { actions += makeGroup(driver) }
         actions += driver.replacements.pursue(in: &driver.writer)
+        actions += driver.writer?.fill(vacancies) ?? []
         perform(actions, of: driver)
         tellVDL(driver)
         tendNodes(driver)

@@ -264,6 +264,9 @@ extension Simulation {
     }
 
     private func maySpare(_ lost: [Int]) -> Bool {
+        // Even a group of four survives the loss of one disk, by filling a vacancy.
+        let isShort = memberships(of: .namespace).contains { $0.count < Membership.copies }
+        if isShort, lost.count == 1, totals.lostDisks == 0 { return true }
         for place in 0..<Self.groupsMax where lost.contains(where: { nodes[$0].segments[place] != nil }) {
             guard survives(GroupID(UInt32(place)), only: nil, without: lost, rottenAt: nil) else { return false }
         }
@@ -300,8 +303,8 @@ extension Simulation {
             if random.chance(1, in: 16) { callOff() }
             return
         }
-        guard let wanted, let members = drivers[wanted].writer?.membership(of: .namespace)?.nodes else { return }
-        replace(random.pick(members))
+        guard let wanted, drivers[wanted].writer != nil else { return }
+        replace(random.pick(placement))
         isRivalDue = random.chance(1, in: 2)
         // Take another node down, so that it returns in the middle of the change.
         if random.chance(1, in: 2) { crash(random.pick(0...(nodes.count - 1)), for: random.pick(5000...60000)) }

@@ -10,6 +10,7 @@ extension Simulation {
         forgetRepaired()
         let groups = (0..<Self.groupsMax).filter { place in nodes.contains { $0.segments[place] != nil } }
         guard rots.isEmpty, replacement == nil, let members = memberships(of: .namespace).first,
+            members.count == Membership.copies,
             groups.allSatisfy({ memberships(of: GroupID(UInt32($0))) == [members] })
         else { return }
         let hosts = members.compactMap(index(of:))

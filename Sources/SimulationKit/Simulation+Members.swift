@@ -17,6 +17,11 @@ extension Simulation {
         var givenUp: [NodeID] = []
     }
 
+    /// The nodes in the region's configuration.
+    var knownNodes: [NodeID] {
+        Set(placement + (replacement.map { [$0.old, $0.new] + $0.givenUp } ?? [])).sorted()
+    }
+
     /// Tells a driver about the replacement in progress. The designated driver's view of its groups decides the next
     /// step.
     func tendNodes(_ driver: SimulatedDriver) {
@@ -39,6 +44,7 @@ extension Simulation {
             for node in [replacement.old] + replacement.givenUp {
                 for driver in drivers { driver.replacements.forget(node) }
             }
+            placement = knownNodes.filter { $0 != replacement.old && !replacement.givenUp.contains($0) }
             self.replacement = nil
         } else if hasLostAll(replacement.new), random.chance(1, in: 2) {
             replaceAgain(replacement)
@@ -74,7 +80,7 @@ extension Simulation {
     /// Orders a replacement: the new node is hosted beside the old one.
     func replace(_ old: NodeID) {
         guard replacement == nil, let wanted, let writer = drivers[wanted].writer else { return }
-        let members = writer.openGroups.flatMap { writer.membership(of: $0)?.nodes ?? [] }
+        let members = placement + writer.openGroups.flatMap { writer.membership(of: $0)?.nodes ?? [] }
         guard let new = nodes.first(where: { $0.id.zone == old.zone && !members.contains($0.id) }) else { return }
         note("\(new.id) is to take the place of \(old)")
         replacement = Replacement(old: old, new: new.id)

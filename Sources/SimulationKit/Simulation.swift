@@ -41,6 +41,8 @@ package final class Simulation {
     var knownEpoch = VolumeEpoch.none
     /// Protection groups that the volume's content needs.
     var groupsWanted = 1
+    /// The six nodes that every group should have, not counting the replacement in progress.
+    var placement: [NodeID] = []
     /// The storage node that is being replaced, and whether another driver is to take over in the middle of it.
     var replacement: Replacement?
     /// The node that is to rejoin with empty segments, the groups that are down to three copies, and their members.
@@ -101,15 +103,18 @@ package final class Simulation {
         network.lost = random.pick(profile.lost)
         network.doubled = random.pick([0, 20, 200])
         network.late = random.pick([0, 50, 500, 1500])
-        let first = nodes.filter { $0.id.value & 0xff < 3 }.map(\.id)
+        placement = nodes.filter { $0.id.value & 0xff < 3 }.map(\.id)
+        // Some volumes are created while one or two nodes are down.
+        let absent = seed % 7 == 0 ? [random.pick(placement), random.pick(placement)] : []
+        let first = placement.filter { !absent.contains($0) }
         groupsWanted = random.pick(1...2)
         let map = (0..<groupsWanted).map { GroupPlacement(group: GroupID(UInt32($0)), nodes: first) }
-        for (place, placement) in map.enumerated() {
+        for (place, entry) in map.enumerated() {
             let tenure = Tenure(
                 membership: Membership(epoch: MembershipEpoch(1), sets: [first]), groups: place == 0 ? map : [])
             for node in nodes where first.contains(node.id) {
                 let segment = SimulatedSegment(
-                    volume: Self.volume, group: placement.group, node: node.id, rules: options.rules)
+                    volume: Self.volume, group: entry.group, node: node.id, rules: options.rules)
                 segment.persist(.tenure(tenure), token: 0, payload: 0)
                 segment.flushed = 1
                 segment.restart()
@@ -121,6 +126,7 @@ package final class Simulation {
         historyBytes = random.pick([0, 1000, 4000, 16000])
         for id in mounts.indices { queue.schedule(.mountTick(id), at: 0) }
         for index in nodes.indices { scheduleTick(index) }
+        for index in absent.compactMap(index(of:)) { crash(index, for: random.pick(1000...400_000)) }
         queue.schedule(.spawn, at: 0)
         queue.schedule(.fault, at: UInt64(random.pick(1000...40000)))
     }

@@ -312,12 +312,14 @@ package final class VolumeDriver: Sendable {
                             writer.undurable(group: part.header.group, node: node).contains { $0.end == batch.end }
                         }
                     })
+                let sizes = batch.parts.compactMap { writer.membership(of: $0.header.group)?.sets[0].count }
+                let copies = sizes.min() ?? Membership.copies
                 // Fewer than four copies right after sending is normal; say so only if it lasts.
-                if behind.count > Membership.copies - Membership.writeQuorum,
+                if behind.count > copies - Membership.writeQuorum,
                     bx_monotonic_ns() - batch.sent > 300_000_000
                 {
                     waiting =
-                        "commits wait for 4 of 6 copies: no answer from "
+                        "commits wait for 4 of \(copies) copies: no answer from "
                         + behind.sorted().map(\.description).joined(separator: ", ")
                 }
             }

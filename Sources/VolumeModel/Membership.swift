@@ -4,14 +4,16 @@
 ///
 /// Normally one set of six, two in each of three zones. While a node is being replaced there are two overlapping sets,
 /// and a quorum must hold in both (Verbitski et al., SIGMOD 2018, section 4.1): the change can be finished or reversed
-/// at any point and I/O never stops.
+/// at any point and I/O never stops. A group that was created while nodes were down has four or five members until they
+/// return, with the same write quorum.
 public struct Membership: Hashable, Sendable {
     public static let copies = 6
+    public static let copiesPerZone = 2
     public static let writeQuorum = 4
     public static let readQuorum = 3
 
     public var epoch: MembershipEpoch
-    /// One or two sets of `copies` nodes, each sorted.
+    /// One or two sets of up to `copies` nodes, each sorted.
     public var sets: [[NodeID]]
 
     public init(epoch: MembershipEpoch, sets: [[NodeID]]) {

@@ -14,15 +14,15 @@ struct Fleet {
     var upLater: Set<NodeID>?
     private var tokens: [UInt64]
 
-    init(rules: SafetyRules = .all) {
+    init(members: [NodeID] = sixNodes, rules: SafetyRules = .all) {
         segments = sixNodes.map {
             SegmentMachine(volume: VolumeID(1), group: .namespace, node: $0, rules: rules)
         }
         tokens = Array(repeating: 0, count: sixNodes.count)
         let tenure = Tenure(
-            membership: Membership(epoch: MembershipEpoch(1), sets: [sixNodes]),
-            groups: [GroupPlacement(group: .namespace, nodes: sixNodes)])
-        for node in sixNodes { _ = tell(node, .install(tenure)) }
+            membership: Membership(epoch: MembershipEpoch(1), sets: [members]),
+            groups: [GroupPlacement(group: .namespace, nodes: members)])
+        for node in members { _ = tell(node, .install(tenure)) }
     }
 
     subscript(node: NodeID) -> SegmentMachine { segments[sixNodes.firstIndex(of: node) ?? 0] }
@@ -80,6 +80,7 @@ struct Fleet {
                     for reply in tell(node, message, by: claimant) {
                         queue += machine.replied(group: .namespace, node: node, reply)
                     }
+                case .create(_, let node, let tenure): _ = tell(node, .install(tenure), by: claimant)
                 case .pull(_, let node, let header):
                     for reply in tell(node, .pull(end: header.end, epoch: machine.epoch), by: claimant) {
                         if case .batch(let header) = reply {
@@ -97,7 +98,7 @@ struct Fleet {
                 case .ready(let volume): return (volume, log)
                 }
             }
-            queue = machine.tick()
+            queue = machine.fill(NodeReplacements().vacancies(among: sixNodes)) + machine.tick()
         }
         return (nil, log)
     }

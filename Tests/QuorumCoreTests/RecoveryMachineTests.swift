@@ -287,7 +287,7 @@ import VolumeModel
             case .send(let group, let node, .install(let tenure)):
                 actions += machine.replied(group: group, node: node, .installed(tenure.stamp, scl: .zero))
             case .ready(let volume): taken = volume
-            case .send, .pull, .push, .release, .blocked, .lost: break
+            case .send, .create, .pull, .push, .release, .blocked, .lost: break
             }
             next += 1
         }

@@ -336,11 +336,11 @@ package final class InstanceRunner: Sendable {
         guard !isStopping else { return }
         let isNew = role.localAt == nil && role.isCloned != true && !state.withLock { $0.created }
         if isNew, try !Milestone.volumeMade.isReached(by: role) {
-            state.withLock { $0.progress = "creating the volume on its six nodes" }
+            state.withLock { $0.progress = "creating the volume on its storage nodes" }
             guard try driver.createVolume() else {
                 state.withLock { $0.isIncomplete = true }
                 throw RegionError(
-                    "\(role.volume) cannot be created on its six nodes",
+                    "\(role.volume) cannot be created on its storage nodes",
                     remedy: "a new volume will replace it automatically")
             }
             try Milestone.volumeMade.reach(role)

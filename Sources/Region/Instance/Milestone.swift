@@ -7,7 +7,7 @@ internal import Foundation
 ///
 /// The files cover the gap until the metadata records the step, and are durable before the next step begins.
 enum Milestone: String {
-    /// The volume's first protection group is on six nodes. Creating it again would be refused, or worse, would mistake
+    /// The volume's first protection group is on its nodes. Creating it again would be refused, or worse, would mistake
     /// a node that lost its disk for a new one.
     case volumeMade = "volume-made"
     /// The engine's files are complete and synced. Before that, no client was let in.

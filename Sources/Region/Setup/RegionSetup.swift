@@ -346,7 +346,7 @@ struct RegionSetup {
     /// The nodes on which a cluster's volume is created. Retries use the same list, which some nodes may already have.
     func nodes(of cluster: ClusterRecord) throws -> [NodeID] {
         let first = try cluster.state == .creating ? metadata.groups(of: cluster.volume).first : nil
-        return try first?.membership.sets.last ?? metadata.nodes().placement
+        return try first?.membership.sets.last { $0.count == Membership.copies } ?? metadata.nodes().placement
     }
 
     /// Points a cluster whose creation was interrupted at a fresh volume.

@@ -125,8 +125,8 @@ extension Supervisor {
         while let obstacle = reader.obstacle(toCloneOn: nodes) {
             guard ContinuousClock.now < limit else {
                 throw RegionError(
-                    "a new volume needs all six storage nodes: \(obstacle)",
-                    remedy: "bring them back, or see `borealis volume replace --help`; then try again")
+                    "a clone or backtrack needs all six storage nodes: \(obstacle)",
+                    remedy: "bring them back or replace them; `borealis backup restore` needs only four")
             }
             tell(obstacle)
             usleep(250_000)

@@ -105,13 +105,17 @@ extension Supervisor {
         while true {
             let groups = reader.lastCopies().filter { volumes.contains($0.volume) }
             guard let own = groups.first(where: { $0.empty.contains(node) }) else {
-                // Any group other than group 0 may just be in the middle of its creation.
-                guard let last = groups.first(where: { $0.group == .namespace }) else { return }
+                // Any group other than group 0 may just be in the middle of its creation. A group with a vacancy gets
+                // its fourth copy from the successor of an absent node.
+                let stuck = groups.filter { $0.group == .namespace && (!$0.hasVacancy || $0.members.contains(node)) }
+                guard let last = stuck.first else { return }
+                let otherwise =
+                    last.hasVacancy
+                    ? "first start or replace a node that was down when the volume was created"
+                    : "start a zone that has lost its copies with an empty directory, and replace its nodes first"
                 throw RegionError(
                     "only three copies of \(last.volume) are left, and \(node) cannot be the fourth",
-                    remedy: last.empty.first.map { "replace \($0) first" }
-                        ?? "start a zone that has lost its copies with an empty directory, and replace its nodes first"
-                )
+                    remedy: last.empty.first.map { "replace \($0) first" } ?? otherwise)
             }
             let trouble = "only three copies of \(own.volume) are left"
             guard !isEnding, emit(.progress("\(trouble): rebuilding \(node) under its old name")) else {
@@ -149,8 +153,8 @@ extension Supervisor {
             do {
                 try noteGroups(instances(), &noted)
                 isBusy = try advanceReplacement(&noted)
-                if !isBusy { endStandIns() }
                 try removeLeaving()
+                if !isBusy { try runStandInsForVacancies() }
             } catch {
                 logger.error("cannot monitor the storage nodes", metadata: ["error": "\(error)"])
             }

@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Keyring
+internal import StorageNode
 internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
-/// Replacing a storage node in volumes that have no writer.
+/// Changing the members of volumes that have no writer.
 ///
 /// Only the holder of a volume's epoch can change its membership. For a cluster that is stopped, paused, locked or
 /// without instances, and for the volume that a cluster had before a backtrack, the supervisor runs a *stand-in*: a
 /// driver with no engine and no cache, which appends nothing. A writer that starts meanwhile fences it and continues
 /// the change, as after any takeover.
 extension Supervisor {
-    /// The drivers that are bringing in one new node. They know only the nodes that existed when they started.
+    /// The running stand-ins. They know only the nodes that existed when they started.
     struct StandIns {
+        /// The new node that they are bringing in; nil if they only fill vacancies.
         var node: NodeID?
         var drivers: [VolumeID: VolumeDriver] = [:]
     }
@@ -23,11 +25,33 @@ extension Supervisor {
     ///
     /// - Throws: if a volume cannot be taken over now
     func runStandIns(replacing old: [NodeID], by new: NodeID) throws {
-        let unattended = try setup.metadata.clusters().filter(isUnattended).map(\.volume) + formerVolumes()
+        try runStandIns(for: unattendedVolumes(), bringingIn: new) { $0.replace(old, by: new) }
+    }
+
+    /// The same, but only for volumes with a vacancy that a running node can fill.
+    func runStandInsForVacancies() throws {
+        let unattended = try unattendedVolumes()
+        // Ask the nodes: a writer may have stopped before the metadata learned of its members.
+        let nodes = unattended.isEmpty ? [] : processes().values.flatMap(\.nodes).filter { $0.state == .up }
+        let vacant = nodes.copies.map(\.segment).filter { segment in
+            segment.sets.contains { set in set.count < Membership.copies && nodes.contains { !set.contains($0.node) } }
+        }
+        let names = Set(vacant.map(\.volume))
+        try runStandIns(for: unattended.filter { names.contains("\($0)") }, bringingIn: nil) { _ in }
+    }
+
+    private func unattendedVolumes() throws -> [VolumeID] {
+        try setup.metadata.clusters().filter(isUnattended).map(\.volume) + formerVolumes()
+    }
+
+    private func runStandIns(for volumes: [VolumeID], bringingIn new: NodeID?, instruct: (VolumeDriver) -> Void) throws
+    {
         let isSameNode = standIns.withLock { exchange(&$0.node, with: new) == new }
-        endStandIns { !isSameNode || !unattended.contains($0.configuration.volume) || $0.isFenced }
-        for volume in unattended where standIns.withLock({ $0.drivers[volume] == nil }) {
+        endStandIns { !isSameNode || !volumes.contains($0.configuration.volume) || $0.isFenced }
+        for volume in volumes where standIns.withLock({ $0.drivers[volume] == nil }) {
             let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
+            // The takeover may need the new node for its quorum.
+            instruct(driver)
             let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
             try driver.standIn {
                 guard ContinuousClock.now < deadline, !isEnding, let clusters = try? setup.metadata.clusters() else {
@@ -35,12 +59,11 @@ extension Supervisor {
                 }
                 return clusters.filter { $0.volume == volume }.allSatisfy(isUnattended)
             }
-            driver.replace(old, by: new)
             standIns.withLock { $0.drivers[volume] = driver }
         }
     }
 
-    func endStandIns(where isOver: (VolumeDriver) -> Bool = { _ in true }) {
+    private func endStandIns(where isOver: (VolumeDriver) -> Bool) {
         for (volume, driver) in standIns.withLock({ $0.drivers }) where isOver(driver) {
             standIns.withLock { $0.drivers[volume] = nil }
             driver.detach()

@@ -12,48 +12,8 @@ internal import StorageNode
 internal import StorageWire
 package import VolumeModel
 
-/// Making a volume, and attaching it as its writer or as a mount.
+/// Attaching a volume as its writer or as a mount.
 extension VolumeDriver {
-    /// Creates a new volume's first protection group on its six nodes. Call it only once, before the first attach: a
-    /// node that has lost its disk must never be mistaken for a new one.
-    ///
-    /// - Returns: false if a fresh volume is needed. Either a node is being replaced and may never answer, while the
-    ///   others may already list it as a member, or an earlier instance has begun to fill this volume.
-    package func createVolume() throws -> Bool {
-        let nodes = configuration.nodes.sorted()
-        guard Set(nodes).count == Membership.copies else {
-            throw DriverError("a volume needs six nodes, two in each of three zones; got \(nodes)")
-        }
-        let tenure = Tenure(
-            membership: Membership(epoch: MembershipEpoch(1), sets: [nodes]),
-            groups: [GroupPlacement(group: .namespace, nodes: nodes)])
-        core.withLock { core in
-            core.phase = .recovering
-            core.replies = []
-        }
-        defer { core.withLock { $0.phase = .detached } }
-        var installed: Set<NodeID> = []
-        let deadline = bx_monotonic_ns() + 30_000_000_000
-        while installed.count < nodes.count {
-            guard bx_monotonic_ns() < deadline else {
-                let missing = nodes.filter { !installed.contains($0) }
-                throw DriverError("cannot create \(configuration.volume): no answer from \(missing); are all nodes up?")
-            }
-            let (failure, replacements) = core.withLock { ($0.failure, $0.replacements) }
-            if let failure { throw DriverError(failure) }
-            if nodes.contains(where: replacements.concerns) { return false }
-            for node in nodes where !installed.contains(node) {
-                transport.send([SegmentCommand(id: id(.namespace, node), message: .install(tenure), create: true)])
-            }
-            for answer in takeReplies(milliseconds: 200) {
-                if case .installed = answer.reply { installed.insert(answer.id.node) }
-                // Only a volume that has had a writer knows of an epoch.
-                if case .refused(.staleEpoch(_)) = answer.reply { return false }
-            }
-        }
-        return true
-    }
-
     /// Attaches the volume as the configuration says. Blocks.
     ///
     /// - Parameters:

@@ -53,7 +53,7 @@ extension VolumeDriver {
                 transport.send(pending.compactMap { command($0, of: epoch, payloads) })
                 for action in pending {
                     switch action {
-                    case .send, .pull, .push: break
+                    case .send, .create, .pull, .push: break
                     case .release(_, let header): payloads[header] = nil
                     case .blocked(let obstacle):
                         awaited = "log records that no responding node has: \(obstacle)"
@@ -81,6 +81,7 @@ extension VolumeDriver {
                 let now = bx_monotonic_ns()
                 if now - lastTick > 100_000_000 {
                     lastTick = now
+                    pending += machine.fill(core.withLock { $0.replacements }.vacancies(among: transport.nodes))
                     pending += machine.tick()
                 }
                 if now - lastProgress > 3_000_000_000 {
@@ -98,6 +99,8 @@ extension VolumeDriver {
     ) -> SegmentCommand? {
         switch action {
         case .send(let group, let node, let message): SegmentCommand(id: id(group, node), message: message)
+        case .create(let group, let node, let tenure):
+            SegmentCommand(id: id(group, node), message: .install(tenure), create: true)
         case .pull(let group, let node, let header):
             SegmentCommand(id: id(group, node), message: .pull(end: header.end, epoch: epoch))
         case .push(let group, let node, let header):

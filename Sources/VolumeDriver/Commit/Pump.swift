@@ -209,11 +209,14 @@ extension VolumeDriver {
                 "the engine's ring was removed from /dev/shm, as systemd does at logout; run `loginctl enable-linger`"
             )
         }
+        let nodes = transport.nodes
         let actions = core.withLock { core -> [WriterAction] in
             guard core.phase == .attached, core.writer != nil else { return [] }
             var actions = core.writer!.tick()
             actions += growIfNeeded(&core)
             actions += core.replacements.pursue(in: &core.writer)
+            let vacancies = core.replacements.vacancies(among: nodes)
+            actions += core.writer!.fill(vacancies)
             return actions
         }
         tellVDL()

@@ -15,7 +15,7 @@ package struct MergedAway: Error, CustomStringConvertible {
 }
 
 /// Cloning a volume. Every node shares its own layers with the clone, so all six nodes of each protection group take
-/// part, as when a volume is created.
+/// part. One that joined later would have to copy all the data.
 extension VolumeReader {
     /// How long a failing node is retried.
     private static let cloneLimit: Duration = .seconds(60)

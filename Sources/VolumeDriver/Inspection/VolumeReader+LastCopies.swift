@@ -22,6 +22,8 @@ extension VolumeReader {
         package var empty: [NodeID]
         /// Whether the three copies have the same SCL.
         package var agree: Bool
+
+        package var hasVacancy: Bool { members.count < Membership.copies }
     }
 
     /// The groups of any volume that are down to three copies. Excludes groups with a member that is merely
@@ -39,7 +41,7 @@ extension VolumeReader {
             return newest.sets.compactMap { members in
                 let lost = members.filter { member in !copies.contains { $0.node == member } }
                 let empty = lost.filter { member in up.contains { $0.node == member } }
-                guard lost.count == Membership.copies - Membership.readQuorum,
+                guard lost.count == members.count - Membership.readQuorum,
                     lost.allSatisfy({ empty.contains($0) || failed.contains($0) })
                 else { return nil }
                 let ends = Set(copies.filter { members.contains($0.node) }.map(\.segment.scl))

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clusters that are created while a zone is down, and get their last two copies later."""
+
+import psycopg
+import pytest
+
+from harness.cluster import verify
+from harness.region import until
+from test_replace import lose
+
+pytestmark = pytest.mark.long
+ROWS = 12000
+
+
+def restored_without_zone_c(make_region, layout):
+    """A region with the cluster `copy`, which has several protection groups."""
+    # The API's reconciler would restart an instance that `set_running` stops without its knowledge.
+    region = make_region(layout=layout, arguments=["--no-api"])
+    region.up("--group-bytes", "16M")
+    with region.connect() as connection:
+        connection.execute(f"CREATE TABLE t AS SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, {ROWS}) i")
+    region.command("backup", "create", "first")
+    region.fault("kill-az", "c")
+    region.command("backup", "restore", "copy", "--snapshot", "first")
+    assert len(wait_members(region, "a1 a2 b1 b2")) > 1
+    return region
+
+
+def copy(region):
+    return next(cluster for cluster in region.status()["clusters"] if cluster["id"] == "copy")
+
+
+def set_running(region, running):
+    assert region.perform("ensureInstance", cluster="copy", instance="copy-1", isRunning=running)
+    if not running:
+        until("the cluster has stopped", lambda: copy(region)["status"] == "stopped")
+
+
+def wait_members(region, nodes):
+    """Waits until the running nodes agree that every group has exactly these members, and returns the groups."""
+    def segments():
+        volume = copy(region)["volume"]
+        return [segment for node in region.status()["nodes"] if node["state"] == "up"
+                for segment in node["detail"]["segments"] if segment["volume"] == volume]
+    until(f"the members are {nodes}", lambda: {str(s["sets"]) for s in segments()} == {str([nodes.split()])},
+          context=segments)
+    return {segment["group"] for segment in segments()}
+
+
+def check_without_zone_b(region):
+    """A quorum then needs both late members."""
+    until("the cluster is available", lambda: copy(region)["status"] == "available")
+    verify(region, "copy")
+    region.fault("kill-az", "b")
+    with psycopg.connect(copy(region)["writer"]["url"], autocommit=True) as connection:
+        assert connection.execute("DELETE FROM t WHERE body = repeat(md5(i::text), 30)").rowcount == ROWS
+
+
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_the_zone_returns(make_region, layout):
+    region = restored_without_zone_c(make_region, layout)
+    region.heal()
+    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    check_without_zone_b(region)
+
+
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_the_zone_returns_while_there_is_no_writer(make_region, layout):
+    region = restored_without_zone_c(make_region, layout)
+    set_running(region, False)
+    region.heal()
+    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    set_running(region, True)
+    check_without_zone_b(region)
+
+
+def test_the_absent_nodes_are_replaced(make_region):
+    region = restored_without_zone_c(make_region, "compact")
+    for node in "c1", "c2":
+        region.command("volume", "replace", node)
+    wait_members(region, "a1 a2 b1 b2 c3 c4")
+    check_without_zone_b(region)
+
+
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+@pytest.mark.parametrize("has_writer", [True, False])
+def test_one_of_the_four_copies_is_lost(make_region, layout, has_writer):
+    """The other three and the returning zone rebuild the write quorum."""
+    region = restored_without_zone_c(make_region, layout)
+    set_running(region, has_writer)
+    lose(region, "a2")
+    region.heal()
+    wait_members(region, "a1 a2 b1 b2 c1 c2")
+    region.command("volume", "replace", "a2")
+    wait_members(region, "a1 a3 b1 b2 c1 c2")
+    set_running(region, True)
+    check_without_zone_b(region)
