@@ -8,7 +8,7 @@ internal import Synchronization
 ///
 /// Messages are constant strings with their values in the metadata, so there are few distinct ones, and identical text
 /// means the same event. The suppressed count is attached to the next occurrence that is logged. Debug output is not
-/// limited.
+/// limited. Lines are written through a `DiskQueue`, so that a hung disk does not block the thread that logs.
 struct RepeatLimiter: LogHandler {
     private static let window: Duration = .seconds(60)
     private static let perWindow = 10
