@@ -59,6 +59,8 @@ def check_without_zone_b(region):
 @pytest.mark.parametrize("layout", ["compact", "zones"])
 def test_the_zone_returns(make_region, layout):
     region = restored_without_zone_c(make_region, layout)
+    result = region.command("volume", "verify", "--cluster", "copy", check=False)
+    assert result.returncode != 0 and "does not have six copies" in result.stderr
     region.heal()
     wait_members(region, "a1 a2 b1 b2 c1 c2")
     check_without_zone_b(region)

@@ -21,6 +21,8 @@ extension VolumeInspector {
         var damagedLogParts = 0
         /// Copies that could not be read: their nodes are down, or not caught up.
         var unread: [String]
+        /// Groups that were created while nodes were down, and still have fewer than six members.
+        var groupsWithVacancies = 0
         /// Nothing is wrong with the copies that were read.
         var isSound = true
 
@@ -52,7 +54,7 @@ extension VolumeInspector {
     /// How long to wait for a lagging copy. Gossip catches it up within seconds.
     private static let catchUpSeconds = 30.0
 
-    /// - Throws: at the end, if any copy is damaged, differs or could not be read
+    /// - Throws: at the end, if any copy is missing, damaged, different or unreadable
     func verify(_ first: View, json: Bool, emit: (String) -> Bool, progress: (String) -> Bool) throws {
         try withoutActuallyEscaping(emit) { emit in
             try withoutActuallyEscaping(progress) { progress in
@@ -60,6 +62,7 @@ extension VolumeInspector {
                 var work = Verification(
                     first: first, view: view, emit: emit, progress: progress,
                     result: Result(vdl: first.vdl.value, unread: unread.map(\.description)))
+                work.result.groupsWithVacancies = first.groups.count { view.wanted($0).count < Membership.copies }
                 let isDone = try first.reader.holding(first.vdl) {
                     guard scrub(&work) else { return false }
                     return try compare(&work)
@@ -195,6 +198,11 @@ extension VolumeInspector {
             throw RegionError(
                 "not every copy could be read: \(result.unread.joined(separator: ", ")) is down or behind",
                 remedy: "see `borealis status`, and run verify again when all nodes are up")
+        }
+        guard result.groupsWithVacancies == 0 else {
+            throw RegionError(
+                "the volume was created while nodes were down, and does not have six copies yet",
+                remedy: "start or replace the nodes that `borealis status` shows as down, then run verify again")
         }
     }
 

@@ -30,7 +30,7 @@ extension VolumeReader {
         let away = nodes.filter { node in !found.contains { $0.node == node && $0.state == .up } }
         guard away.isEmpty else { return "no answer from \(away.map(\.description).joined(separator: ", "))" }
         let isMoving = segments(of: found).contains { $0.segment.sets != [nodes] }
-        return isMoving ? "a storage node is being replaced" : nil
+        return isMoving ? "a storage node is still joining the volume" : nil
     }
 
     /// Whether all the nodes can serve the volume as of an LSN. If so, it stays pinned for a minute.
