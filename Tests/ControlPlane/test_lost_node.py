@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A storage node is lost while clusters are being created. Node replacement and creation do not block each other."""
+"""Storage nodes are down or being replaced while clusters are created."""
+
+import pytest
 
 from conftest import PASSWORD, running
+from harness.cluster import verify, wait_writer_other_than
 from harness.region import until
 from test_clusters import ask
 from test_region_crashes import volumes
@@ -26,3 +29,22 @@ def test_clusters_are_created_on_the_remaining_nodes():
             api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
             assert ask(api, name, "SELECT 1", dbname="postgres") == 1
             assert nodes_with(region, volume_of(region, name)) == {"a1", "a2", "b1", "b3", "c1", "c2"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine", [ENGINE, "aurora-mysql"])
+def test_a_cluster_created_without_a_zone_later_survives_the_loss_of_another(engine):
+    with running("--no-demo", layout="zones") as api:
+        api.region.fault("kill-az", "a")
+        name = api.create(engine, DatabaseName="shop")
+        ask(api, name, "CREATE TABLE t AS SELECT 42 AS n")
+        api.rds.create_db_instance(
+            DBInstanceIdentifier=f"{name}-2", DBClusterIdentifier=name, Engine=engine, DBInstanceClass="db.r6g.large")
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-2")
+        assert [api.instance(f"{name}-{number}")["AvailabilityZone"][-1] for number in (1, 2)] == ["b", "c"]
+        api.region.heal()
+        verify(api.region, name)
+        api.region.fault("kill-az", "b")
+        wait_writer_other_than(api.region, f"{name}-1")
+        ask(api, name, "UPDATE t SET n = n + 1")
+        assert ask(api, name, "SELECT n FROM t") == 43
