@@ -188,7 +188,7 @@ extension Supervisor {
         if !isKnown || record != before {
             if !isKnown {
                 let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
-                let down = hosts.filter { $0.value.contact == nil || $0.value.report?.disk != nil }.map(\.key)
+                let down = RegionDefaults.zones.filter(isDown(zone:))
                 try setup.completeNewInstance(&record, zones: zones, down: down)
                 if let cluster = try setup.metadata.clusters().first(where: { $0.id == cluster }) {
                     backups.reopen(cluster.volume)
@@ -395,5 +395,11 @@ extension Supervisor {
             }
         case .zones: endProcess("instance-\(id)")
         }
+    }
+
+    /// Whether a zone's machine is unreachable or has a failed disk, or `borealis fault` has killed the zone.
+    private func isDown(zone: String) -> Bool {
+        if let host = hosts[zone], host.contact == nil || host.report?.disk != nil { return true }
+        return faults.withLock { $0.texts.contains(FaultCommand(.killAZ, zone: zone).text) }
     }
 }
