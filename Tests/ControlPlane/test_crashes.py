@@ -28,7 +28,9 @@ def kept(request):
 
 @pytest.fixture(scope="module")
 def shop(kept):
-    return kept.create(DatabaseName="shop")
+    name = kept.create(DatabaseName="shop")
+    ask(kept, name, "CREATE TABLE kept AS SELECT 7 n")
+    return name
 
 
 @pytest.mark.long("etcd-database-made", "etcd-instance-available")
@@ -137,7 +139,6 @@ def test_a_crash_while_failing_over(kept, shop):
         DBInstanceIdentifier=f"{shop}-2", DBClusterIdentifier=shop, Engine="aurora-postgresql",
         DBInstanceClass="db.r6g.large")
     kept.wait("db_instance_available", DBInstanceIdentifier=f"{shop}-2")
-    ask(kept, shop, "CREATE TABLE kept AS SELECT 7 n")
     kept.crash_at("failover-asked")
     kept.rds.failover_db_cluster(DBClusterIdentifier=shop)
     kept.wait_crashed("failover-asked")
