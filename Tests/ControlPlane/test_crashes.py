@@ -28,9 +28,7 @@ def kept(request):
 
 @pytest.fixture(scope="module")
 def shop(kept):
-    name = kept.create(DatabaseName="shop")
-    ask(kept, name, "CREATE TABLE kept AS SELECT 7 n")
-    return name
+    return kept.create(DatabaseName="shop")
 
 
 @pytest.mark.long("etcd-database-made", "etcd-instance-available")
@@ -139,6 +137,7 @@ def test_a_crash_while_failing_over(kept, shop):
         DBInstanceIdentifier=f"{shop}-2", DBClusterIdentifier=shop, Engine="aurora-postgresql",
         DBInstanceClass="db.r6g.large")
     kept.wait("db_instance_available", DBInstanceIdentifier=f"{shop}-2")
+    ask(kept, shop, "CREATE TABLE kept AS SELECT 7 n")
     kept.crash_at("failover-asked")
     kept.rds.failover_db_cluster(DBClusterIdentifier=shop)
     kept.wait_crashed("failover-asked")
@@ -163,6 +162,7 @@ def wait_available(kept, cluster):
 @pytest.mark.long
 def test_a_crash_while_stopping(kept, shop):
     wait_available(kept, shop)
+    ask(kept, shop, "CREATE TABLE IF NOT EXISTS kept AS SELECT 7 n")
     kept.crash_at("instance-stopped")
     kept.rds.stop_db_cluster(DBClusterIdentifier=shop)
     kept.wait_crashed("instance-stopped")
