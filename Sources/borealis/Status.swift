@@ -48,6 +48,9 @@ struct Status: ParsableCommand {
             })
         for cluster in report.clusters {
             if let reason = cluster.reason { warn("  \(cluster.id): \(reason)") }
+            if let copies = report.copiesUp(of: cluster), copies < Membership.copies {
+                warn("  \(cluster.id): \(copies) of \(Membership.copies) copies are up")
+            }
             if let trouble = cluster.backupTrouble { warn("  \(cluster.id) is not backed up: \(trouble)") }
             // Users who supply their own key expect all their data to be encrypted under it.
             for instance in cluster.members where cluster.masterKey != nil && instance.isCacheEncrypted == false {

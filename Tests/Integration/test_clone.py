@@ -100,7 +100,7 @@ def test_a_clone_of_a_cluster_that_has_lost_its_last_instance(region):
     remove(region, "heir")
 
 
-def test_a_clone_waits_for_every_node(region):
+def test_a_clone_gives_an_absent_node_time_to_return(region):
     """If the requester stops waiting, nothing is left of the clone."""
     region.fault("kill-node", "c1")
     region.wait_nodes("down", ["c1"])

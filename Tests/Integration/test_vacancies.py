@@ -1,24 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters that are created while a zone is down, and get their last two copies later."""
+"""Clusters that are restored, cloned or backtracked while a zone is down, and get their last two copies later."""
 
 import psycopg
 import pytest
 
 from harness.cluster import verify
-from harness.region import until
+from harness.region import moment, until
 from test_replace import lose
 
 pytestmark = pytest.mark.long
 ROWS = 12000
 
 
-def restored_without_zone_c(make_region, layout):
-    """A region with the cluster `copy`, which has several protection groups."""
+def filled(make_region, layout):
+    """A region whose cluster has several protection groups."""
     # The API's reconciler would restart an instance that `set_running` stops without its knowledge.
     region = make_region(layout=layout, arguments=["--no-api"])
     region.up("--group-bytes", "16M")
     with region.connect() as connection:
         connection.execute(f"CREATE TABLE t AS SELECT i, repeat(md5(i::text), 30) AS body FROM generate_series(1, {ROWS}) i")
+    return region
+
+
+def restored_without_zone_c(make_region, layout):
+    """A region with the cluster `copy`."""
+    region = filled(make_region, layout)
     region.command("backup", "create", "first")
     region.fault("kill-az", "c")
     region.command("backup", "restore", "copy", "--snapshot", "first")
@@ -61,6 +67,7 @@ def test_the_zone_returns(make_region, layout):
     region = restored_without_zone_c(make_region, layout)
     result = region.command("volume", "verify", "--cluster", "copy", check=False)
     assert result.returncode != 0 and "does not have six copies" in result.stderr
+    assert "copy: 4 of 6 copies are up" in region.command("status").stdout
     region.heal()
     wait_members(region, "a1 a2 b1 b2 c1 c2")
     check_without_zone_b(region)
@@ -73,6 +80,22 @@ def test_the_zone_returns_while_there_is_no_writer(make_region, layout):
     region.heal()
     wait_members(region, "a1 a2 b1 b2 c1 c2")
     set_running(region, True)
+    check_without_zone_b(region)
+
+
+@pytest.mark.parametrize("layout", ["compact", "zones"])
+def test_a_clone_is_made_and_backtracked_without_a_zone(make_region, layout):
+    region = filled(make_region, layout)
+    region.fault("kill-az", "c")
+    region.command("clone", "copy", "--cluster", "demo")
+    assert len(wait_members(region, "a1 a2 b1 b2")) > 1
+    then = moment()
+    with psycopg.connect(copy(region)["writer"]["url"], autocommit=True) as connection:
+        connection.execute("DROP TABLE t")
+    result = region.command("backtrack", "--cluster", "copy", "--to", then)
+    assert "only in the backups" not in result.stdout + result.stderr
+    region.heal()
+    wait_members(region, "a1 a2 b1 b2 c1 c2")
     check_without_zone_b(region)
 
 

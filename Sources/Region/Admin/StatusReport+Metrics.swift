@@ -39,9 +39,7 @@ extension StatusReport {
             if let vdl = cluster.vdl { text.add(.counter, "VolumeDurableLSN", labels, Int(vdl)) }
             if let bytes = volumeBytes(of: cluster) { text.add(.gauge, "VolumeBytesUsed", labels, Int(bytes)) }
             text.add(.gauge, "WriteQuorumLost", labels, cluster.status == .waiting ? 1 : 0)
-            if cluster.isFilled != false {
-                text.add(.gauge, "VolumeCopiesUp", labels, scls[cluster.volume]?.values.map(\.count).min() ?? 0)
-            }
+            if let copies = copiesUp(of: cluster) { text.add(.gauge, "VolumeCopiesUp", labels, copies) }
         }
         for node in nodes {
             let labels = [("StorageNode", node.id), ("AvailabilityZone", node.az)]
@@ -69,6 +67,13 @@ extension StatusReport {
 }
 
 extension StatusReport {
+    /// The fewest copies that any protection group of a cluster has on running nodes. Nil until its volume is filled.
+    package func copiesUp(of cluster: Cluster) -> Int? {
+        guard cluster.isFilled != false else { return nil }
+        let copies = nodes.compactMap(\.detail).copies.filter { $0.segment.volume == cluster.volume }
+        return Dictionary(grouping: copies, by: \.segment.group).values.map(\.count).min() ?? 0
+    }
+
     /// The disk space of one copy of a cluster's volume, excluding the log's tail, which is not in layers yet. Nil if
     /// no node reports any layers.
     package func volumeBytes(of cluster: Cluster) -> Int64? {

@@ -117,7 +117,7 @@ extension Supervisor {
         }
         let masterKey = current.dataKey.masterKey
         try checkKeys([masterKey])
-        if let source = volumes.first(where: { $0.id == span.volume }), try hasAllNodes(span) {
+        if let source = volumes.first(where: { $0.id == span.volume }), try isOnCurrentNodes(span) {
             let end = try backups.durableEnd(of: source.id, told: span.until == nil ? durableEnd(of: cluster) : .zero)
             do {
                 var start = LSN.zero
@@ -152,12 +152,12 @@ extension Supervisor {
         return Content(volume: volume, origin: origin.source, nodes: nodes)
     }
 
-    /// Whether the volume still exists, on the same six nodes that a clone of it would get.
-    private func hasAllNodes(_ span: VolumeSpan) throws -> Bool {
+    /// Whether the volume still exists, and has missed no replacement of a node.
+    private func isOnCurrentNodes(_ span: VolumeSpan) throws -> Bool {
         guard span.until != nil else { return true }
-        let nodes = try setup.metadata.nodes().placement
+        let nodes = Set(try setup.metadata.nodes().placement)
         return try !setup.metadata.removedVolumes().contains(span.volume)
-            && setup.metadata.groups(of: span.volume).allSatisfy { $0.membership.sets == [nodes] }
+            && setup.metadata.groups(of: span.volume).allSatisfy { nodes.isSuperset(of: $0.membership.nodes) }
     }
 
     /// - Parameter end: an LSN known to be durable

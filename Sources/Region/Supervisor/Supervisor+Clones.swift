@@ -12,7 +12,7 @@ internal import VolumeModel
 /// A volume that shares its layers with another one, for a cluster that is about to be made.
 struct VolumeClone {
     let volume: VolumeRecord
-    /// The six nodes that it is on.
+    /// The six nodes that it belongs on.
     let nodes: [NodeID]
     /// Describes the source cluster.
     let note: ClusterNote
@@ -41,8 +41,8 @@ enum ClusterContent {
 /// Storage nodes hold a clone's data before its cluster exists, so the volume is first recorded as unfinished. If it
 /// never gets a cluster, for any reason, it is deleted like the volume of a removed cluster.
 extension Supervisor {
-    /// How long a clone waits for unavailable storage nodes.
-    private static let patience: Duration = .seconds(60)
+    /// How long a clone waits for all storage nodes, which spares the absent ones a full copy, and for a write quorum.
+    private static let patience: (all: Duration, quorum: Duration) = (.seconds(10), .seconds(60))
 
     /// Creates the clone's volume, which contains every write acknowledged before the call.
     ///
@@ -76,8 +76,8 @@ extension Supervisor {
     /// - Parameters:
     ///   - name: the cluster that owns or owned the source
     ///   - masterKey: as for `clone`
-    ///   - place: chooses the end of the prefix, once all nodes are available
-    /// - Returns: the unfinished volume and its nodes
+    ///   - place: chooses the end of the prefix, given the nodes that take part
+    /// - Returns: the unfinished volume and the six nodes that it belongs on
     func share(
         _ source: VolumeRecord, of name: String, under masterKey: String?, emit: (AdminReply) -> Bool,
         upTo place: (VolumeReader, [NodeID]) throws -> VolumeTail
@@ -90,14 +90,14 @@ extension Supervisor {
         let reader = try setup.reader(of: source.id)
         defer { reader.close() }
         let nodes = try setup.metadata.nodes().placement
-        try waitForNodes(nodes, reader, tell)
-        let tail = try place(reader, nodes)
+        let members = try waitForNodes(nodes, reader, tell)
+        let tail = try place(reader, members)
         let clone = try setup.newClone(of: source, under: masterKey)
         try setup.metadata.begin(clone)
         CrashPoint.pass("clone-begun")
         do {
             try tellKey(of: clone)
-            try reader.clone(to: clone.id, upTo: tail, on: nodes, progress: tell)
+            try reader.clone(to: clone.id, upTo: tail, on: members, progress: tell)
             CrashPoint.pass("clone-made")
             return (clone, nodes)
         } catch {
@@ -120,13 +120,23 @@ extension Supervisor {
         }
     }
 
-    func waitForNodes(_ nodes: [NodeID], _ reader: VolumeReader, _ tell: (String) -> Void) throws {
-        let limit = ContinuousClock.now + Self.patience
-        while let obstacle = reader.obstacle(toCloneOn: nodes) {
-            guard ContinuousClock.now < limit else {
+    /// - Returns: the nodes of `placement` that have the reader's volume: all six or, after a while, at least four
+    @discardableResult
+    func waitForNodes(_ placement: [NodeID], _ reader: VolumeReader, _ tell: (String) -> Void) throws -> [NodeID] {
+        let began = ContinuousClock.now
+        while true {
+            let waited = began.duration(to: .now)
+            var obstacle = "a storage node is still joining the volume"
+            if let holders = reader.holders(among: placement) {
+                let needed = waited < Self.patience.all ? Membership.copies : Membership.writeQuorum
+                if holders.count >= needed { return holders }
+                let absent = placement.filter { !holders.contains($0) }.map(\.description)
+                obstacle = "no copy is available on \(absent.joined(separator: ", "))"
+            }
+            guard waited < Self.patience.quorum else {
                 throw RegionError(
-                    "a clone or backtrack needs all six storage nodes: \(obstacle)",
-                    remedy: "bring them back or replace them; `borealis backup restore` needs only four")
+                    "the storage nodes are not ready for a clone or backtrack: \(obstacle)",
+                    remedy: "try again when `borealis status` shows four nodes up and none joining")
             }
             tell(obstacle)
             usleep(250_000)

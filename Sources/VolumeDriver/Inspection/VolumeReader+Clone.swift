@@ -14,23 +14,24 @@ package struct MergedAway: Error, CustomStringConvertible {
     package init() {}
 }
 
-/// Cloning a volume. Every node shares its own layers with the clone, so all six nodes of each protection group take
-/// part. One that joined later would have to copy all the data.
+/// Cloning a volume. Each node that takes part shares its own layers with the clone. A node that does not leaves a
+/// vacancy, and has to copy all the data when it fills it.
 extension VolumeReader {
     /// How long a failing node is retried.
     private static let cloneLimit: Duration = .seconds(60)
     /// Failures are not reported for this long: nodes learn the durable LSN shortly after the writer.
     private static let cloneDelay: Duration = .seconds(2)
 
-    /// Why a clone cannot be created now, or nil if it can.
+    /// The nodes that can take part in a clone now: those that are up and hold every group of the volume.
     ///
-    /// - Parameter nodes: the clone's six nodes, sorted
-    package func obstacle(toCloneOn nodes: [NodeID]) -> String? {
-        let found = survey().nodes
-        let away = nodes.filter { node in !found.contains { $0.node == node && $0.state == .up } }
-        guard away.isEmpty else { return "no answer from \(away.map(\.description).joined(separator: ", "))" }
-        let isMoving = segments(of: found).contains { $0.segment.sets != [nodes] }
-        return isMoving ? "a storage node is still joining the volume" : nil
+    /// - Parameter placement: the six nodes that the clone belongs on, sorted
+    /// - Returns: nil while the volume is moving to these nodes
+    package func holders(among placement: [NodeID]) -> [NodeID]? {
+        let copies = segments(of: survey().nodes)
+        guard Set(copies.flatMap { $0.segment.sets.joined() }).isSubset(of: placement) else { return nil }
+        let groups = Set(copies.map(\.segment.group))
+        let held = Dictionary(grouping: copies, by: \.node)
+        return placement.filter { held[$0]?.count == groups.count }
     }
 
     /// Whether all the nodes can serve the volume as of an LSN. If so, it stays pinned for a minute.
@@ -48,19 +49,19 @@ extension VolumeReader {
     /// - Parameters:
     ///   - clone: a new id; the clone shares this volume's data key, which the storage processes know
     ///   - tail: where the shared log ends
-    ///   - nodes: see `obstacle`
+    ///   - nodes: its members, at least a write quorum: see `holders`
     ///   - progress: called with the node being waited for
     /// - Throws: `MergedAway`, or an error naming a node that has not succeeded within a minute
     package func clone(
         to clone: VolumeID, upTo tail: VolumeTail, on nodes: [NodeID], progress: (String) -> Void
     ) throws {
+        // Epoch 1 stands for the full placement, which the region records for every new volume.
+        let membership = Membership(epoch: MembershipEpoch(nodes.count == Membership.copies ? 1 : 2), sets: [nodes])
         try holding(tail.lsn) {
             let map = try groups(upTo: tail, from: nodes).map { GroupPlacement(group: $0, nodes: nodes) }
             for group in map.map(\.group) {
                 // Revision 1 is for a node that has lost all its state: see `reinstate`.
-                let tenure = Tenure(
-                    membership: Membership(epoch: MembershipEpoch(1), sets: [nodes]),
-                    groups: group == .namespace ? map : [], revision: 2)
+                let tenure = Tenure(membership: membership, groups: group == .namespace ? map : [], revision: 2)
                 let end = tail.ends[group] ?? .zero
                 try askEach(of: nodes, at: tail.lsn, progress) { node in
                     .clone(

@@ -204,15 +204,38 @@ import VolumeModel
         }
     }
 
-    @Test func `a clone needs every node, and an abandoned one cannot be recreated`() throws {
+    @Test func `nodes that miss a clone join it when they return`() throws {
+        try run { fixture, _ in
+            let (present, absent) = (Array(fixture.nodes.prefix(4)), fixture.nodes.suffix(2))
+            #expect(fixture.reader.holders(among: fixture.nodes) == fixture.nodes)
+            for node in absent { try fixture.host.inject(.killNode(node)) }
+            #expect(fixture.reader.holders(among: fixture.nodes) == present)
+            let tail = try fixture.reader.tail(reaching: LSN(fixture.driver.status().vdl))
+            try fixture.reader.clone(to: Self.clone, upTo: tail, on: present) { _ in }
+
+            let driver = try fixture.openClone()
+            defer { driver.detach() }
+            var own = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { own.unmap() }
+            own.write("new", to: fixture.empty)
+            try fixture.settle(own, driver)
+
+            for node in absent { try fixture.host.inject(.startNode(node)) }
+            try until { (try? fixture.texts(of: 1, driver)) == ["one"] }
+            try until { (try? fixture.texts(of: fixture.empty, in: GroupID(1), driver)) == ["new"] }
+        }
+    }
+
+    @Test func `a volume that is on other nodes cannot be cloned`() throws {
+        try run { fixture, _ in
+            let successor = try #require(NodeID("c3"))
+            #expect(fixture.reader.holders(among: fixture.nodes.dropLast() + [successor]) == nil)
+        }
+    }
+
+    @Test func `an abandoned clone cannot be recreated`() throws {
         try run { fixture, _ in
             let node = fixture.nodes[3]
-            #expect(fixture.reader.obstacle(toCloneOn: fixture.nodes) == nil)
-            try fixture.host.inject(.killNode(node))
-            #expect(fixture.reader.obstacle(toCloneOn: fixture.nodes)?.contains("\(node)") == true)
-            try fixture.host.inject(.startNode(node))
-            #expect(fixture.reader.obstacle(toCloneOn: fixture.nodes) == nil)
-
             _ = try fixture.makeClone()
             try fixture.host.removeVolume(Self.clone)
             let id = "\(Self.clone)"
