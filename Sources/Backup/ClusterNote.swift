@@ -6,6 +6,8 @@ package import Keyring
 package struct ClusterNote: Codable, Sendable, Equatable {
     package var cluster: String
     package var engine: String
+    /// The major version that wrote the files. Nil if the engine has one version, and in older backups.
+    package var majorVersion: Int?
     package var port: Int
     package var superuser: String
     package var password: WrappedKey

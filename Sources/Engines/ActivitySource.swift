@@ -62,7 +62,9 @@ extension EngineKind {
         let base = (binaries as NSString).deletingLastPathComponent
         let places = ["lib", "lib/postgresql", "lib/mysql/plugin", "lib/plugin", "lib/mariadb/plugin"]
         guard !places.contains(where: { access("\(base)/\($0)/\(name)", R_OK) == 0 }) else { return nil }
-        return self == .postgres ? "postgresql-15-pgaudit" : "\(name) from Debian's mariadb-server"
+        return self == .postgres
+            ? "pgaudit for \(binaries)/postgres (Debian: postgresql-VERSION-pgaudit)"
+            : "\(name) from Debian's mariadb-server"
     }
 }
 

@@ -25,7 +25,7 @@ package struct EngineAccount: Codable, Hashable, Sendable {
             throw EngineError(
                 "there is no account named \(name) to run engines under",
                 remedy:
-                    "install \(engine.package), which creates `\(engine.standardAccount)`, or use --engine-user"
+                    "install \(engine.package()), which creates `\(engine.standardAccount)`, or use --engine-user"
             )
         }
         guard uid != 0 else {

@@ -8,6 +8,10 @@ package struct EngineSettings: Codable, Hashable, Sendable {
     package var engine: EngineKind
     /// The directory of the engine's programs.
     package var binaries: String
+    /// As in `InstalledEngine`.
+    package var majorVersion: Int?
+    /// The version that wrote the volume's files, if they have yet to be upgraded.
+    package var former: InstalledEngine?
     /// The account it runs under; nil keeps the caller's.
     package var account: EngineAccount?
     /// Its local directory, outside the volume: configuration, sockets, log.
@@ -76,6 +80,12 @@ extension EngineSettings {
 
     /// Where an engine with this local directory receives client connections from endpoints: see `borealis_client.h`.
     package static func mailbox(in directory: String) -> String { "\(directory)/run/clients" }
+
+    /// `binaries` and `majorVersion`.
+    package var installed: InstalledEngine {
+        get { InstalledEngine(binaries: binaries, majorVersion: majorVersion) }
+        set { (binaries, majorVersion) = (newValue.binaries, newValue.majorVersion) }
+    }
 
     /// Every address that it listens on, its own first.
     var hosts: [String] { [host] + (otherHosts ?? []) }
@@ -146,6 +156,9 @@ package protocol EngineAdapter: Sendable {
     /// the one in `settings`, and shuts down. Exit code 0 means that everything is synced. If it starts serving
     /// (`readiness`), it has failed and will not exit by itself.
     func adoption(_ mount: EngineMount) throws -> Launch
+    /// The program that converts files which an older major version has adopted. They must then be adopted again. It
+    /// writes to `creationLogFile`, and creates `upgradeMark` last. Without that, the volume suits neither version.
+    func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch
     /// The program to start on a filled volume.
     func launch(_ mount: EngineMount) -> Launch
     /// Removes the lock files and shared memory left by a killed engine. The instance's engine must not be running.
@@ -187,6 +200,14 @@ package protocol EngineAdapter: Sendable {
 }
 
 extension EngineAdapter {
+    /// An empty file that shows that a volume has been converted to this version.
+    package func upgradeMark(in root: String) -> String { "\(root)/upgraded-to-\(settings.majorVersion ?? 0)" }
+
+    /// For an engine of which a machine has one version.
+    package func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch {
+        throw EngineError("\(settings.engine.title) has no upgrade program", remedy: "upgrade its package instead")
+    }
+
     /// The `restartReason` of an engine that accepted writes and must no longer do so.
     func demotion(from old: EngineSettings) -> String? {
         let isDemoted = settings.replication?.isSecondary == true && old.replication?.isSecondary != true

@@ -22,20 +22,19 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
     }
 
     /// The Debian package with its server.
-    package var package: String {
+    package func package(_ majorVersion: Int? = nil) -> String {
         switch self {
-        case .postgres: "postgresql-15"
+        case .postgres: "postgresql-\(majorVersion ?? PostgresEngine.oldestVersion)"
         case .mariadb: "mariadb-server"
         }
     }
 
-    /// Finds the engine's binary directory: from `requested`, else from the environment, else in the standard
-    /// locations.
-    package func locateBinaries(requested: String?, environment: [String: String]) throws -> String {
-        switch self {
-        case .postgres: try PostgresEngine.locateBinaries(requested: requested, environment: environment)
-        case .mariadb: try MariaEngine.locateBinaries(requested: requested, environment: environment)
-        }
+    /// Finds the engine's installed versions, the default first: from `requested`, else from the environment, else in
+    /// the standard locations. Throws if there is none.
+    package func locate(requested: String?, environment: [String: String]) throws -> [InstalledEngine] {
+        guard self == .mariadb else { return try PostgresEngine.locate(requested: requested, environment: environment) }
+        let binaries = try MariaEngine.locateBinaries(requested: requested, environment: environment)
+        return [InstalledEngine(binaries: binaries, majorVersion: nil)]
     }
 
     /// The canonical form of a setting's name, as it is stored.

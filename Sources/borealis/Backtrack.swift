@@ -27,7 +27,7 @@ struct Backtrack: ParsableCommand {
             """,
             valueName: "time"))
     var to: Moment?
-    @Flag(help: "Return the cluster to its state before the last backtrack.") var undo = false
+    @Flag(help: "Return the cluster to its state before the last backtrack or upgrade.") var undo = false
 
     func validate() throws {
         guard (to != nil) != undo else { throw ValidationError("specify either --to or --undo") }
@@ -38,12 +38,7 @@ struct Backtrack: ParsableCommand {
         var command = ClusterCommand(.backtrack, cluster: cluster)
         command.backtrack = BacktrackRequest(id: UUID().uuidString.lowercased(), time: to?.date.timeIntervalSince1970)
         let found = try target.send(command, timeoutSeconds: 3600).required(\.backtrack, "backtrack")
-        let now = try target.follow(cluster) { () throws -> (StatusReport.Cluster?, String) in
-            guard let now = try target.region.status().clusters.first(where: { $0.id == cluster }) else {
-                throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
-            }
-            return (now.isReady ? now : nil, "\(cluster): \(now.reason ?? now.status.rawValue)")
-        }
+        let now = try target.followUntilReady(cluster)
         let time = Date(timeIntervalSince1970: found.time).formatted(.iso8601)
         if target.json { return try ["cluster": cluster, "time": time, "url": now?.url].printJSON() }
         print("\(cluster) \(now == nil ? "is starting" : "accepts connections") as it was at \(time)")

@@ -20,10 +20,9 @@ struct Borealis: ParsableCommand {
         version: version,
         subcommands: [
             Up.self, Down.self, HostCommand.self, Status.self, Top.self, Instance.self, Failover.self, Fault.self,
-            Volume.self,
-            BackupCommand.self, Backtrack.self, Clone.self, ProxyRole.self, Env.self, AccessKey.self, AuditCommand.self,
-            ActivityCommand.self, Compliance.self, UsageCommand.self, Topic.self, PeerCommand.self, Version.self,
-            StorageRole.self, ControlRole.self, EndpointRole.self, FillRole.self,
+            Volume.self, BackupCommand.self, Backtrack.self, Clone.self, Upgrade.self, ProxyRole.self, Env.self,
+            AccessKey.self, AuditCommand.self, ActivityCommand.self, Compliance.self, UsageCommand.self, Topic.self,
+            PeerCommand.self, Version.self, StorageRole.self, ControlRole.self, EndpointRole.self, FillRole.self,
         ])
 }
 

@@ -50,6 +50,16 @@ struct ClusterTarget: ParsableArguments {
         return nil
     }
 
+    /// Like `follow`, until a cluster that has got a new volume accepts connections.
+    func followUntilReady(_ cluster: String) throws -> StatusReport.Cluster? {
+        try follow(cluster) { () throws -> (StatusReport.Cluster?, String) in
+            guard let now = try region.status().clusters.first(where: { $0.id == cluster }) else {
+                throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
+            }
+            return (now.isReady ? now : nil, "\(cluster): \(now.reason ?? now.status.rawValue)")
+        }
+    }
+
     /// Polls the status until `look` returns a result.
     /// - Returns: nil if the timeout is 0
     func wait<Found>(

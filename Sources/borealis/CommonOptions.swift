@@ -43,9 +43,9 @@ struct EnginePrograms: UpSection {
     @Option(
         help: ArgumentHelp(
             """
-            The directory of the PostgreSQL 15 binaries. Default: $BOREALIS_PG_BIN, then Debian's location, then the \
-            one that pg_config reports.
-            """, valueName: "dir"
+            The binary directories of PostgreSQL 15 or newer, separated by colons. Default: $BOREALIS_PG_BIN. Debian's \
+            installed versions are always added. New clusters get the first version, and each cluster keeps its own.
+            """, valueName: "dirs"
         ))
     var pgBin: String?
     @Option(
@@ -66,16 +66,20 @@ struct EnginePrograms: UpSection {
             valueName: "account"))
     var engineUser: String?
 
+    private var postgresDirectories: String? {
+        pgBin?.split(separator: ":").map { DataDirectory.resolve(String($0)) }.joined(separator: ":")
+    }
+
     /// These options as arguments for a background process.
     var arguments: [(String, String?)] {
         [
-            ("--pg-bin", pgBin.map(DataDirectory.resolve)), ("--mariadb-bin", mariaBin.map(DataDirectory.resolve)),
+            ("--pg-bin", postgresDirectories), ("--mariadb-bin", mariaBin.map(DataDirectory.resolve)),
             ("--engine-user", engineUser),
         ]
     }
 
     func apply(to options: inout UpOptions) {
-        options.binaries = pgBin.map(DataDirectory.resolve)
+        options.binaries = postgresDirectories
         options.mariaBinaries = mariaBin.map(DataDirectory.resolve)
         options.engineUser = engineUser
     }

@@ -41,6 +41,8 @@ struct LocalDataPlane: DataPlane {
             }
             observed.backupDays = cluster.backupDays
             observed.volume = cluster.volume
+            observed.majorVersion = cluster.majorVersion
+            (observed.upgradeID, observed.upgradeFailure) = (cluster.upgrade?.id, cluster.upgrade?.failure)
             observed.isFilled = cluster.isFilled ?? true
             observed.masterKey = cluster.masterKey
             observed.isLocked = cluster.status == .locked
@@ -101,7 +103,9 @@ struct LocalDataPlane: DataPlane {
             case .attaching, .creating: .preparing
             case .paused: .paused
             case .stopped: .stopped
-            case .starting, .recovering, .available, .stopping, .failed, .waiting, .locked, .backtracking, nil: .running
+            case .starting, .recovering, .available, .stopping, .failed, .waiting, .locked, .backtracking, .upgrading,
+                nil:
+                .running
             }
         observed.enginePID = instance.pid
         observed.instanceClass = instance.class
@@ -115,6 +119,7 @@ struct LocalDataPlane: DataPlane {
     func ensureCluster(_ spec: ClusterSpec) async throws -> String {
         var command = ClusterCommand(.ensureCluster, cluster: spec.id)
         command.engine = spec.engine
+        command.majorVersion = spec.majorVersion
         command.port = spec.port
         command.superuser = spec.masterUsername
         command.password = spec.password
@@ -187,7 +192,15 @@ struct LocalDataPlane: DataPlane {
         do {
             return try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
                 .required(\.backtrack, "backtrack").volume
-        } catch let error as RemoteError { throw BacktrackRefusal("\(error)") }
+        } catch let error as RemoteError { throw PlaneRefusal("\(error)") }
+    }
+
+    func upgrade(_ cluster: String, to majorVersion: Int, id: String) async throws {
+        var command = ClusterCommand(.upgrade, cluster: cluster)
+        (command.majorVersion, command.requestID) = (majorVersion, id)
+        do {
+            try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
+        } catch let error as RemoteError { throw PlaneRefusal("\(error)") }
     }
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {
@@ -226,6 +239,7 @@ struct LocalDataPlane: DataPlane {
                     isAvailable: snapshot.state == .available, time: Date(timeIntervalSince1970: snapshot.time),
                     reason: snapshot.reason)
                 observed.masterKey = snapshot.masterKey
+                observed.majorVersion = snapshot.majorVersion
                 return observed
             }
         }

@@ -41,8 +41,8 @@ struct Status: ParsableCommand {
             ["CLUSTER", "ENGINE", "STATUS", "VDL", "EPOCH", "WRITER", "PID", "RESTARTS"],
             report.clusters.map { cluster in
                 [
-                    cluster.id, cluster.engine, cluster.status.rawValue, Self.lsn(cluster.vdl),
-                    Self.text(cluster.epoch),
+                    cluster.id, cluster.engine + (cluster.majorVersion.map { "-\($0)" } ?? ""), cluster.status.rawValue,
+                    Self.lsn(cluster.vdl), Self.text(cluster.epoch),
                     cluster.writer?.id ?? "-", Self.text(cluster.writer?.pid), Self.text(cluster.writer?.restarts),
                 ]
             })

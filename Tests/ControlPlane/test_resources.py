@@ -17,7 +17,7 @@ def refused(call, expected, **arguments):
 
 
 def test_engine_versions(api):
-    versions = {v["Engine"]: v for v in api.rds.describe_db_engine_versions()["DBEngineVersions"]}
+    versions = {v["Engine"]: v for v in api.rds.describe_db_engine_versions(DefaultOnly=True)["DBEngineVersions"]}
     assert set(versions) == {"aurora-postgresql", "aurora-mysql"}
     assert versions["aurora-postgresql"]["DBParameterGroupFamily"] == "aurora-postgresql15"
     assert versions["aurora-mysql"]["EngineVersion"].startswith("10.")

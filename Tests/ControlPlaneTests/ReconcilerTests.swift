@@ -200,7 +200,7 @@ import Testing
     @Test(.mustEnd) func `a parameter that changes while an engine starts waits for the next start`()
         async throws
     {
-        let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
+        let fixture = try await ServiceFixture { try $0.locate(requested: nil, environment: [:])[0].binaries }
         func groupStatus() async throws -> String? {
             let cluster = try await fixture.perform("DescribeDBClusters", [:])["DBClusters"]?.list?.first
             return cluster?["DBClusterMembers"]?.list?.first?["DBClusterParameterGroupStatus"]?.string

@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func `an engine's parameters can be described before it has run`() async throws {
-        let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
+        let fixture = try await ServiceFixture { try $0.locate(requested: nil, environment: [:])[0].binaries }
         let expected: [(String, String, String, String, String?)] = [
             ("aurora-postgresql15", "work_mem", "integer", "dynamic", "64-2147483647"),
             ("aurora-postgresql15", "wal_buffers", "integer", "static", "-1-262143"),
@@ -58,7 +58,7 @@ import Testing
     @Test(arguments: families.keys.sorted()) func `pagination neither skips nor repeats parameters`(family: String)
         async throws
     {
-        let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
+        let fixture = try await ServiceFixture { try $0.locate(requested: nil, environment: [:])[0].binaries }
         for (operation, input): (String, AWSValue) in [
             ("DescribeDBParameters", ["DBParameterGroupName": .string("default.\(family)")]),
             ("DescribeDBClusterParameters", ["DBClusterParameterGroupName": .string("default.\(family)")]),
@@ -76,7 +76,7 @@ import Testing
         async throws
     {
         let kind = try #require(Self.families[family])
-        let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
+        let fixture = try await ServiceFixture { try $0.locate(requested: nil, environment: [:])[0].binaries }
         _ = try await fixture.perform(
             "CreateDBParameterGroup",
             ServiceFixture.parameterGroup("DBParameterGroup", "g").with(["DBParameterGroupFamily": .string(family)]))
@@ -107,7 +107,7 @@ import Testing
     }
 
     @Test func `a group's parameters can be changed before anything runs`() async throws {
-        let fixture = try await ServiceFixture { try $0.locateBinaries(requested: nil, environment: [:]) }
+        let fixture = try await ServiceFixture { try $0.locate(requested: nil, environment: [:])[0].binaries }
         _ = try await fixture.perform(
             "CreateDBClusterParameterGroup", ServiceFixture.parameterGroup("DBClusterParameterGroup", "g"))
         _ = try await fixture.perform(

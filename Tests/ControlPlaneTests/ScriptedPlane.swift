@@ -45,6 +45,10 @@ actor ScriptedPlane: DataPlane {
     /// The requested backtrack times, by backtrack id.
     private(set) var backtracks: [String: Date] = [:]
     private var refusesBacktracks = false
+    enum UpgradeOutcome: String { case done, refused, undone }
+    private var upgradeOutcome = UpgradeOutcome.done
+    /// The latest upgrade of each cluster.
+    private var upgrades: [String: (id: String, majorVersion: Int)] = [:]
     private var refusesGlobalParts = false
     /// Each cluster's role in its global cluster.
     private(set) var globalParts: [String: GlobalPart] = [:]
@@ -75,6 +79,7 @@ actor ScriptedPlane: DataPlane {
     }
 
     func refuseFailovers() { refusesFailovers = true }
+    func endUpgrades(_ outcome: UpgradeOutcome) { upgradeOutcome = outcome }
     func refuseBacktracks() { refusesBacktracks = true }
     func refuseGlobalParts() { refusesGlobalParts = true }
     func keepHistory(of cluster: String, from earliest: Date) { backtrackFrom[cluster] = earliest }
@@ -117,6 +122,11 @@ actor ScriptedPlane: DataPlane {
             found.failover = failovers[cluster.id]
             found.backupDays = backupDays[cluster.id]
             found.volume = "vol-\(backtracks.count)"
+            if let upgrade = upgrades[cluster.id] {
+                found.upgradeID = upgrade.id
+                found.upgradeFailure = upgradeOutcome == .undone ? "undone" : nil
+                found.majorVersion = upgradeOutcome == .undone ? cluster.majorVersion : upgrade.majorVersion
+            }
             found.allowed = allowed[cluster.id]
             found.isFilled = filled.contains(cluster.id)
             found.isLocked = isLocked
@@ -175,9 +185,14 @@ actor ScriptedPlane: DataPlane {
     func setBacktrack(window seconds: Int, of cluster: String) async throws { backtrackWindows[cluster] = seconds }
 
     func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String {
-        guard !refusesBacktracks else { throw BacktrackRefusal("it is not kept") }
+        guard !refusesBacktracks else { throw PlaneRefusal("it is not kept") }
         backtracks[id] = moment
         return "vol-\(backtracks.count)"
+    }
+
+    func upgrade(_ cluster: String, to majorVersion: Int, id: String) async throws {
+        guard upgradeOutcome != .refused else { throw PlaneRefusal("refused") }
+        upgrades[cluster] = (id, majorVersion)
     }
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {

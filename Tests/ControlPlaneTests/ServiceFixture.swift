@@ -58,13 +58,14 @@ struct ServiceFixture {
     private let secrets = SecretBox(key: Data(repeating: 7, count: 32))
     private let account = Account()
 
-    /// - Parameter binaries: the directory of an engine's programs
-    init(binaries: (EngineKind) throws -> String = { _ in "/none" }) async throws {
+    /// - Parameters:
+    ///   - postgres: the installed versions, the default first
+    ///   - binaries: the directory of an engine's programs
+    init(postgres: [String] = ["15.14"], binaries: (EngineKind) throws -> String = { _ in "/none" }) async throws {
         keeper = try await StateKeeper(store: store)
-        offers = [
-            EngineOffer(kind: .postgres, version: "15.14", binaries: try binaries(.postgres)),
-            EngineOffer(kind: .mariadb, version: "10.11.11", binaries: try binaries(.mariadb)),
-        ]
+        offers =
+            try postgres.map { EngineOffer(kind: .postgres, version: $0, binaries: try binaries(.postgres)) }
+            + [EngineOffer(kind: .mariadb, version: "10.11.11", binaries: try binaries(.mariadb))]
         service = RDSService(
             keeper: keeper, offers: offers, account: account, secrets: secrets,
             logs: InstanceLogs(directory: "/none", plane: ScriptedPlane()),

@@ -40,7 +40,7 @@ import Testing
         let path = try directory(programs)
         defer { try? FileManager.default.removeItem(atPath: path) }
         do {
-            let found = try EngineKind.mariadb.locateBinaries(requested: path, environment: [:])
+            let found = try EngineKind.mariadb.locate(requested: path, environment: [:])[0].binaries
             return found == path ? nil : found
         } catch let error as EngineError { return error.description }
     }

@@ -34,6 +34,18 @@ import VolumeModel
             cluster: cluster, volume: Self.volume(volume), origin: nil, id: "request-\(volume)", moment: cluster.since)
     }
 
+    @Test func `each volume of a cluster's history keeps its major version`() throws {
+        try withCluster { metadata, cluster in
+            for (volume, version) in [(2, 15), (3, 17)] {
+                var next = exchange(try cluster(), with: UInt64(volume))
+                next.majorVersion = version
+                #expect(try metadata.setPaused(true, cluster: "c") && metadata.exchange(next))
+                try metadata.setState(.available, cluster: "c")
+            }
+            #expect(try metadata.history(of: cluster()).map(\.majorVersion) == [nil, 15, 17])
+        }
+    }
+
     @Test func `a volume exchange requires a paused cluster and an up-to-date record`() throws {
         try withCluster { metadata, cluster in
             let before = try cluster()

@@ -39,7 +39,7 @@ extension RDSService {
             guard record.activity == nil else {
                 throw fault("InvalidDBClusterStateFault", "DB cluster \(record.id) already has an activity stream.")
             }
-            if let offer = offers.first(where: { $0.kind == record.engine }),
+            if let offer = offers.offer(for: record),
                 let missing = offer.kind.missingAuditLibrary(binaries: offer.binaries)
             {
                 throw AWSError.invalidCombination(

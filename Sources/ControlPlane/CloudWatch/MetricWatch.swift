@@ -78,7 +78,7 @@ actor MetricWatch {
     private func connectionReadings(_ observed: [ObservedCluster]) async -> [MetricReading] {
         var sessions: [(id: String, session: EngineSession)] = []
         for cluster in observed {
-            guard let offer = offers.first(where: { $0.kind == cluster.engine }) else { continue }
+            guard let offer = offers.offer(cluster.engine, cluster.majorVersion) else { continue }
             for instance in cluster.instances where instance.isAvailable {
                 let session = EngineSession(
                     kind: cluster.engine, binaries: offer.binaries, url: instance.url,

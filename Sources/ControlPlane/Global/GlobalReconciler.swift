@@ -149,7 +149,7 @@ package actor GlobalReconciler {
                 id: cluster.planeID, engine: cluster.engine, port: cluster.port, masterUsername: source.superuser,
                 password: source.password, backupDays: cluster.backupRetentionDays,
                 allowed: keeper.state.allowedClients(of: cluster.securityGroups, at: cluster.port),
-                masterKey: cluster.masterKey, origin: nil))
+                masterKey: cluster.masterKey, origin: nil, majorVersion: cluster.majorNumber))
         try await tell(part, to: cluster)
         let account = account
         try await keeper.update { state in

@@ -194,7 +194,7 @@ extension RDSService {
         let global = try named(input)
         if let version = input.string("EngineVersion"), version != global.engineVersion {
             throw AWSError.invalidCombination(
-                "EngineVersion cannot be changed: each region runs its installed version.")
+                "EngineVersion cannot be changed: remove the members, upgrade the primary and add new secondaries.")
         }
         let name = try input.has("NewGlobalClusterIdentifier") ? input.identifier("NewGlobalClusterIdentifier") : nil
         if let name, let other = state.globalCluster(named: name), other.id != global.id {

@@ -24,8 +24,13 @@ package struct EngineOffer: Sendable {
     package var name: String { kind.awsName }
 
     package var majorVersion: String { kind.major(of: version) }
+    /// The data plane's name for the version: see `InstalledEngine`.
+    var majorNumber: Int? { kind == .postgres ? Int(majorVersion) : nil }
     package var family: String { name + majorVersion }
     package var defaultGroup: String { "default.\(family)" }
+
+    /// A custom group's name has no dot.
+    static func isDefaultGroup(_ name: String) -> Bool { name.hasPrefix("default.") }
 
     /// Whether a client that asks for `wanted` gets this version.
     func satisfies(_ wanted: String) -> Bool { wanted == version || wanted == majorVersion }
@@ -35,7 +40,7 @@ package struct EngineOffer: Sendable {
         let names = kind == .postgres ? ["postgres"] : ["mariadbd", "mysqld"]
         let candidates = [binaries, "/usr/sbin"].flatMap { directory in names.map { "\(directory)/\($0)" } }
         guard let program = candidates.first(where: { FileManager.default.isExecutableFile(atPath: $0) }) else {
-            throw ControlError("cannot find the program \(binaries)/\(names[0])", remedy: "install \(kind.package)")
+            throw ControlError("cannot find the program \(binaries)/\(names[0])", remedy: "install \(kind.package())")
         }
         return program
     }
@@ -47,10 +52,28 @@ package struct EngineOffer: Sendable {
         // MySQL and MariaDB print the program's path first, and it may contain numbers too.
         let said = output.range(of: " Ver ").map { output[$0.upperBound...] } ?? output[...]
         guard let match = said.firstMatch(of: /\d+\.\d+(\.\d+)?/) else {
-            throw ControlError("\(program) --version printed no version number", remedy: "reinstall \(kind.package)")
+            throw ControlError("\(program) --version printed no version number", remedy: "reinstall \(kind.package())")
         }
         return String(match.0)
     }
+}
+
+extension [EngineOffer] {
+    /// - Parameter majorNumber: nil for the engine's default version, which comes first
+    func offer(_ kind: EngineKind, _ majorNumber: Int?) -> EngineOffer? {
+        first { $0.kind == kind && (majorNumber == nil || $0.majorNumber == majorNumber) }
+    }
+
+    /// The programs that run a cluster; nil if they are not installed.
+    func offer(for cluster: ClusterRecord) -> EngineOffer? { offer(cluster.engine, cluster.majorNumber) }
+}
+
+extension ClusterRecord {
+    /// The cluster's engine and version, without any programs.
+    var offer: EngineOffer { EngineOffer(kind: engine, version: engineVersion, binaries: "") }
+    /// The parameter group family of the cluster's engine.
+    var family: String { offer.family }
+    var majorNumber: Int? { offer.majorNumber }
 }
 
 extension EngineKind {

@@ -33,6 +33,11 @@ struct EventKind: Sendable {
     static let instanceStopped = EventKind("0087", "notification", "DB instance stopped.")
     static let instanceStarted = EventKind("0088", "notification", "DB instance started.")
 
+    static let upgraded = EventKind("0176", "maintenance", "Database cluster engine major version has been upgraded.")
+    static func upgradeFailed(_ reason: String) -> EventKind {
+        EventKind("0174", "maintenance", "Database cluster is in a state that cannot be upgraded: \(reason)")
+    }
+
     static let backtrackShort = EventKind(
         "0131", "backtrack",
         "The actual Backtrack window is smaller than the target Backtrack window you specified. Consider reducing the number "

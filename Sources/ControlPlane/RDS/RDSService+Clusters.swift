@@ -198,7 +198,8 @@ extension RDSService {
         if input.boolean("StorageEncrypted") == false {
             throw AWSError.invalidCombination("Every volume in this region is encrypted; omit StorageEncrypted.")
         }
-        if let group = input.string("DBClusterParameterGroupName") {
+        // The group that accompanies an upgrade applies when that is complete.
+        if let group = input.string("DBClusterParameterGroupName"), cluster.upgrade == nil {
             guard let found = state.parameterGroup(.cluster, group, offers) else {
                 // Cluster operations use their own error code for a missing group.
                 throw fault("DBClusterParameterGroupNotFoundFault", "DBClusterParameterGroup not found: \(group)")
@@ -353,6 +354,9 @@ extension RDSService {
         if cluster.status == .resettingMasterCredentials {
             fields["PendingModifiedValues"] = ["MasterUserPassword": "****"]
         }
+        if let upgrade = cluster.upgrade {
+            fields["PendingModifiedValues"] = ["EngineVersion": .string(upgrade.engineVersion)]
+        }
         return .structure(fields)
     }
 
@@ -382,13 +386,7 @@ extension RDSService {
             if let port = input.integer("Port"), port != record.port {
                 throw AWSError.invalidCombination("The port of an existing cluster cannot be changed in this region.")
             }
-            if let version = input.string("EngineVersion"), version != record.engineVersion {
-                _ = try offer(record.engine.awsName, version: version)
-            }
-            if let group = input.string("DBInstanceParameterGroupName"), !group.isEmpty {
-                throw AWSError.invalidCombination(
-                    "The db-instance-parameter-group-name can only be specified for a major engine version upgrade.")
-            }
+            record.upgrade = try upgrade(of: record, input, in: state)
             if state.isSecondary(record, in: account.region),
                 let extra = ["MasterUserPassword", "ManageMasterUserPassword", "RotateMasterUserPassword"].first(
                     where: input.has)
@@ -406,6 +404,8 @@ extension RDSService {
                 try rename(&record, to: input.identifier("NewDBClusterIdentifier"), in: &state)
                 if record.id != old.id && record.status == .available { record.status = .renaming }
             }
+            // A new password is set once the cluster is available again.
+            if record.upgrade != nil { record.status = .upgrading }
             if record != old && record.status == .available { record.status = .modifying }
             state.clusters[record.id] = record
             return ["DBCluster": describe(record, state)]

@@ -32,24 +32,23 @@ extension RDSService {
 
     private func createInstance(_ input: Input) async throws -> AWSValue {
         let id = try input.identifier("DBInstanceIdentifier")
-        let offer = try offer(input.required("Engine"), version: nil)
+        let engine = try offer(input.required("Engine"), version: nil)
         let version = input.string("EngineVersion")
         guard let clusterName = input.string("DBClusterIdentifier"), !clusterName.isEmpty else {
-            throw AWSError.invalidCombination("The engine \(offer.name) requires DBClusterIdentifier.")
+            throw AWSError.invalidCombination("The engine \(engine.name) requires DBClusterIdentifier.")
         }
         try input.refuse(Self.unsupported)
         try refuseClusterProperties(input)
         try await checkKey(of: cluster(clusterName, in: state))
-        let input = try await checkingInsights(input, of: offer.kind)
+        let input = try await checkingInsights(input, of: engine.kind)
         return try await update { state in
             let cluster = try cluster(clusterName, in: state)
-            guard cluster.engine == offer.kind else {
+            guard cluster.engine == engine.kind else {
                 throw AWSError.invalidCombination(
-                    "The engine name requested for your DB instance (\(offer.name)) doesn't match the engine name of your DB "
+                    "The engine name requested for your DB instance (\(engine.name)) doesn't match the engine name of your DB "
                         + "cluster (\(cluster.engine.awsName)).")
             }
-            // The cluster's own version is always accepted, even if the installed package has changed.
-            if version != cluster.engineVersion { _ = try self.offer(offer.name, version: version) }
+            let offer = try self.offer(for: cluster, version: version)
             guard state.instances[id] == nil else {
                 throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
             }
@@ -352,11 +351,12 @@ extension RDSService {
                     "FinalDBSnapshotIdentifier can not be specified when deleting a cluster instance.")
             }
             let heirs = state.members(of: cluster.id).filter { $0.id != record.id && $0.status != .deleting }
-            // A backtracking cluster's new volume has no data until an instance has run on it.
-            guard !heirs.isEmpty || cluster.status != .backtracking else {
+            // After a backtrack or upgrade, the new volume has no data until an instance has run on it.
+            guard !heirs.isEmpty || ![.backtracking, .upgrading].contains(cluster.status) else {
                 throw fault(
                     "InvalidDBClusterStateFault",
-                    "The last instance of \(cluster.id) cannot be deleted while the cluster is backtracking.")
+                    "The last instance of \(cluster.id) cannot be deleted while the cluster is \(cluster.status.rawValue)."
+                )
             }
             // A writer must fail over first, which is impossible while the cluster is stopping, stopped or starting.
             guard

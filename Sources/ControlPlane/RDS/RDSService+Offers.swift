@@ -16,6 +16,9 @@ extension RDSService {
         if let engine = input.string("Engine"), !engine.isEmpty { found = found.filter { $0.name == engine } }
         if let version = input.string("EngineVersion") { found = found.filter { $0.satisfies(version) } }
         if let family = input.string("DBParameterGroupFamily") { found = found.filter { $0.family == family } }
+        if input.boolean("DefaultOnly") == true, input.string("EngineVersion") == nil {
+            found = EngineKind.allCases.compactMap { found.offer($0, nil) }
+        }
         let filters = try Filters<EngineOffer>(
             input,
             [
@@ -24,14 +27,14 @@ extension RDSService {
                 "status": { _ in ["available"] },
             ])
         return try Page(input).answer(
-            found.filter(filters.admits).sorted { $0.name < $1.name }, as: "DBEngineVersions", key: \.name
+            found.filter(filters.admits).sorted { $0.family < $1.family }, as: "DBEngineVersions", key: \.family
         ) { offer in
             [
                 "Engine": .string(offer.name), "EngineVersion": .string(offer.version),
                 "MajorEngineVersion": .string(offer.majorVersion), "DBParameterGroupFamily": .string(offer.family),
                 "DBEngineDescription": .string("\(offer.kind.title) on a Borealis volume"),
                 "DBEngineVersionDescription": .string("\(offer.kind.title) \(offer.version)"),
-                "ValidUpgradeTarget": [], "ExportableLogTypes": AWSValue(offer.kind.logTypes),
+                "ValidUpgradeTarget": upgradeTargets(of: offer), "ExportableLogTypes": AWSValue(offer.kind.logTypes),
                 "SupportsLogExportsToCloudwatchLogs": true, "SupportsReadReplica": false,
                 "SupportedEngineModes": ["provisioned"], "SupportedFeatureNames": [], "Status": "available",
                 "SupportsParallelQuery": false, "SupportsGlobalDatabases": .boolean(!offer.isMySQL),
@@ -43,10 +46,21 @@ extension RDSService {
         }
     }
 
+    private func upgradeTargets(of offer: EngineOffer) -> AWSValue {
+        let newer = offers.filter { $0.kind == offer.kind && $0.majorNumber ?? 0 > offer.majorNumber ?? 0 }
+        return .list(
+            newer.sorted { $0.family < $1.family }.map { target in
+                [
+                    "Engine": .string(target.name), "EngineVersion": .string(target.version),
+                    "Description": .string("\(target.kind.title) \(target.version)"), "AutoUpgrade": false,
+                    "IsMajorVersionUpgrade": true, "SupportedEngineModes": ["provisioned"],
+                ]
+            })
+    }
+
     private func describeOrderable(_ input: Input) throws -> AWSValue {
-        let engine = try input.required("Engine")
-        let offer = try offer(engine, version: nil)
-        if let version = input.string("EngineVersion"), !offer.satisfies(version) {
+        let name = try offer(input.required("Engine"), version: nil).name
+        guard let offer = try? offer(name, version: input.string("EngineVersion")) else {
             return ["OrderableDBInstanceOptions": []]
         }
         var classes = InstanceClass.all.map(\.name) + [InstanceClass.serverless]

@@ -96,8 +96,11 @@ extension RDSService {
 
     private func isUsed(_ group: ParameterGroupRecord, in state: DesiredState) -> Bool {
         group.level == .cluster
-            ? state.clusters.values.contains { $0.parameterGroup == group.name }
+            ? state.clusters.values.contains {
+                $0.parameterGroup == group.name || $0.upgrade?.clusterGroup == group.name
+            }
             : state.instances.values.contains { $0.parameterGroup == group.name }
+                || state.clusters.values.contains { $0.upgrade?.instanceGroup == group.name }
     }
 
     private func invalidGroup(_ message: String) -> AWSError { fault("InvalidDBParameterGroupStateFault", message) }

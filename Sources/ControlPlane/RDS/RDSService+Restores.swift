@@ -33,14 +33,15 @@ extension RDSService {
 
     private func restoreFromSnapshot(_ input: Input) async throws -> AWSValue {
         let snapshot = try snapshot(input.required("SnapshotIdentifier"), in: state)
-        let offer = try offer(input.required("Engine"), version: input.string("EngineVersion"))
+        let offer = try offer(input.required("Engine"), version: nil)
         guard snapshot.cluster.engine == offer.kind else {
             throw AWSError.invalidCombination(
                 "The engine \(offer.name) doesn't match the engine of the DB cluster snapshot, "
                     + "\(snapshot.cluster.engine.awsName).")
         }
         try checkAvailable(snapshot)
-        var cluster = try await newCluster(input, offer)
+        let needed = try self.offer(for: snapshot.cluster, version: input.string("EngineVersion"))
+        var cluster = try await newCluster(input, needed)
         if !input.has("Port") { cluster.port = snapshot.cluster.port }
         return try await add(cluster, like: snapshot.cluster, from: snapshot.content, input)
     }
@@ -76,7 +77,7 @@ extension RDSService {
             try checkClonable(source)
             origin = .clone(of: source.name)
         }
-        var cluster = try await newCluster(input, offer(source.cluster.engine.awsName, version: nil))
+        var cluster = try await newCluster(input, offer(for: source.cluster))
         // As at AWS, a full copy also inherits the clone group.
         cluster.cloneGroup = source.cluster.cloneGroup
         return try await add(cluster, like: source.cluster, from: origin, input)

@@ -110,15 +110,30 @@ package struct RDSService: HandlerService {
         return parts[6].lowercased()
     }
 
+    /// The programs that a cluster, or a copy of its data, needs.
+    ///
+    /// - Parameter version: the version that the client asks for, if any
+    func offer(for cluster: ClusterRecord, version: String? = nil) throws -> EngineOffer {
+        let own = try offer(cluster.engine.awsName, version: cluster.majorNumber.map { "\($0)" })
+        // The cluster's own version is always accepted, even if the installed package has changed.
+        guard let version, version != cluster.engineVersion, try offer(own.name, version: version).family != own.family
+        else { return own }
+        throw AWSError.invalidCombination(
+            "The engine version \(version) doesn't match the version of the data, \(cluster.engineVersion). "
+                + "Use that version, and then upgrade the DB cluster with ModifyDBCluster.")
+    }
+
     /// The engine that a client asks for, in the version it asks for.
     func offer(_ engine: String, version: String?) throws -> EngineOffer {
-        guard let offer = offers.first(where: { $0.name == engine.lowercased() }) else {
-            let names = offers.map(\.name).joined(separator: ", ")
+        let versions = offers.filter { $0.name == engine.lowercased() }
+        guard !versions.isEmpty else {
+            let names = Set(offers.map(\.name)).sorted().joined(separator: ", ")
             throw AWSError.invalidValue("Invalid DB engine: \(engine). This region has \(names).")
         }
-        if let version, !offer.satisfies(version) {
+        guard let offer = versions.first(where: { version.map($0.satisfies) ?? true }) else {
+            let names = versions.map(\.version).joined(separator: ", ")
             throw AWSError.invalidCombination(
-                "Cannot find version \(version) for \(engine). This region has \(offer.version).")
+                "Cannot find version \(version ?? "") for \(engine). This region has \(names).")
         }
         return offer
     }

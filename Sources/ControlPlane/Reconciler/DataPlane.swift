@@ -16,8 +16,8 @@ package protocol DataPlane: KeyPlane {
     func measure() async throws -> [MetricReading]
     /// Registers a cluster's volume. Returns the writer's address, which stays valid across failovers.
     ///
-    /// With an origin this can be slow: it waits for a backup that has the requested data or, for a clone, for all
-    /// storage nodes to be up.
+    /// With an origin this can be slow: it waits for a backup that has the requested data or, for a clone, for the
+    /// storage nodes.
     func ensureCluster(_ spec: ClusterSpec) async throws -> String
     /// Requests a complete backup of a cluster that has no instances. Throws until the backup exists.
     ///
@@ -47,8 +47,13 @@ package protocol DataPlane: KeyPlane {
     ///
     /// - Parameter id: an idempotency key
     /// - Returns: the new value of `ObservedCluster.volume`
-    /// - Throws: `BacktrackRefusal` if the backtrack is impossible
+    /// - Throws: `PlaneRefusal` if the backtrack is impossible
     func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String
+    /// Begins a major version upgrade. If that fails later, the cluster returns to its former version by itself.
+    ///
+    /// - Parameter id: an idempotency key, which becomes `ObservedCluster.upgradeID`
+    /// - Throws: `PlaneRefusal` if the upgrade is impossible
+    func upgrade(_ cluster: String, to majorVersion: Int, id: String) async throws
     /// Sets a cluster's role in a global cluster. If `part` has a source, the cluster replicates from it.
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws
     /// How other regions replicate from a cluster.
@@ -100,6 +105,13 @@ package protocol DataPlane: KeyPlane {
     func removeProxy(_ id: String) async throws
 }
 
+/// The data plane refused a request, and retrying would not help.
+package struct PlaneRefusal: Error, CustomStringConvertible {
+    package let description: String
+
+    package init(_ description: String) { self.description = description }
+}
+
 /// A custom endpoint.
 package struct EndpointSpec: Sendable {
     package var id: String
@@ -125,6 +137,8 @@ package struct ClusterSpec: Sendable {
     package var masterKey: String?
     /// Nil for a new database.
     package var origin: ClusterOrigin?
+    /// As in `InstalledEngine`. A cluster with an origin gets the origin's instead.
+    package var majorVersion: Int?
 }
 
 /// The source of a new cluster's data and master user, or of a snapshot copy.
@@ -256,6 +270,11 @@ package struct ObservedCluster: Sendable {
     package var backupDays: Int?
     /// The data plane's name for the cluster's volume. A backtrack changes it.
     package var volume = ""
+    /// As in `InstalledEngine`; nil if unknown.
+    package var majorVersion: Int?
+    /// The latest upgrade that has begun, and why it was undone, if it was. It is over once `isFilled` is true.
+    package var upgradeID: String?
+    package var upgradeFailure: String?
     /// Whether its first writer has filled its volume.
     package var isFilled = true
     /// The key that seals the volume's data key; nil for the region's own.

@@ -90,10 +90,3 @@ extension DesiredState {
         }
     }
 }
-
-extension ClusterRecord {
-    /// The parameter group family of the cluster's engine.
-    var family: String {
-        EngineOffer(kind: engine, version: engineVersion, binaries: "").family
-    }
-}

@@ -37,6 +37,8 @@ package struct ObservedBackups: Sendable {
         package var reason: String?
         /// The master key under which it can be restored; nil: the region's own.
         package var masterKey: String?
+        /// As in `ObservedCluster`.
+        package var majorVersion: Int?
 
         package init(
             name: String, cluster: String, volume: String, engine: EngineKind, port: Int, masterUsername: String,

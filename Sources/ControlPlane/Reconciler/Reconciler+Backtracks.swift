@@ -3,13 +3,6 @@
 internal import AWSProtocol
 internal import Foundation
 
-/// The data plane refused a backtrack, and retrying would not help.
-package struct BacktrackRefusal: Error, CustomStringConvertible {
-    package let description: String
-
-    package init(_ description: String) { self.description = description }
-}
-
 /// Backtracks. The data plane call can be slow, so it runs concurrently with the reconciler's passes.
 extension Reconciler {
     /// Advances a backtracking cluster by one step.
@@ -23,7 +16,7 @@ extension Reconciler {
     }
 
     private func goBackAside(_ cluster: ClusterRecord, _ backtrack: BacktrackRecord) {
-        guard goingBack.insert(backtrack.id).inserted else { return }
+        guard exchanging.insert(backtrack.id).inserted else { return }
         Task {
             await attempt("backtrack of cluster", cluster.id) {
                 do {
@@ -34,12 +27,12 @@ extension Reconciler {
                         state.backtracks[backtrack.id]?.volume = volume
                         state.backtracks[backtrack.id]?.from = .now
                     }
-                } catch let refusal as BacktrackRefusal {
+                } catch let refusal as PlaneRefusal {
                     try await self.end(backtrack, of: cluster, .failed)
                     throw refusal
                 }
             }
-            goingBack.remove(backtrack.id)
+            exchanging.remove(backtrack.id)
         }
     }
 

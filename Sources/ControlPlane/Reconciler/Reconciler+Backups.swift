@@ -99,7 +99,7 @@ extension DesiredState {
         for backup in retainedBackups.values where backup.window == nil { retainedBackups[backup.id] = nil }
         let known = Set(snapshots.values.map(\.planeID)).union(snapshots.keys)
         for snapshot in found.snapshots where snapshot.isAvailable && !known.contains(snapshot.name) {
-            guard let offer = offers.first(where: { $0.kind == snapshot.engine }) else { continue }
+            guard let offer = offers.offer(snapshot.engine, snapshot.majorVersion) else { continue }
             snapshots[snapshot.name] = record(of: snapshot, offer)
         }
         let names = Set(found.snapshots.map(\.name))

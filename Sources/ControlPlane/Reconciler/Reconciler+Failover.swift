@@ -13,7 +13,7 @@ extension Reconciler {
     /// Records what the data plane decides on its own: which instance is the writer, and all addresses.
     func follow(_ found: ObservedCluster) async throws {
         guard let cluster = keeper.state.clusters.values.first(where: { $0.planeID == found.id }) else { return }
-        let (account, offer) = (account, offers.first { $0.kind == found.engine })
+        let (account, offer) = (account, offers.offer(found.engine, found.majorVersion))
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id] else { return }
             if !record.host.isEmpty, let host = found.endpoint(.writer)?.host { record.host = host }
@@ -29,6 +29,12 @@ extension Reconciler {
             if isFilled { record.origin = nil }
             record.masterKey = found.masterKey ?? record.masterKey
             record.isLocked = found.isLocked ? true : nil
+            // An upgrade outside the API changes the major version, as does a backtrack or restore across an upgrade.
+            if let offer, found.majorVersion != nil, found.isFilled, record.upgrade == nil,
+                record.family != offer.family
+            {
+                state.setEngineVersion(offer.version, of: &record)
+            }
             // The installed package's minor version may have changed. A cluster that is not running keeps its version.
             if let offer, record.family == offer.family, found.instances.contains(where: \.isAvailable) {
                 record.engineVersion = offer.version

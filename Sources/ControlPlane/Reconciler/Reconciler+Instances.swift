@@ -23,7 +23,7 @@ extension Reconciler {
                 return try await judgeFailure(of: instance, found?.instance(instance.planeID))
             }
             // Leave the instances alone while the data plane moves the writer.
-            guard ![.creating, .failingOver, .backtracking].contains(cluster.status) else { return }
+            guard ![.creating, .failingOver, .backtracking, .upgrading].contains(cluster.status) else { return }
             // An instance with incompatible parameters is left alone, unless it has come up after all.
             guard instance.status != .incompatibleParameters || serving(instance, found) != nil else { return }
             try await bringUp(instance, cluster, found)
@@ -41,7 +41,7 @@ extension Reconciler {
             guard let found, found.instance(instance.planeID).map({ $0.phase == .stopped }) ?? true else { return }
             try await settle(instance, .stopped, .instanceStopped) { _ in }
         case .deleting: try await remove(instance, cluster, found)
-        case .stopped, .resettingMasterCredentials, .failingOver, .backtracking: break
+        case .stopped, .resettingMasterCredentials, .failingOver, .backtracking, .upgrading: break
         }
     }
 
@@ -231,7 +231,7 @@ extension Reconciler {
 
     /// Queries an engine for its parameter catalog once and stores the result.
     private func learnCatalog(_ cluster: ClusterRecord, _ session: EngineSession) async throws {
-        guard let offer = offers.first(where: { $0.kind == cluster.engine }),
+        guard let offer = offers.offer(for: cluster),
             keeper.state.catalogs[offer.family]?.isCurrent(for: offer) != true,
             !catalogsFailed.contains(offer.family)
         else { return }

@@ -37,8 +37,8 @@ package actor Reconciler {
     var catalogsFailed: Set<String> = []
     /// Clusters that are being created from a backup.
     private var waiting: Set<String> = []
-    /// The ids of backtracks whose data plane call is in flight.
-    var goingBack: Set<String> = []
+    /// The ids of backtracks and upgrades whose data plane call is in flight.
+    var exchanging: Set<String> = []
     /// Proxy endpoints whose network address has been recorded. The address changes only when the region restarts,
     /// which restarts this process too.
     var addressed: Set<String> = []
@@ -153,7 +153,7 @@ package actor Reconciler {
     private func adopt(_ observed: [ObservedCluster]) async throws {
         let known = Set(keeper.state.clusters.values.map(\.planeID))
         for found in observed where !known.contains(found.id) {
-            guard let offer = offers.first(where: { $0.kind == found.engine }) else { continue }
+            guard let offer = offers.offer(found.engine, found.majorVersion) else { continue }
             let account = account
             let records = Self.records(of: found, offer, account)
             try await keeper.update { state in
@@ -255,6 +255,7 @@ package actor Reconciler {
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         case .failingOver: try await failOver(cluster, observed.first { $0.id == cluster.planeID })
         case .backtracking: try await goBack(cluster, observed.first { $0.id == cluster.planeID })
+        case .upgrading: try await upgrade(cluster, observed.first { $0.id == cluster.planeID })
         case .available, .stopped, .stopping, .starting, .rebooting, .incompatibleParameters: break
         }
     }
@@ -295,7 +296,7 @@ package actor Reconciler {
             id: cluster.planeID, engine: cluster.engine, port: cluster.port, masterUsername: cluster.masterUsername,
             password: password, backupDays: cluster.backupRetentionDays,
             allowed: keeper.state.allowedClients(of: cluster.securityGroups, at: cluster.port),
-            masterKey: cluster.masterKey, origin: cluster.origin)
+            masterKey: cluster.masterKey, origin: cluster.origin, majorVersion: cluster.majorNumber)
         let host = try await plane.ensureCluster(spec)
         crash.pass("cluster-known")
         try await settle(cluster, .available, .clusterCreated) {
@@ -419,7 +420,7 @@ package actor Reconciler {
     }
 
     func session(_ cluster: ClusterRecord, _ found: ObservedCluster.Instance) -> EngineSession? {
-        guard found.isAvailable, let offer = offers.first(where: { $0.kind == cluster.engine }) else { return nil }
+        guard found.isAvailable, let offer = offers.offer(for: cluster) else { return nil }
         return EngineSession(
             kind: cluster.engine, binaries: offer.binaries, url: found.url, socketDirectory: found.socketDirectory)
     }

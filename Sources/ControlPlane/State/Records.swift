@@ -25,6 +25,8 @@ package enum ResourceStatus: String, Codable, Sendable {
     case failingOver = "failing-over"
     /// The cluster is being rewound to an earlier time.
     case backtracking
+    /// The cluster is being converted to a newer major version.
+    case upgrading
 
     /// No operation is in progress.
     package var isSettled: Bool { self == .available || self == .stopped }
@@ -51,6 +53,15 @@ package struct ClusterRecord: StateRecord {
         package var asked: Timestamp
     }
 
+    /// A major version upgrade that was asked for, with the parameter groups that apply after it.
+    package struct Upgrade: Codable, Equatable, Sendable {
+        package var id: String
+        package var majorVersion: Int
+        package var engineVersion: String
+        package var clusterGroup: String
+        package var instanceGroup: String
+    }
+
     package var id: String
     /// `cluster-` and 26 letters and digits. Unchanged by a rename.
     package var resourceID: String
@@ -72,6 +83,8 @@ package struct ClusterRecord: StateRecord {
     package var failover: FailoverNote?
     /// A failover that was asked for and has not begun.
     package var failoverWish: FailoverRequest?
+    /// Set while the status is `upgrading`.
+    package var upgrade: Upgrade?
     package var masterUsername: String
     /// The sealed master password, kept until the data plane has it.
     package var password: Data?

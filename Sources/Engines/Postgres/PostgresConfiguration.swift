@@ -132,7 +132,7 @@ package struct PostgresConfiguration: Sendable {
         "listen_addresses": "an engine listens at its instance's address",
         "port": "use `borealis up --port`", "include": "set each parameter individually",
         "include_dir": "set each parameter individually", "include_if_exists": "set each parameter individually",
-        "io_method": "asynchronous I/O bypasses the shim, so its writes would be lost",
+        "io_method": "only synchronous reads let the shim fetch uncached blocks ahead",
         "ssl_cert_file": "the region's CA issues it", "ssl_key_file": "the region's CA issues it",
         "debug_io_direct": "direct I/O bypasses the diff against the cache",
         "primary_conninfo": "the region sets a reader's replication source",

@@ -1,40 +1,62 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
 
 extension PostgresEngine {
+    /// The oldest major version that has all the settings in `PostgresConfiguration`.
+    static let oldestVersion = 15
     /// The programs that an instance requires.
     private static let needed = ["postgres", "initdb"]
+    /// Debian has a directory for each major version here.
+    private static let debian = "/usr/lib/postgresql"
 
-    /// Finds the directory of PostgreSQL's programs: `requested`, else $BOREALIS_PG_BIN, else Debian's, else
-    /// pg_config's.
+    /// Finds the installed major versions, the default first: those in `requested` or else $BOREALIS_PG_BIN, which are
+    /// lists like $PATH, and then Debian's, oldest first. If there are none, asks pg_config.
     ///
     /// Throws an error that says what to install.
-    package static func locateBinaries(requested: String?, environment: [String: String]) throws -> String {
-        if let named = requested ?? environment["BOREALIS_PG_BIN"] {
-            if let missing = firstMissing(in: named) {
-                throw EngineError(
-                    "there is no program \(named)/\(missing)",
-                    remedy: "specify the directory of PostgreSQL 15's programs with --pg-bin or BOREALIS_PG_BIN")
-            }
-            return named
+    static func locate(requested: String?, environment: [String: String]) throws -> [InstalledEngine] {
+        let named = (requested ?? environment["BOREALIS_PG_BIN"] ?? "").split(separator: ":")
+        var found: [InstalledEngine] = []
+        for engine in try named.map({ try examine(String($0)) }) + packaged()
+        where found[majorVersion: engine.majorVersion] == nil {
+            found.append(engine)
         }
-        let debian = "/usr/lib/postgresql/15/bin"
-        if firstMissing(in: debian) == nil { return debian }
-        if let configured = configuredDirectory(environment), firstMissing(in: configured) == nil { return configured }
-        throw EngineError(
-            "PostgreSQL's server programs are not installed",
-            remedy: "run `apt-get install postgresql-15`, or specify their directory with --pg-bin")
+        guard found.isEmpty else { return found }
+        let run = ProgramRun("/usr/bin/env", arguments: ["pg_config", "--bindir"], environment: environment)
+        guard let configured = try? run.text().trimmingCharacters(in: .whitespacesAndNewlines),
+            firstMissing(in: configured) == nil
+        else {
+            throw EngineError(
+                "PostgreSQL's server programs are not installed",
+                remedy: "run `apt-get install postgresql-15`, or specify their directory with --pg-bin")
+        }
+        return [try examine(configured)]
+    }
+
+    private static func packaged() -> [InstalledEngine] {
+        let versions = ((try? Directory.names(in: debian)) ?? []).compactMap { Int($0) }.sorted()
+        return versions.filter { $0 >= oldestVersion }
+            .map { InstalledEngine(binaries: "\(debian)/\($0)/bin", majorVersion: $0) }
+            .filter { firstMissing(in: $0.binaries) == nil }
+    }
+
+    private static func examine(_ directory: String) throws -> InstalledEngine {
+        let remedy = "specify the programs of PostgreSQL \(oldestVersion) or newer with --pg-bin or BOREALIS_PG_BIN"
+        if let missing = firstMissing(in: directory) {
+            throw EngineError("there is no program \(directory)/\(missing)", remedy: remedy)
+        }
+        // For example, `postgres (PostgreSQL) 18beta1`.
+        let said = try ProgramRun("\(directory)/postgres", arguments: ["--version"]).text()
+        guard let version = said.firstMatch(of: /\) (\d+)/).flatMap({ Int($0.1) }), version >= oldestVersion else {
+            let text = said.trimmingCharacters(in: .whitespacesAndNewlines)
+            throw EngineError("\(directory) has an unsupported server: \(text)", remedy: remedy)
+        }
+        return InstalledEngine(binaries: directory, majorVersion: version)
     }
 
     private static func firstMissing(in directory: String) -> String? {
         needed.first { access("\(directory)/\($0)", X_OK) != 0 }
-    }
-
-    private static func configuredDirectory(_ environment: [String: String]) -> String? {
-        let run = ProgramRun("/usr/bin/env", arguments: ["pg_config", "--bindir"], environment: environment)
-        let directory = (try? run.text())?.trimmingCharacters(in: .whitespacesAndNewlines) ?? ""
-        return directory.isEmpty ? nil : directory
     }
 }

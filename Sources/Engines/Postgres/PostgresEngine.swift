@@ -75,7 +75,7 @@ package struct PostgresEngine: EngineAdapter {
         try writeOwn(
             configuration.file(
                 hosts: settings.hosts, port: settings.port, socketDirectory: socketDirectory, identity: identity),
-            to: "\(settings.directory)/postgresql.conf")
+            to: configurationFile)
         try writeOwn(
             configuration.hostBasedAccess(superuser: settings.superuser, machines: settings.machines ?? []),
             to: "\(settings.directory)/pg_hba.conf")
@@ -141,17 +141,27 @@ package struct PostgresEngine: EngineAdapter {
         if let replication = settings.replication, replication.isSecondary {
             return try copying(replication, mount)
         }
-        let secret = "\(settings.directory)/initial-password"
-        try writeOwn(settings.password + "\n", to: secret)
-        var launch = base(
-            "\(settings.binaries)/initdb", mount,
-            arguments: [
-                "--pgdata", "\(mount.root)/\(dataDirectory)", "--username", settings.superuser, "--pwfile", secret,
-                "--auth", "scram-sha-256", "--encoding", "UTF8", "--locale", "C.UTF-8", "--no-instructions",
-            ])
+        let arguments = try initdbArguments(creating: "\(mount.root)/\(dataDirectory)")
+        var launch = base("\(settings.binaries)/initdb", mount, arguments: arguments)
         launch.outputFile = creationLogFile
         return launch
     }
+
+    /// Writes the password file that they name.
+    func initdbArguments(creating directory: String) throws -> [String] {
+        let secret = "\(settings.directory)/initial-password"
+        try writeOwn(settings.password + "\n", to: secret)
+        // Version 18 enables page checksums. The volume has its own, and these would make hint bits log full pages.
+        let checksums = isAtLeast(18) ? ["--no-data-checksums"] : []
+        return [
+            "--pgdata", directory, "--username", settings.superuser, "--pwfile", secret, "--auth", "scram-sha-256",
+            "--encoding", "UTF8", "--locale", "C.UTF-8", "--no-instructions",
+        ] + checksums
+    }
+
+    private func isAtLeast(_ version: Int) -> Bool { settings.majorVersion ?? Self.oldestVersion >= version }
+
+    var configurationFile: String { "\(settings.directory)/postgresql.conf" }
 
     /// Single-user mode has no networking and needs no password. The administrator may have been renamed in the backup.
     package func adoption(_ mount: EngineMount) throws -> Launch {
@@ -198,10 +208,12 @@ package struct PostgresEngine: EngineAdapter {
         let files = ["config_file": "postgresql.conf", "hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"]
         // ALTER SYSTEM is stored in the volume and affects all instances. If it changed these, no instance could be
         // reached to undo it.
-        let own = [
+        var own = [
             "listen_addresses": settings.hosts.joined(separator: ","), "port": "\(settings.port)",
             "unix_socket_directories": socketDirectory, "hot_standby": "on", "logging_collector": "off",
         ]
+        // io_uring would bypass the shim. I/O workers would hide scans from it, and send it no hints of what comes next.
+        if isAtLeast(18) { own["io_method"] = "sync" }
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }
             .merging(own) { $1 }
             .merging(more) { $1 }
@@ -267,7 +279,7 @@ package struct PostgresEngine: EngineAdapter {
         exec "$@"
         """
 
-    private func base(_ path: String, _ mount: EngineMount, arguments: [String]) -> Launch {
+    func base(_ path: String, _ mount: EngineMount, arguments: [String]) -> Launch {
         var environment = mount.environment
         environment["PATH"] = "\(settings.binaries):/usr/local/bin:/usr/bin:/bin"
         environment["LANG"] = "C.UTF-8"

@@ -341,6 +341,8 @@ package struct InstanceStatus: Codable, Sendable {
     package var isCacheEncrypted: Bool?
     /// Whether the engine's account is exclusive to its cluster. Nil in reports from older versions.
     package var hasOwnAccount: Bool?
+    /// Why `volume` cannot be converted to the engine's major version. The instance is waiting for another one.
+    package var upgradeFailure: String?
 }
 
 /// An instance's liveness data, on which failover decisions are based.

@@ -21,6 +21,8 @@ package struct StatusReport: Codable, Sendable {
         case locked
         /// Clusters only: stopping, to restart from an earlier state.
         case backtracking
+        /// Clusters only: stopping, or being converted to a newer major version.
+        case upgrading
 
         init(_ phase: InstanceStatus.Phase) {
             switch phase {
@@ -75,6 +77,10 @@ package struct StatusReport: Codable, Sendable {
         /// URLs that reach the writer through any surviving machine of the region: one multi-host URL, or one URL per
         /// machine if clients accept only a single host. Omitted if unavailable.
         package var machineURLs: [String]?
+        /// The major version of PostgreSQL; omitted for MariaDB.
+        package var majorVersion: Int?
+        /// The latest major version upgrade; omitted if there was none.
+        package var upgrade: UpgradeRecord?
     }
 
     package struct Failover: Codable, Sendable {

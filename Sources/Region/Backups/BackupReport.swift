@@ -39,6 +39,8 @@ package struct BackupReport: Codable, Sendable {
         /// The master key that seals the data key. Omitted for the region's own key, and while the snapshot is being
         /// created.
         package var masterKey: String?
+        /// The major version of PostgreSQL that a restore needs; omitted for MariaDB and while it is being created.
+        package var majorVersion: Int?
     }
 
     /// The object store's address.

@@ -47,7 +47,7 @@ extension Backups {
         }
     }
 
-    private func recover(_ volume: VolumeID) throws -> LSN {
+    func recover(_ volume: VolumeID) throws -> LSN {
         let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
         let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
         return try driver.recoverAndDetach { ContinuousClock.now < deadline && !setup.mayGetWriter(volume) }

@@ -76,7 +76,7 @@ extension BackupReport.Snapshot {
             name: snapshot.name, cluster: snapshot.cluster.cluster, volume: snapshot.volume,
             engine: snapshot.cluster.engine, port: snapshot.cluster.port, superuser: snapshot.cluster.superuser,
             state: .available, time: Double(snapshot.time) / 1_000_000, bytes: snapshot.bytes,
-            masterKey: snapshot.cluster.dataKey.customerKey)
+            masterKey: snapshot.cluster.dataKey.customerKey, majorVersion: snapshot.cluster.majorVersion)
     }
 
     fileprivate init(_ name: String, _ request: Backups.Request) {

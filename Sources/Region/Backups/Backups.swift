@@ -272,10 +272,12 @@ final class Backups: Sendable {
         guard let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume }) else {
             throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
         }
-        return ClusterNote(
+        var note = ClusterNote(
             region: region, cluster: cluster.id, engine: cluster.engine.rawValue, port: cluster.port,
             superuser: cluster.superuser, password: cluster.password, dataKey: volume.dataKey,
             chunkBytes: volume.chunkBytes, settings: try setup.metadata.engineSettings(cluster: cluster.id))
+        note.majorVersion = cluster.majorVersion
+        return note
     }
 
     /// Called before a cluster with no remaining instances is forgotten.

@@ -286,13 +286,16 @@ package final class HostAgent: Sendable {
     ) throws -> RoleConfiguration.Instance {
         var settings = settings.relocated(from: old, to: directory)
         let kind = settings.engine.engine
-        guard let installation = engines[kind] else {
+        func local(_ engine: InstalledEngine) throws -> InstalledEngine {
+            if let found = engines[kind]?.versions[majorVersion: engine.majorVersion] { return found }
+            let title = kind.title + (engine.majorVersion.map { " \($0)" } ?? "")
             throw RegionError(
-                "\(kind.title) is not installed on the machine of zone \(invitation.zone)",
-                remedy: "run `apt-get install \(kind.package)` there, and start `borealis host` again")
+                "\(title) is not installed on the machine of zone \(invitation.zone)",
+                remedy: "run `apt-get install \(kind.package(engine.majorVersion))` there, and restart `borealis host`")
         }
-        settings.engine.binaries = installation.binaries
-        settings.engine.account = installation.accounts.account(settings.account ?? EngineAccounts.numbers.lowerBound)
+        settings.engine.installed = try local(settings.engine.installed)
+        settings.engine.former = try settings.engine.former.map(local)
+        settings.engine.account = engines[kind]?.accounts.account(settings.account ?? EngineAccounts.numbers.lowerBound)
         try directory.checkSocketPaths(instance: settings.id, port: settings.engine.port)
         try directory.make(settings.directory, mode: 0o711)
         return settings

@@ -52,7 +52,7 @@ extension InstanceRunner {
     }
 
     /// Runs the engine to recover another cluster's files and set the administrator's password that clients are given.
-    func adoptData(_ attachment: Attachment) throws {
+    func adoptData(_ attachment: Attachment, with engine: any EngineAdapter) throws {
         state.withLock { $0.progress = "the engine is recovering the data" }
         let exit = try spawnAndWait(engine.adoption(mount(attachment)), ring: attachment.ringPath) { process in
             Thread.detachNewThread { [self] in endIfItServes(process, root: attachment.root) }

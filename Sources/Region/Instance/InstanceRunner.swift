@@ -58,6 +58,7 @@ package final class InstanceRunner: Sendable {
         var created: Bool
         /// Whether the volume can never be filled, as after a creation that was interrupted.
         var isIncomplete = false
+        var upgradeFailure: String?
         var backoff = Backoff()
         var isReleased = false
         var tending = Tending()
@@ -218,7 +219,8 @@ package final class InstanceRunner: Sendable {
             watch: watchFacts(now), endedByItself: now.endedByItself,
             incompleteVolume: now.isIncomplete ? role.volume : nil, volume: role.volume,
             isCacheEncrypted: now.isCacheEncrypted,
-            hasOwnAccount: role.engine.account.map { EngineAccounts.numbers.contains($0.uid) } ?? false)
+            hasOwnAccount: role.engine.account.map { EngineAccounts.numbers.contains($0.uid) } ?? false,
+            upgradeFailure: now.upgradeFailure)
     }
 
     /// Applies new engine settings, the current master password and the replication source. A running engine reloads
@@ -292,15 +294,15 @@ package final class InstanceRunner: Sendable {
                 try runAttachment()
             } catch {
                 logger.error("the instance failed", metadata: ["instance": "\(role.id)", "error": "\(error)"])
-                let isIncomplete = state.withLock { state in
+                let isUnusable = state.withLock { state in
                     state.phase = state.isStopping ? .stopping : .failed
                     if !(error is ReaderWaits) { state.tending.failed() }
                     // If this runner failed to fill the volume, keep that more informative reason.
                     if !state.isIncomplete || state.reason == nil { state.reason = "\(error)" }
-                    return state.isIncomplete
+                    return state.isIncomplete || state.upgradeFailure != nil
                 }
                 // The supervisor notices, and starts another runner on a fresh volume.
-                if isIncomplete { return onChange() }
+                if isUnusable { return onChange() }
             }
             if state.withLock({ $0.dropsCache }) { continue }
             let run = began.duration(to: .now)
@@ -403,7 +405,11 @@ package final class InstanceRunner: Sendable {
         if role.isCloned == true {
             enter(.creating)
             try engine.prepare()
-            try adoptData(attachment)
+            if let former = role.engine.former {
+                try upgradeData(from: former, attachment, driver)
+            } else {
+                try adoptData(attachment, with: engine)
+            }
             return try noteFilled(driver)
         }
         guard attachment.isEmpty else {
@@ -432,7 +438,7 @@ package final class InstanceRunner: Sendable {
         if role.origin != nil {
             // The previous ring belonged to our account, not the engine's.
             driver.keepRings(false)
-            try adoptData(driver.reattachAfterEngineExit())
+            try adoptData(driver.reattachAfterEngineExit(), with: engine)
         }
         return try noteFilled(driver)
     }

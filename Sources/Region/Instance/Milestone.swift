@@ -10,6 +10,8 @@ enum Milestone: String {
     /// The volume's first protection group is on its nodes. Creating it again would be refused, or worse, would mistake
     /// a node that lost its disk for a new one.
     case volumeMade = "volume-made"
+    /// The conversion of its files to a newer major version has begun, and cannot be repeated.
+    case upgradeBegun = "upgrade-begun"
     /// The engine's files are complete and synced. Before that, no client was let in.
     case volumeFilled = "volume-filled"
 

@@ -13,17 +13,20 @@ package struct VolumeSpan: Sendable, Equatable {
     package var since: UInt64
     /// When the engine stopped. Nil for the cluster's current volume.
     package var until: UInt64?
+    /// As in `ClusterRecord`.
+    package var majorVersion: Int?
 
-    package init(volume: VolumeID, since: UInt64, until: UInt64?) {
+    package init(volume: VolumeID, since: UInt64, until: UInt64?, majorVersion: Int? = nil) {
         self.volume = volume
         self.since = since
         self.until = until
+        self.majorVersion = majorVersion
     }
 
     func contains(_ moment: UInt64) -> Bool { since <= moment && moment <= until ?? .max }
 }
 
-/// The record of one backtrack.
+/// The record of one backtrack, or of an upgrade, which is a backtrack to its own time.
 package struct BacktrackRecord: Sendable, Equatable {
     /// The request's idempotency key.
     package var id: String
@@ -53,6 +56,10 @@ package struct VolumeExchange: Sendable {
     package var moment: UInt64
     /// The cluster's earliest backtrack time before the exchange, if known.
     package var earliest: UInt64?
+    /// The major version that is to run on the new volume.
+    package var majorVersion: Int?
+    /// The upgrade that the exchange begins or undoes.
+    package var upgrade: UpgradeRecord?
 
     package init(cluster: ClusterRecord, volume: VolumeRecord, origin: RestoreSource?, id: String, moment: UInt64) {
         self.cluster = cluster

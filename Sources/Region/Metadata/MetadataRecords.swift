@@ -53,6 +53,13 @@ package struct ClusterRecord: Sendable {
     package var global: WrappedKey?
     /// The number of the account that the cluster's engines run under, on any machine: see `EngineAccounts`.
     package var account = Int32.random(in: EngineAccounts.numbers)
+    /// The major version of its volume's files, as in `InstalledEngine`. A record from before this was stored means the
+    /// default version until its engine has run.
+    package var majorVersion: Int?
+    package var upgrade: UpgradeRecord?
+
+    /// The upgrade that its writer has yet to carry out.
+    var pendingUpgrade: UpgradeRecord? { state == .cloned && upgrade?.volume == "\(volume)" ? upgrade : nil }
 }
 
 extension ClusterRecord {
@@ -78,6 +85,18 @@ package struct FailoverRecord: Codable, Sendable, Equatable {
     package var isComplete = false
     /// From the decision to the first accepted connection.
     package var milliseconds: Int?
+}
+
+/// A cluster's latest major version upgrade. It is stored in the same transaction as the volume to convert.
+package struct UpgradeRecord: Codable, Sendable, Equatable {
+    /// The request's idempotency key.
+    package var id: String
+    package var from: Int
+    package var to: Int
+    /// The clone that is converted.
+    package var volume: String
+    /// Why the cluster has returned to its former version.
+    package var failure: String?
 }
 
 package struct VolumeRecord: Sendable {

@@ -37,7 +37,7 @@ extension MetadataStore {
             return try rows.map { row in
                 let former = VolumeSpan(
                     volume: try Self.volume(row["volume"]), since: UInt64(bitPattern: row["since"] as Int64),
-                    until: UInt64(bitPattern: row["until"] as Int64))
+                    until: UInt64(bitPattern: row["until"] as Int64), majorVersion: row["majorVersion"])
                 return BacktrackRecord(
                     id: row["id"], cluster: cluster, former: former, moment: UInt64(bitPattern: row["moment"] as Int64))
             }
@@ -48,7 +48,9 @@ extension MetadataStore {
     package func history(of cluster: ClusterRecord) throws -> [VolumeSpan] {
         let former = try backtracks(of: cluster.id).map(\.former)
         guard cluster.state == .available else { return former }
-        return former + [VolumeSpan(volume: cluster.volume, since: cluster.since, until: nil)]
+        let own = VolumeSpan(
+            volume: cluster.volume, since: cluster.since, until: nil, majorVersion: cluster.majorVersion)
+        return former + [own]
     }
 
     /// The pre-backtrack volumes that storage nodes still keep.
@@ -88,12 +90,13 @@ extension MetadataStore {
                 try Self.retire(volumeOf: id, keepingBackups: old.backupDaysKept, db)
                 try db.execute(
                     sql: """
-                        INSERT INTO backtrack (id, cluster, volume, since, until, moment, earliest)
-                        VALUES (?, ?, ?, ?, ?, ?, ?)
+                        INSERT INTO backtrack (id, cluster, volume, since, until, moment, earliest, majorVersion)
+                        VALUES (?, ?, ?, ?, ?, ?, ?, ?)
                         """,
                     arguments: [
                         exchange.id, id, "\(old.volume)", Int64(bitPattern: old.since), Int64(Date().microseconds),
                         Int64(bitPattern: exchange.moment), Int64(bitPattern: exchange.earliest ?? old.since),
+                        old.majorVersion,
                     ])
             } else {
                 try Self.remove(volumeOf: id, db)
@@ -101,10 +104,14 @@ extension MetadataStore {
             try Self.insert(exchange.volume, db)
             let state = exchange.origin == nil ? ClusterRecord.State.cloned : .creating
             try db.execute(
-                sql: "UPDATE cluster SET volume = ?, state = ?, origin = ?, start = ?, isPaused = 0 WHERE id = ?",
+                sql: """
+                    UPDATE cluster SET volume = ?, state = ?, origin = ?, start = ?, isPaused = 0, majorVersion = ?,
+                        upgrade = ifnull(?, upgrade) WHERE id = ?
+                    """,
                 arguments: [
                     "\(exchange.volume.id)", state.rawValue, try exchange.origin.map { try Self.text($0) },
-                    Int64(bitPattern: exchange.start.value), id,
+                    Int64(bitPattern: exchange.start.value), exchange.majorVersion,
+                    try exchange.upgrade.map { try Self.text($0) }, id,
                 ])
             return true
         }

@@ -157,6 +157,14 @@ package final class MetadataStore: Sendable {
                     CREATE UNIQUE INDEX cluster_account ON cluster (account);
                     """)
         }
+        migrator.registerMigration("major versions") { db in
+            try db.execute(
+                sql: """
+                    ALTER TABLE cluster ADD COLUMN majorVersion INTEGER;
+                    ALTER TABLE cluster ADD COLUMN upgrade TEXT;
+                    ALTER TABLE backtrack ADD COLUMN majorVersion INTEGER;
+                    """)
+        }
         return migrator
     }
 
@@ -283,7 +291,8 @@ package final class MetadataStore: Sendable {
                     logins: try (row["logins"] as Data?).map(Self.decode), pauseSeconds: row["pauseSeconds"],
                     isPaused: row["isPaused"], since: UInt64(bitPattern: row["since"] as Int64),
                     start: UInt64(bitPattern: row["start"] as Int64), backtrackSeconds: row["backtrackSeconds"],
-                    global: try (row["global"] as Data?).map(Self.decode), account: row["account"])
+                    global: try (row["global"] as Data?).map(Self.decode), account: row["account"],
+                    majorVersion: row["majorVersion"], upgrade: try (row["upgrade"] as String?).map(Self.document))
             }
         }
     }
@@ -306,14 +315,14 @@ package final class MetadataStore: Sendable {
             sql: """
                 INSERT INTO cluster (
                     id, engine, volume, state, host, port, superuser, password, isManaged, origin, backupDays, allowed,
-                    account)
-                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+                    account, majorVersion)
+                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
                 """,
             arguments: [
                 cluster.id, cluster.engine.rawValue, "\(cluster.volume)", cluster.state.rawValue, cluster.host,
                 cluster.port, cluster.superuser, try JSONEncoder().encode(cluster.password), cluster.isManaged,
                 try cluster.origin.map { try Self.text($0) }, cluster.backupDays,
-                try cluster.allowed.map { try Self.text($0) }, cluster.account,
+                try cluster.allowed.map { try Self.text($0) }, cluster.account, cluster.majorVersion,
             ])
     }
 
@@ -322,6 +331,17 @@ package final class MetadataStore: Sendable {
             try $0.execute(
                 sql: "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
                 arguments: [state.rawValue, Int64(Date().microseconds), cluster])
+        }
+    }
+
+    /// Records the major version of a cluster, and of its former volumes, if that is not known yet.
+    func noteMajorVersion(_ version: Int, cluster: String) throws {
+        try database.write { db in
+            for (table, key) in [("cluster", "id"), ("backtrack", "cluster")] {
+                try db.execute(
+                    sql: "UPDATE \(table) SET majorVersion = ? WHERE \(key) = ? AND majorVersion IS NULL",
+                    arguments: [version, cluster])
+            }
         }
     }
 

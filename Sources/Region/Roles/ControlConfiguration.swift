@@ -135,8 +135,8 @@ extension RegionSetup {
         let port = try apiPort()
         let configuration = ControlConfiguration(
             region: try name, host: RegionDefaults.host, port: port, network: try apiNetwork(port: port),
-            engines: engines.sorted { $0.key.rawValue < $1.key.rawValue }.map {
-                ControlConfiguration.Engine(kind: $0.key, binaries: $0.value.binaries)
+            engines: engines.sorted { $0.key.rawValue < $1.key.rawValue }.flatMap { kind, installation in
+                installation.versions.map { ControlConfiguration.Engine(kind: kind, binaries: $0.binaries) }
             },
             regionSocket: directory.regionSocket, store: try store(), storeFiles: try storeFiles(),
             accessKeys: directory.accessKeys, peers: directory.peers, topics: directory.topics,

@@ -17,8 +17,8 @@ extension RegionSetup {
     ///   - clone: its volume, if that already has the data
     ///   - settings: the engine settings
     func createManagedCluster(
-        _ id: String, _ engine: EngineKind, port: Int, superuser: String, password: String, backupDays: Int,
-        allowed: [AddressRange]?, masterKey: String?, origin: RestoreSource?, clone: VolumeRecord?,
+        _ id: String, _ engine: EngineKind, majorVersion: Int?, port: Int, superuser: String, password: String,
+        backupDays: Int, allowed: [AddressRange]?, masterKey: String?, origin: RestoreSource?, clone: VolumeRecord?,
         settings: [String: String]
     ) throws -> ClusterRecord {
         let volume =
@@ -27,7 +27,7 @@ extension RegionSetup {
             id: id, engine: engine, volume: volume.id, state: clone == nil ? .creating : .cloned,
             host: try chooseClusterHost(id, port: port), port: port, superuser: superuser,
             password: try keyring.wrapText(password, context: WrapContext.password(of: id)), isManaged: true,
-            origin: origin, backupDays: backupDays, allowed: allowed)
+            origin: origin, backupDays: backupDays, allowed: allowed, majorVersion: majorVersion)
         try metadata.insert(cluster, volume: volume, settings: settings)
         return cluster
     }
@@ -138,9 +138,8 @@ extension RegionSetup {
         guard others.count < Self.instancesMax else {
             throw RegionError("\(id) has \(others.count) instances, which is the maximum", remedy: "remove one first")
         }
-        guard
-            others.isEmpty || engines[cluster.engine].map({ cluster.engine.hasReaders(binaries: $0.binaries) }) ?? true
-        else {
+        let binaries = try? installed(cluster.engine, cluster.majorVersion).binaries
+        guard others.isEmpty || binaries.map(cluster.engine.hasReaders) ?? true else {
             throw RegionError(
                 "the server of \(id) is MySQL, for which readers are not supported",
                 remedy: "add readers to a MariaDB or PostgreSQL cluster")

@@ -111,7 +111,7 @@ extension RegionSetup {
 
     func instance(_ record: InstanceRecord) throws -> RoleConfiguration.Instance {
         let found = try metadata.clusters().first { $0.id == record.cluster }
-        if let found, let obstacle = engineObstacle(to: found.engine) { throw obstacle }
+        if let found, let obstacle = engineObstacle(to: found) { throw obstacle }
         guard let cluster = found, let volume = try metadata.volumes().first(where: { $0.id == cluster.volume }),
             let installation = engines[cluster.engine]
         else { throw RegionError("the metadata is incomplete", remedy: "restore it from a backup") }
@@ -119,12 +119,16 @@ extension RegionSetup {
         // Looking up an instance that is being removed must not recreate its directory.
         if record.isRunning, host(ofZone: record.zone) == nil { try directory.make(path, mode: 0o711) }
         let password = try keyring.unwrapText(cluster.password, context: WrapContext.password(of: cluster.id))
+        let programs = try installed(cluster.engine, cluster.majorVersion)
         var engine = EngineSettings(
-            engine: cluster.engine, binaries: installation.binaries,
+            engine: cluster.engine, binaries: programs.binaries,
             account: installation.accounts.account(cluster.account),
             directory: directory.engine(record.id), host: record.host, port: record.port ?? cluster.port,
             superuser: cluster.superuser, password: password,
             overrides: try engineSettings(of: record, in: cluster))
+        engine.majorVersion = programs.majorVersion
+        // If the former version is gone, the adoption fails and says why.
+        engine.former = cluster.pendingUpgrade.flatMap { try? installed(cluster.engine, $0.from) }
         engine.name = record.id
         engine.machines = machineHosts
         engine.guests = guests(of: cluster)?.map { "\($0.address(at: 0))/\($0.bits)" }
@@ -133,7 +137,7 @@ extension RegionSetup {
         engine.isPublic = isPublic ? true : nil
         engine.logins = try logins(at: record, in: cluster)
         let isWriter = cluster.writer == record.id
-        if cluster.engine.hasReaders(binaries: installation.binaries) {
+        if cluster.engine.hasReaders(binaries: programs.binaries) {
             engine.replication = try replication(of: record, in: cluster)
         }
         return RoleConfiguration.Instance(

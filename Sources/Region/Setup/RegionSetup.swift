@@ -42,7 +42,8 @@ struct RegionSetup {
 
     struct Installation {
         let accounts: EngineAccounts
-        let binaries: String
+        /// The default comes first.
+        let versions: [InstalledEngine]
     }
 
     init(
@@ -126,16 +127,26 @@ struct RegionSetup {
 
     /// The clusters that run.
     func clusters() throws -> [ClusterRecord] {
-        try metadata.clusters().filter { engines[$0.engine] != nil && isWanted($0) }
+        try metadata.clusters().filter {
+            engines[$0.engine]?.versions[majorVersion: $0.majorVersion] != nil && isWanted($0)
+        }
     }
 
-    /// Why an engine's clusters cannot run, if they cannot.
-    func engineObstacle(to kind: EngineKind) -> RegionError? {
-        guard engines[kind] == nil else { return nil }
+    /// - Parameter majorVersion: nil for the default
+    /// - Throws: why clusters of that version cannot run
+    func installed(_ kind: EngineKind, _ majorVersion: Int?) throws(RegionError) -> InstalledEngine {
+        if let found = engines[kind]?.versions[majorVersion: majorVersion] { return found }
+        let title = kind.title + (majorVersion.map { " \($0)" } ?? "")
         let option = kind == .postgres ? "--pg-bin" : "--mariadb-bin"
-        return RegionError(
-            "no usable \(kind.title) server was found when the region started",
-            remedy: "restart the region after `apt-get install \(kind.package)`, or with \(option)")
+        throw RegionError(
+            "no usable \(title) server was found when the region started",
+            remedy: "restart the region after `apt-get install \(kind.package(majorVersion))`, or with \(option)")
+    }
+
+    /// Why a cluster's engine cannot run, if it cannot.
+    func engineObstacle(to cluster: ClusterRecord) -> RegionError? {
+        do { _ = try installed(cluster.engine, cluster.majorVersion) } catch { return error }
+        return nil
     }
 
     /// Validates and returns the usable engines and the settings of the requested ones. Also validates the object
@@ -174,11 +185,11 @@ struct RegionSetup {
             let requested = kind == .postgres ? options.binaries : options.mariaBinaries
             var isInstalled = false
             do {
-                let binaries = try kind.locateBinaries(requested: requested, environment: environment)
+                let versions = try kind.locate(requested: requested, environment: environment)
                 isInstalled = true
                 let accounts = try EngineAccounts(requested: options.engineUser, for: kind)
                 try directory.checkPassage(of: accounts.account(EngineAccounts.numbers.lowerBound))
-                found[kind] = Installation(accounts: accounts, binaries: binaries)
+                found[kind] = Installation(accounts: accounts, versions: versions)
             } catch {
                 if needed.contains(kind) || requested != nil { throw error }
                 if isInstalled { obstacles.append(error) }
@@ -269,6 +280,7 @@ struct RegionSetup {
         let known = try metadata.clusters()
         let id: String
         if let cluster = known.first(where: { $0.engine == kind && !$0.isManaged }) {
+            if let obstacle = engineObstacle(to: cluster) { throw obstacle }
             id = cluster.id
         } else {
             id = RegionDefaults.cluster + (isAlone && !known.contains { !$0.isManaged } ? "" : kind.clusterSuffix)
@@ -322,7 +334,7 @@ struct RegionSetup {
                 id: id, engine: kind, volume: volume.id, state: .creating, host: RegionDefaults.host, port: port,
                 superuser: kind.defaultSuperuser,
                 password: try keyring.wrapText(password, context: WrapContext.password(of: id)),
-                backupDays: RegionDefaults.backupDays),
+                backupDays: RegionDefaults.backupDays, majorVersion: try installed(kind, nil).majorVersion),
             volume: volume, instance: InstanceRecord(id: "\(id)-1", cluster: id))
         try saveFirstGroup(volume.id)
     }

@@ -8,8 +8,8 @@ package import NetworkModel
 /// A command from the control plane for a cluster or an instance. All commands are idempotent.
 package struct ClusterCommand: Codable, Sendable {
     package enum Action: String, Codable, Sendable {
-        /// `engine`, `port`, `superuser`, `password`, `backupDays`, `allowed`, `masterKey`, or `restore` plus any
-        /// overrides; answered with the host.
+        /// `engine`, `majorVersion`, `port`, `superuser`, `password`, `backupDays`, `allowed`, `masterKey`, or
+        /// `restore` plus any overrides; answered with the host.
         case ensureCluster
         /// `keepsBackups`
         case removeCluster
@@ -29,6 +29,8 @@ package struct ClusterCommand: Codable, Sendable {
         case setBacktrack
         /// `backtrack`: rewinds the cluster to an earlier time; answered with its new volume and that time.
         case backtrack
+        /// `majorVersion`, `requestID`: begins a major version upgrade.
+        case upgrade
         /// `global`: the cluster's new role in a global cluster.
         case setGlobalPart
         /// Answered with `source`: how other regions replicate from it.
@@ -72,6 +74,10 @@ package struct ClusterCommand: Codable, Sendable {
     package var cluster: String?
     package var instance: String?
     package var engine: EngineKind?
+    /// As in `InstalledEngine`. Nil means the default.
+    package var majorVersion: Int?
+    /// An idempotency key.
+    package var requestID: String?
     package var port: Int?
     package var superuser: String?
     package var password: String?

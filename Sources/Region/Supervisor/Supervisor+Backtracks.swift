@@ -3,7 +3,6 @@
 internal import Backup
 internal import Engines
 internal import Foundation
-internal import Glibc
 internal import Keyring
 internal import Logging
 internal import Synchronization
@@ -13,13 +12,9 @@ internal import VolumeModel
 /// Backtrack: rewinding a cluster to an earlier time, in place.
 ///
 /// While the cluster keeps running, its earlier state becomes a new volume: a clone at an older LSN or, if the storage
-/// nodes have merged that history away, a volume that the writer fills from a backup. The cluster is then paused, and
-/// one transaction switches it to the new volume and unpauses it. After a crash before that transaction, the cluster
-/// resumes unchanged. After a later crash, it starts like a freshly cloned or restored cluster.
+/// nodes have merged that history away, a volume that the writer fills from a backup. The cluster then restarts on
+/// it (`Supervisor+Exchange`).
 extension Supervisor {
-    /// Allows for clean shutdowns, so that the old volume has every acknowledged write for a later backtrack into it.
-    private static let stopLimit: Duration = .seconds(100)
-
     /// The cluster's next volume. It is marked unfinished, so that it is removed unless the cluster switches to it.
     private struct Content {
         var volume: VolumeRecord
@@ -37,55 +32,43 @@ extension Supervisor {
         guard let request = command.backtrack else {
             throw RegionError("the request has no target time", remedy: "use the same borealis version on both sides")
         }
-        try awaitTurn(of: request, in: id)
-        defer { memory.withLock { $0.goingBack[id] = nil } }
+        try awaitTurn(of: request.id, in: id, as: .backtracking)
+        defer { memory.withLock { $0.exchanging[id] = nil } }
         if let known = try setup.metadata.backtracks(of: id).first(where: { $0.id == request.id }) {
             return BacktrackReport(volume: "\(try cluster(id).volume)", time: Double(known.moment) / 1_000_000)
         }
         try awaken(id)
         let cluster = try cluster(id)
-        if let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared {
-            throw RegionError(
-                "\(id) is in a global cluster, and the copies in other regions would not be backtracked with it",
-                remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
-        }
+        try checkStandsAlone(cluster, toBe: "backtracked")
+        var upgrade = cluster.pendingUpgrade
+        upgrade?.failure = "it was backtracked during the upgrade"
+        return try rewind(cluster, request, ending: upgrade, emit: emit)
+    }
+
+    /// The caller has the cluster's turn.
+    ///
+    /// - Parameter upgrade: the upgrade that this abandons, with the reason
+    @discardableResult
+    func rewind(
+        _ cluster: ClusterRecord, _ request: BacktrackRequest, ending upgrade: UpgradeRecord?,
+        emit: (AdminReply) -> Bool
+    ) throws -> BacktrackReport {
         let (moment, span) = try destination(of: request, for: cluster)
-        guard try setup.metadata.instances().contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
-            throw RegionError("\(id) is stopped, or has no instance", remedy: "start it first")
-        }
+        try checkHasWriter(cluster)
+        _ = try setup.installed(cluster.engine, span.majorVersion)
         let content = try content(of: cluster, at: moment, span, emit: emit)
         defer { giveUp(content.volume) }
-        _ = emit(.progress("restarting \(id) at the target time"))
+        _ = emit(.progress("restarting \(cluster.id) at the target time"))
         var exchange = VolumeExchange(
             cluster: cluster, volume: content.volume, origin: content.origin, id: request.id, moment: moment)
         exchange.start = content.start
-        exchange.earliest = try backups.earliestBacktrack(of: cluster)
-        try perform(exchange, on: content.nodes)
+        exchange.majorVersion = span.majorVersion
+        exchange.upgrade = upgrade
+        try exchangeVolume(of: cluster, on: content.nodes) { exchange }
+        logger.notice(
+            "backtracking a cluster",
+            metadata: ["cluster": "\(cluster.id)", "to": "\(Date(microseconds: moment).formatted(.iso8601))"])
         return BacktrackReport(volume: "\(content.volume.id)", time: Double(moment) / 1_000_000)
-    }
-
-    private func cluster(_ id: String) throws -> ClusterRecord {
-        guard let found = try setup.metadata.clusters().first(where: { $0.id == id }) else {
-            throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
-        }
-        return found
-    }
-
-    /// Allows one backtrack per cluster at a time. A retry of the running request waits for it.
-    private func awaitTurn(of request: BacktrackRequest, in cluster: String) throws {
-        while true {
-            let other = memory.withLock { memory -> String? in
-                if let other = memory.goingBack[cluster] { return other }
-                memory.goingBack[cluster] = request.id
-                return nil
-            }
-            guard let other else { return }
-            guard other == request.id, !isEnding else {
-                throw RegionError(
-                    "\(cluster) is already backtracking", remedy: "wait until `borealis status` says available")
-            }
-            usleep(50_000)
-        }
     }
 
     /// The target time, and the volume that the cluster used then.
@@ -111,10 +94,7 @@ extension Supervisor {
     private func content(
         of cluster: ClusterRecord, at moment: UInt64, _ span: VolumeSpan, emit: (AdminReply) -> Bool
     ) throws -> Content {
-        let volumes = try setup.metadata.volumes()
-        guard let current = volumes.first(where: { $0.id == cluster.volume }) else {
-            throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
-        }
+        let (volumes, current) = (try setup.metadata.volumes(), try volume(of: cluster))
         let masterKey = current.dataKey.masterKey
         try checkKeys([masterKey])
         if let source = volumes.first(where: { $0.id == span.volume }), try isOnCurrentNodes(span) {
@@ -139,10 +119,7 @@ extension Supervisor {
         }
         let request = RestoreRequest(source: "\(span.volume)", time: Double(moment) / 1_000_000)
         let origin = try waitingForObjectStore { try backups.origin(of: request, durableEnd) }
-        // Check the nodes now: the writer creates the volume only after the cluster has given up its current one.
-        let (reader, nodes) = (try setup.reader(of: cluster.volume), try setup.metadata.nodes().placement)
-        defer { reader.close() }
-        try waitForNodes(nodes, reader) { _ in }
+        let nodes = try checkNodes(of: cluster)
         let volume = try setup.newVolume(groupBytes: current.groupBytes, under: masterKey)
         try setup.metadata.begin(volume)
         do { try tellKey(of: volume) } catch {
@@ -171,73 +148,5 @@ extension Supervisor {
         }
         guard reader.isReadable(at: tail.lsn, on: nodes) else { throw MergedAway() }
         return tail
-    }
-
-    // MARK: - The exchange
-
-    private func perform(_ exchange: VolumeExchange, on nodes: [NodeID]) throws {
-        let id = exchange.cluster.id
-        try setup.saveFirstGroup(exchange.volume.id)
-        if let writer = exchange.cluster.writer { settle(writer) }
-        // The cluster cannot be resumed while it is in `pausing`.
-        waitUntil { memory.withLock { $0.pausing.insert(id).inserted } }
-        do {
-            defer { memory.withLock { _ = $0.pausing.remove(id) } }
-            // If the cluster is already paused, a command that resumes it would deadlock with this thread.
-            guard try !cluster(id).isPaused else { throw Self.changed(id) }
-            try stopEngines(of: exchange.cluster, nodes)
-            CrashPoint.pass("backtrack-stopped")
-            // A node replacement that has begun meanwhile may not know of the new volume.
-            guard try setup.metadata.nodes().placement == nodes, try setup.metadata.exchange(exchange) else {
-                throw Self.changed(id)
-            }
-        } catch {
-            // If this fails too, the next client connection resumes the cluster.
-            _ = try? resume(id)
-            throw error
-        }
-        CrashPoint.pass("backtrack-decided")
-        logger.notice(
-            "backtracking a cluster",
-            metadata: ["cluster": "\(id)", "to": "\(Date(microseconds: exchange.moment).formatted(.iso8601))"])
-        try startInstances(of: id)
-    }
-
-    /// Whether a backtrack has paused the cluster. It unpauses the cluster whether it succeeds or fails.
-    func isStoppedForBacktrack(_ id: String) throws -> Bool {
-        guard memory.withLock({ $0.goingBack[id] != nil && $0.pausing.contains(id) }) else { return false }
-        return try cluster(id).isPaused
-    }
-
-    private static func changed(_ id: String) -> RegionError {
-        RegionError("\(id) or its storage nodes have just changed", remedy: "try again when it is available")
-    }
-
-    private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
-        let records = try commandLock.withLock { _ in
-            let isDecided = try failing.withLock { _ in
-                let now = try self.cluster(cluster.id)
-                return try now.writer == cluster.writer && now.failover?.isComplete != false
-                    && setup.metadata.nodes().placement == nodes
-                    && setup.metadata.setPaused(true, cluster: cluster.id)
-            }
-            guard isDecided else { throw Self.changed(cluster.id) }
-            let records = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }
-            try setup.saveRoles()
-            for record in records { try release(record.id) }
-            return records
-        }
-        let limit = ContinuousClock.now + Self.stopLimit
-        while !records.allSatisfy({ hasEnded($0.id) }) {
-            guard ContinuousClock.now < limit, !isEnding else {
-                throw RegionError("the engines of \(cluster.id) did not stop", remedy: "see `borealis status`")
-            }
-            usleep(10_000)
-        }
-    }
-
-    private func hasEnded(_ instance: String) -> Bool {
-        heard(of: instance) == nil
-            && (setup.layout == .compact || !keepers.contains { $0.role == "instance-\(instance)" })
     }
 }

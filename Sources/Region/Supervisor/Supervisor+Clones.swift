@@ -121,7 +121,6 @@ extension Supervisor {
     }
 
     /// - Returns: the nodes of `placement` that have the reader's volume: all six or, after a while, at least four
-    @discardableResult
     func waitForNodes(_ placement: [NodeID], _ reader: VolumeReader, _ tell: (String) -> Void) throws -> [NodeID] {
         let began = ContinuousClock.now
         while true {
@@ -135,7 +134,7 @@ extension Supervisor {
             }
             guard waited < Self.patience.quorum else {
                 throw RegionError(
-                    "the storage nodes are not ready for a clone or backtrack: \(obstacle)",
+                    "the storage nodes are not ready to clone the volume: \(obstacle)",
                     remedy: "try again when `borealis status` shows four nodes up and none joining")
             }
             tell(obstacle)

@@ -47,7 +47,7 @@ extension Supervisor {
             let cluster = try clusterWithoutInstances(try named(command.cluster))
             if let cluster { try backups.checkLastBackup(of: cluster) }
         case .removeBackups: try removeBackups(of: try named(command.volume))
-        case .ensureSnapshot, .copySnapshot, .removeSnapshot, .failover, .backtrack, .describeSource: break
+        case .ensureSnapshot, .copySnapshot, .removeSnapshot, .failover, .backtrack, .upgrade, .describeSource: break
         case .setGlobalPart: try setGlobalPart(command)
         case .setPassword: try setPassword(command)
         case .ensureInstance: try ensureInstance(command)
@@ -110,7 +110,7 @@ extension Supervisor {
             throw RegionError(
                 "the request for \(id) is incomplete", remedy: "use the same borealis version on both sides")
         }
-        if let obstacle = setup.engineObstacle(to: engine) { throw obstacle }
+        let installed = try setup.installed(engine, note.map(\.majorVersion) ?? command.majorVersion)
         let masterKey = note?.dataKey.masterKey
         try checkKeys([command.masterKey, masterKey])
         // A node replacement covers only the clusters that exist at the time.
@@ -119,7 +119,7 @@ extension Supervisor {
         }
         let source = try setup.metadata.clusters().first { $0.id == note?.cluster }
         let cluster = try setup.createManagedCluster(
-            id, engine, port: port, superuser: superuser, password: password,
+            id, engine, majorVersion: installed.majorVersion, port: port, superuser: superuser, password: password,
             backupDays: command.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
             allowed: command.allowed, masterKey: command.masterKey ?? masterKey, origin: content?.backup,
             clone: content?.clone?.volume,
@@ -200,8 +200,8 @@ extension Supervisor {
             CrashPoint.pass("instance-prepared")
         }
         // A request to run an instance resumes a paused cluster, which starts all its instances from their records.
-        // A backtrack does the same when it ends, and waiting for that here would block all other commands.
-        if record.isRunning, try isStoppedForBacktrack(cluster) || resume(cluster) { return }
+        // A volume exchange does the same when it ends, and waiting for that here would block all other commands.
+        if record.isRunning, try isStoppedForExchange(cluster) || resume(cluster) { return }
         if !isKnown { try settleWriter(for: record) }
         if isKnown, record.settings != before.settings { try tellReaders(of: record) }
         if record.isRunning { try adopt(record) } else { try release(id) }

@@ -102,9 +102,7 @@ extension Supervisor {
     /// Creates or updates an endpoint, and returns its advertised address.
     func ensureEndpoint(_ command: EndpointCommand) throws -> String {
         let id = EndpointRecord.id(custom: command.name)
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == command.cluster }) else {
-            throw RegionError("there is no cluster \(command.cluster)", remedy: "see `borealis status`")
-        }
+        let cluster = try cluster(command.cluster)
         let known = try setup.metadata.endpoints().first { $0.id == id }
         let record = EndpointRecord(
             id: id, cluster: cluster.id, kind: command.kind,

@@ -65,7 +65,7 @@ extension Supervisor {
             endpoints: endpoints.map {
                 PausePolicy.Endpoint(waiting: $0.waiting, quietMilliseconds: $0.quietMilliseconds)
             })
-        policy.isNeeded = memory.withLock { $0.goingBack[cluster.id] != nil }
+        policy.isNeeded = memory.withLock { $0.exchanging[cluster.id] != nil }
         return policy
     }
 

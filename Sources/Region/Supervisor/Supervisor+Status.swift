@@ -72,16 +72,17 @@ extension Supervisor {
         return records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }
-            let missing = setup.engineObstacle(to: record.engine)?.description
+            let missing = setup.engineObstacle(to: record)?.description
             let isWanted = missing == nil && own.contains { $0.id == record.writer && $0.isRunning }
             let obstacle = missing ?? setup.keyObstacle(to: record)?.description
             let isUp = isWanted || writer != nil
             // A writer whose process is merely silent already has its data key, so it is not locked.
             let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
             let isLocked = isWanted && isGone && obstacle != nil
-            let isGoingBack = record.isPaused && memory.withLock { $0.goingBack[record.id] != nil }
-            let isPaused = isWanted && record.isPaused && !isLocked && !isGoingBack
-            let rest: StatusReport.Condition? = isPaused ? .paused : isGoingBack ? .backtracking : nil
+            let exchange = record.isPaused ? memory.withLock { $0.exchanging[record.id]?.condition } : nil
+            let isPaused = isWanted && record.isPaused && !isLocked && exchange == nil
+            let isUpgrading = isUp && record.pendingUpgrade != nil
+            let rest: StatusReport.Condition? = isPaused ? .paused : isUpgrading ? .upgrading : exchange
             let status: StatusReport.Condition = isLocked ? .locked : rest ?? (isUp ? Self.status(writer) : .stopped)
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
             // Clients need a paused writer's address too.
@@ -110,7 +111,8 @@ extension Supervisor {
                 masterKey: volumes.first { $0.id == record.volume }?.dataKey.customerKey,
                 activityStream: own.compactMap { $0.settings[ActivityIdentity.setting] }.first
                     .flatMap { ActivityIdentity($0)?.cluster },
-                allowed: record.allowed, machineURLs: machineURLs(of: record))
+                allowed: record.allowed, machineURLs: machineURLs(of: record), majorVersion: record.majorVersion,
+                upgrade: record.upgrade)
         }
     }
 

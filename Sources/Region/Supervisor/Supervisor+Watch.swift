@@ -42,8 +42,8 @@ extension Supervisor {
         var held: Set<String> = []
         /// Instances of a resumed cluster that are waiting to get their address back from the endpoint process.
         var resuming: Set<String> = []
-        /// The id of the running backtrack request, by cluster.
-        var goingBack: [String: String] = [:]
+        /// The running backtrack or upgrade, by cluster.
+        var exchanging: [String: Turn] = [:]
         /// Orders queued until a process accepts them: by role and process id, then by subject.
         var untold: [String: [String: Adoption]] = [:]
     }

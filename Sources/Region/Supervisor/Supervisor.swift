@@ -298,6 +298,7 @@ package final class Supervisor: Sendable {
                 try eachCluster { cluster in
                     guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status else { return }
                     guard cluster.state != .available else {
+                        if writer.phase == .available { try noteMajorVersion(of: cluster) }
                         return try writer.incompleteVolume.map { try repeatCopy(of: cluster, after: $0) } ?? ()
                     }
                     // A writer that is about to stop may report `created` for the volume that is being replaced.
@@ -305,6 +306,8 @@ package final class Supervisor: Sendable {
                         try noteCreation(of: cluster)
                     } else if let volume = writer.incompleteVolume {
                         try repeatCreation(of: cluster, after: volume)
+                    } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
+                        rollBackUpgrade(of: cluster, because: reason)
                     }
                 }
             } catch {
@@ -312,6 +315,14 @@ package final class Supervisor: Sendable {
             }
             usleep(500_000)
         }
+    }
+
+    /// A cluster from before versions were recorded has proved to run on the default one.
+    private func noteMajorVersion(of cluster: ClusterRecord) throws {
+        guard cluster.majorVersion == nil, let version = try setup.installed(cluster.engine, nil).majorVersion
+        else { return }
+        try setup.metadata.noteMajorVersion(version, cluster: cluster.id)
+        try setup.saveCopies()
     }
 
     /// Records in the metadata that the instance has filled the volume.
@@ -378,6 +389,8 @@ package final class Supervisor: Sendable {
                 reply.instance = try failOver(command)
             } else if command.action == .backtrack {
                 reply.backtrack = try goBack(command, emit: emit)
+            } else if command.action == .upgrade {
+                try upgrade(command, emit: emit)
             } else if command.action == .describeSource {
                 reply.source = try globalSource(of: named(command.cluster))
             } else {

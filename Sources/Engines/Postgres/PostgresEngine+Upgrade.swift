@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Major version upgrades with pg_upgrade: postgresql.org/docs/current/pgupgrade.html.
+///
+/// It creates a second data directory with the new catalogs, and hard-links the tables into it. A link is one record of
+/// the volume's log, so no table is read or copied.
+extension PostgresEngine {
+    package func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch {
+        let work = "\(mount.root)/upgrade"
+        // These servers listen only on a socket that is private to the engine's account.
+        let options = "-c config_file=\(configurationFile) -c hba_file=\(work)/hba.conf"
+        let arguments = [
+            "\(mount.root)/\(dataDirectory)", work, former.binaries, settings.superuser, socketDirectory, options,
+            upgradeMark(in: mount.root),
+        ]
+        let initdb = try initdbArguments(creating: "\(work)/new")
+        var launch = base("/bin/sh", mount, arguments: ["-c", Self.upgradeScript] + arguments + initdb)
+        launch.environment["BOREALIS_CLIENTS"] = nil
+        launch.outputFile = creationLogFile
+        return launch
+    }
+
+    /// `$0` is the data directory, `$1` a work directory in the volume, `$2` the former version's programs, `$3` the
+    /// administrator, `$4` the socket directory, `$5` the servers' options, `$6` the upgrade's mark, and the rest the
+    /// arguments of initdb.
+    ///
+    /// After a failure the volume is discarded, so pg_upgrade's reports are copied to the log. Its last line names the
+    /// step that failed.
+    private static let upgradeScript = """
+        set -e
+        work=$1 former=$2 user=$3 sockets=$4 options=$5 mark=$6
+        shift 6
+        mkdir "$work"
+        cd "$work"
+        echo 'local all all trust' >hba.conf
+        initdb "$@"
+        said=$(pg_upgrade --link --username "$user" --socketdir "$sockets" --old-bindir "$former" \\
+            --old-datadir "$0" --old-options "$options" --new-datadir new --new-options "$options" 2>&1) || {
+            tail -n 30 new/pg_upgrade_output.d/*/*.txt new/pg_upgrade_output.d/*/log/*.log 2>/dev/null || :
+            printf '%s\\n' "$said"
+            printf '%s\\n' "$said" | awk '
+                / ok$/ { lines = 0; step = ""; next }
+                NF && lines++ < 2 { $1 = $1; step = step " " $0 }
+                END { print "error:" step }'
+            exit 1
+        }
+        printf '%s\\n' "$said"
+        [ ! -e "$0/postgresql.auto.conf" ] || cp "$0/postgresql.auto.conf" new
+        mv "$0" old
+        mv new "$0"
+        cd /
+        rm -r "$work"
+        : >"$mark"
+        """
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Foundation
+internal import Glibc
+internal import Synchronization
+internal import VolumeDriver
+internal import VolumeModel
+
+/// Giving a cluster another volume, for a backtrack or an upgrade.
+///
+/// The cluster is paused, and one transaction switches it to the new volume and unpauses it. After a crash before that
+/// transaction, the cluster resumes unchanged. After a later crash, it starts like a freshly cloned or restored cluster.
+extension Supervisor {
+    /// Allows for clean shutdowns, so that the old volume has every acknowledged write for a later backtrack into it.
+    private static let stopLimit: Duration = .seconds(100)
+
+    /// A request that is exchanging a cluster's volume.
+    struct Turn {
+        var request: String
+        /// What the status shows while the engines are stopped.
+        var condition: StatusReport.Condition
+    }
+
+    /// Allows one exchange per cluster at a time. A retry of the running request waits for it.
+    func awaitTurn(of request: String, in cluster: String, as condition: StatusReport.Condition) throws {
+        while let other = claimTurn(of: request, in: cluster, as: condition) {
+            guard other.request == request, !isEnding else {
+                throw RegionError(
+                    "\(cluster) is already \(other.condition.rawValue)",
+                    remedy: "wait until `borealis status` says available")
+            }
+            usleep(50_000)
+        }
+    }
+
+    /// - Returns: nil if the request now has the turn, else the one that has it
+    func claimTurn(of request: String, in cluster: String, as condition: StatusReport.Condition) -> Turn? {
+        memory.withLock { memory in
+            if let other = memory.exchanging[cluster] { return other }
+            memory.exchanging[cluster] = Turn(request: request, condition: condition)
+            return nil
+        }
+    }
+
+    func cluster(_ id: String) throws -> ClusterRecord {
+        guard let found = try setup.metadata.clusters().first(where: { $0.id == id }) else {
+            throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
+        }
+        return found
+    }
+
+    func volume(of cluster: ClusterRecord) throws -> VolumeRecord {
+        guard let found = try setup.metadata.volumes().first(where: { $0.id == cluster.volume }) else {
+            throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
+        }
+        return found
+    }
+
+    /// - Parameter changed: what is about to happen to the cluster, such as `backtracked`
+    func checkStandsAlone(_ cluster: ClusterRecord, toBe changed: String) throws {
+        guard let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared else { return }
+        throw RegionError(
+            "\(cluster.id) is in a global cluster, and the copies in other regions would not be \(changed) with it",
+            remedy: "remove it from the global cluster first: `aws rds remove-from-global-cluster`")
+    }
+
+    func checkHasWriter(_ cluster: ClusterRecord) throws {
+        guard try setup.metadata.instances().contains(where: { $0.id == cluster.writer && $0.isRunning }) else {
+            throw RegionError("\(cluster.id) is stopped, or has no instance", remedy: "start it first")
+        }
+    }
+
+    /// For a volume that is created only after the engines have stopped, which they should not do in vain.
+    ///
+    /// - Returns: the six nodes that it belongs on
+    func checkNodes(of cluster: ClusterRecord) throws -> [NodeID] {
+        let (reader, nodes) = (try setup.reader(of: cluster.volume), try setup.metadata.nodes().placement)
+        defer { reader.close() }
+        _ = try waitForNodes(nodes, reader) { _ in }
+        return nodes
+    }
+
+    /// Restarts a cluster on another volume. If this throws, the cluster keeps the one that it has.
+    ///
+    /// - Parameters:
+    ///   - nodes: the six nodes that the new volume belongs on
+    ///   - decide: called while the engines are stopped
+    func exchangeVolume(of cluster: ClusterRecord, on nodes: [NodeID], _ decide: () throws -> VolumeExchange) throws {
+        let id = cluster.id
+        let earliest = try backups.earliestBacktrack(of: cluster)
+        if let writer = cluster.writer { settle(writer) }
+        // The cluster cannot be resumed while it is in `pausing`.
+        waitUntil { memory.withLock { $0.pausing.insert(id).inserted } }
+        do {
+            defer { memory.withLock { _ = $0.pausing.remove(id) } }
+            // If the cluster is already paused, a command that resumes it would deadlock with this thread.
+            guard try !self.cluster(id).isPaused else { throw Self.changed(id) }
+            try stopEngines(of: cluster, nodes)
+            var exchange = try decide()
+            exchange.earliest = earliest
+            try setup.saveFirstGroup(exchange.volume.id)
+            CrashPoint.pass("backtrack-stopped")
+            // A node replacement that has begun meanwhile may not know of the new volume.
+            guard try setup.metadata.nodes().placement == nodes, try setup.metadata.exchange(exchange) else {
+                throw Self.changed(id)
+            }
+        } catch {
+            // If this fails too, the next client connection resumes the cluster.
+            _ = try? resume(id)
+            throw error
+        }
+        CrashPoint.pass("backtrack-decided")
+        try startInstances(of: id)
+    }
+
+    /// Whether an exchange has paused the cluster. It unpauses the cluster whether it succeeds or fails.
+    func isStoppedForExchange(_ id: String) throws -> Bool {
+        guard memory.withLock({ $0.exchanging[id] != nil && $0.pausing.contains(id) }) else { return false }
+        return try cluster(id).isPaused
+    }
+
+    private static func changed(_ id: String) -> RegionError {
+        RegionError("\(id) or its storage nodes have just changed", remedy: "try again when it is available")
+    }
+
+    private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
+        let records = try commandLock.withLock { _ in
+            let isDecided = try failing.withLock { _ in
+                let now = try self.cluster(cluster.id)
+                return try now.writer == cluster.writer && now.failover?.isComplete != false
+                    && setup.metadata.nodes().placement == nodes
+                    && setup.metadata.setPaused(true, cluster: cluster.id)
+            }
+            guard isDecided else { throw Self.changed(cluster.id) }
+            let records = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }
+            try setup.saveRoles()
+            for record in records { try release(record.id) }
+            return records
+        }
+        let limit = ContinuousClock.now + Self.stopLimit
+        while !records.allSatisfy({ hasEnded($0.id) }) {
+            guard ContinuousClock.now < limit, !isEnding else {
+                throw RegionError("the engines of \(cluster.id) did not stop", remedy: "see `borealis status`")
+            }
+            usleep(10_000)
+        }
+    }
+
+    private func hasEnded(_ instance: String) -> Bool {
+        heard(of: instance) == nil
+            && (setup.layout == .compact || !keepers.contains { $0.role == "instance-\(instance)" })
+    }
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Foundation
+internal import Keyring
+internal import Logging
+internal import Synchronization
+internal import VolumeDriver
+internal import VolumeModel
+
+/// Major version upgrades. A volume belongs to one major version, so an upgrade is an exchange of volumes, like a
+/// backtrack to the present:
+///
+///     stop the engines ─▶ fence the volume ─▶ clone it ─▶ exchange ─▶ the writer converts the clone ─▶ available
+///                                                                           │ fails or is interrupted
+///                                         exchange for another clone of the old volume ◀─┘
+///
+/// The old volume is never changed, and is kept like any other that a cluster has left. Backtracks and restores to a
+/// time before the upgrade therefore get the old version.
+extension Supervisor {
+    /// Returns once the cluster has its new volume. The status shows the outcome.
+    ///
+    /// - Parameter emit: receives progress messages
+    func upgrade(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws {
+        let id = try clusterID(command.cluster)
+        let request = try named(command.requestID)
+        try awaitTurn(of: request, in: id, as: .upgrading)
+        defer { memory.withLock { $0.exchanging[id] = nil } }
+        guard try !setup.metadata.backtracks(of: id).contains(where: { $0.id == request }) else { return }
+        try awaken(id)
+        var cluster = try cluster(id)
+        let (from, to) = try versions(upgrading: cluster, to: command.majorVersion)
+        cluster.majorVersion = from
+        try checkStandsAlone(cluster, toBe: "upgraded")
+        try checkHasWriter(cluster)
+        let source = try volume(of: cluster)
+        try checkKeys([source.dataKey.masterKey])
+        let nodes = try checkNodes(of: cluster)
+
+        _ = emit(.progress("stopping \(id)"))
+        var clone: VolumeRecord?
+        defer { if let clone { giveUp(clone) } }
+        try exchangeVolume(of: cluster, on: nodes) {
+            // An engine that only seems to have stopped must commit nothing that the clone lacks.
+            let end = try backups.recover(source.id)
+            let (volume, _) = try share(source, of: id, under: nil, emit: emit) { reader, _ in
+                try reader.tail(reaching: end)
+            }
+            clone = volume
+            var exchange = VolumeExchange(
+                cluster: cluster, volume: volume, origin: nil, id: request, moment: Date().microseconds)
+            exchange.start = end
+            exchange.majorVersion = to
+            exchange.upgrade = UpgradeRecord(id: request, from: from, to: to, volume: "\(volume.id)")
+            return exchange
+        }
+        logger.notice("upgrading a cluster", metadata: ["cluster": "\(id)", "from": "\(from)", "to": "\(to)"])
+    }
+
+    /// - Throws: unless the cluster can be upgraded to that version
+    private func versions(upgrading cluster: ClusterRecord, to wanted: Int?) throws -> (from: Int, to: Int) {
+        guard let from = try setup.installed(cluster.engine, cluster.majorVersion).majorVersion else {
+            throw RegionError(
+                "\(cluster.id) runs the installed version of \(cluster.engine.title)",
+                remedy: "upgrade the package, and restart the region")
+        }
+        guard let to = wanted, to > from else {
+            throw RegionError("\(cluster.id) already has version \(from)", remedy: "choose a newer major version")
+        }
+        guard cluster.state == .available else {
+            throw RegionError("\(cluster.id) is still being created", remedy: "wait until it is available")
+        }
+        let binaries = try setup.installed(cluster.engine, to).binaries
+        // The conversion would succeed, but the engine would not start.
+        let isAudited = try setup.metadata.instances().contains {
+            $0.cluster == cluster.id && $0.settings[ActivityIdentity.setting] != nil
+        }
+        if isAudited, let missing = cluster.engine.missingAuditLibrary(binaries: binaries) {
+            throw RegionError("the activity stream of \(cluster.id) needs \(missing)", remedy: "install it")
+        }
+        return (from, to)
+    }
+
+    /// Returns a cluster whose upgrade has failed to its former version, in the background. Call it until that is done.
+    func rollBackUpgrade(of cluster: ClusterRecord, because reason: String) {
+        guard var upgrade = cluster.pendingUpgrade else { return }
+        let request = "undo-\(upgrade.id)"
+        guard claimTurn(of: request, in: cluster.id, as: .upgrading) == nil else { return }
+        upgrade.failure = reason
+        Thread.detachNewThread { [self, upgrade] in
+            defer { memory.withLock { $0.exchanging[cluster.id] = nil } }
+            do {
+                guard try self.cluster(cluster.id).volume == cluster.volume else { return }
+                // An earlier attempt may have been interrupted with the engines stopped.
+                _ = try resume(cluster.id)
+                try rewind(cluster, BacktrackRequest(id: request, time: nil), ending: upgrade) { _ in true }
+            } catch {
+                logger.error(
+                    "cannot undo a failed upgrade", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
+            }
+        }
+    }
+}
