@@ -91,7 +91,7 @@ public enum NamespaceError: Error, Hashable, Sendable, CustomStringConvertible {
     case isDirectory(String)
     /// ENOTEMPTY
     case notEmpty(String)
-    /// EINVAL: an empty path, file id 0, a directory moved into itself.
+    /// EINVAL: an empty path, a name such as `..`, file id 0, a directory moved into itself.
     case invalid(String)
     /// Bytes that are not a snapshot.
     case badSnapshot(String)
@@ -174,6 +174,8 @@ extension Namespace {
             name = part
         }
         guard let name, name.utf8.count <= Self.nameBytesMax else { throw .invalid(path) }
+        // An engine's administrator can forge paths, and root creates them in caches. None may lead out of the volume.
+        guard name != ".", name != "..", !name.utf8.contains(0) else { throw .invalid(path) }
         return (at, String(name))
     }
 }

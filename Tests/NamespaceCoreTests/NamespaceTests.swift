@@ -188,6 +188,10 @@ private struct NaiveNames {
         #expect(names.paths(of: FileID(5)) == ["PG", "base/1"])
         #expect(throws: NamespaceError.noFile(FileID(6))) { try names.setSize(FileID(6), 1) }
         #expect(throws: NamespaceError.invalid("")) { try names.unlink("") }
+        for path in ["..", "base/..", "base/../", ".", "..\0hidden"] {
+            #expect(throws: NamespaceError.invalid(path)) { try names.makeDirectory(path, mode: 0o700) }
+            #expect(throws: NamespaceError.invalid(path)) { try names.rename(from: "PG", to: path) }
+        }
         #expect(throws: NamespaceError.exists("base/1")) { try names.create("base/1", id: FileID(9), mode: 0) }
         try names.create("base/1", id: FileID(5), mode: 0)
         try names.changeMode("base", mode: 0o750)
