@@ -69,7 +69,7 @@ package struct TarHeader: Sendable {
             put(String(repeating: "0", count: digits - text.count) + text + "\0", at: offset)
         }
         put(path, at: 0)
-        put(UInt64(mode & 0o7777), at: 100, digits: 7)
+        put(UInt64(mode & 0o777), at: 100, digits: 7)
         // uid and gid.
         for offset in [108, 116] { put(0, at: offset, digits: 7) }
         put(size > Self.sizeMax ? 0 : size, at: 124, digits: 11)

@@ -20,11 +20,15 @@ package struct VolumeArchive: Sendable {
     /// The first name of each file so far.
     private var names: [FileID: String] = [:]
 
-    /// - Parameter time: the modification time of all members, in seconds since 1970
-    package init(_ view: VolumeView, time: UInt64) {
+    /// Root usually unpacks it, so it has no set-user-ID bits and nothing outside `directory`.
+    ///
+    /// - Parameters:
+    ///   - directory: the name in the volume's root to archive
+    ///   - time: the modification time of all members, in seconds since 1970
+    package init(_ view: VolumeView, directory: String, time: UInt64) {
         self.view = view
         self.time = time
-        items = view.namespace.items.reversed()
+        items = view.namespace.items.filter { ($0.path + "/").utf8.starts(with: "\(directory)/".utf8) }.reversed()
     }
 
     /// The next piece, a few megabytes at most; nil at the end. Blocks on reads from the storage nodes.

@@ -139,8 +139,6 @@ package protocol EngineAdapter: Sendable {
     var replayedPaths: [String]? { get }
     /// Directories in `settings.directory` that may contain row data, and can be emptied while no engine runs.
     var scratchDirectories: [String] { get }
-    /// The engine's data directory within the volume's root.
-    var dataDirectory: String { get }
     /// The logs of the running engine and of the program that fills a volume.
     var logFile: String { get }
     var creationLogFile: String { get }
@@ -200,6 +198,8 @@ package protocol EngineAdapter: Sendable {
 }
 
 extension EngineAdapter {
+    package var dataDirectory: String { settings.engine.dataDirectory }
+
     /// An empty file that shows that a volume has been converted to this version.
     package func upgradeMark(in root: String) -> String { "\(root)/upgraded-to-\(settings.majorVersion ?? 0)" }
 

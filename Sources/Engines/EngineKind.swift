@@ -21,6 +21,14 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         }
     }
 
+    /// The engine's data directory within the volume's root.
+    package var dataDirectory: String {
+        switch self {
+        case .postgres: "pgdata"
+        case .mariadb: "mydata"
+        }
+    }
+
     /// The Debian package with its server.
     package func package(_ majorVersion: Int? = nil) -> String {
         switch self {

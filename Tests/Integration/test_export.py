@@ -4,6 +4,7 @@
 import json
 import os
 import subprocess
+import tarfile
 
 import pytest
 
@@ -59,6 +60,17 @@ def test_an_export_has_all_commits_while_a_zone_is_down(region):
     # The same moment once more, through a pipe.
     line = [BOREALIS, "volume", "export", "-", "--at", report["lsn"], "--data", region.directory]
     assert len(subprocess.run(line, capture_output=True, check=True, timeout=120).stdout) == report["bytes"]
+
+
+def test_an_administrator_cannot_plant_files_for_root_to_unpack(region):
+    with region.connect() as connection:
+        connection.execute("COPY (SELECT) TO PROGRAM 'touch ../pgdata.sh planted && chmod 6755 planted'")
+        connection.execute("CHECKPOINT")
+    archive = region.directory.parent / "planted.tar"
+    region.command("volume", "export", archive)
+    with tarfile.open(archive) as members:
+        assert {member.name.split("/")[0] for member in members} == {"pgdata"}
+        assert members.getmember("pgdata/planted").mode == 0o755
 
 
 @pytest.mark.parametrize("name, more, said", [

@@ -14,8 +14,6 @@ package struct MariaEngine: EngineAdapter {
 
     package init(_ settings: EngineSettings) { self.settings = settings }
 
-    package let dataDirectory = "mydata"
-
     /// Temporary tables and warm-start files, which are useless to another server. User tables and databases cannot
     /// match: dots and `#` are encoded in their file names, and `ibtmp1` always exists while a server runs.
     package let localNames = ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1", "#innodb_temp"]

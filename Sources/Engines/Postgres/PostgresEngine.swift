@@ -14,8 +14,6 @@ package struct PostgresEngine: EngineAdapter {
 
     package init(_ settings: EngineSettings) { self.settings = settings }
 
-    package let dataDirectory = "pgdata"
-
     package let localNames = [
         "postmaster.pid", "postmaster.opts", "pgsql_tmp*", "pg_internal.init*", ".s.PGSQL*", Self.standbySignal,
     ]

@@ -15,6 +15,7 @@ package final class VolumeExport: Sendable {
         var volume: String
         var lsn: UInt64
         var chunkBytes: UInt64
+        var engine: EngineKind
         /// The addresses of the storage processes, and a certificate for connecting to them.
         var configuration: RoleConfiguration
     }
@@ -29,7 +30,7 @@ package final class VolumeExport: Sendable {
         let reader = try place.configuration.reader(of: RoleConfiguration.volume(place.volume))
         do {
             let view = try VolumeView(reader, at: LSN(place.lsn), chunkBytes: place.chunkBytes)
-            archive = Mutex(VolumeArchive(view, time: UInt64(time(nil))))
+            archive = Mutex(VolumeArchive(view, directory: place.engine.dataDirectory, time: UInt64(time(nil))))
             lsn = "\(view.lsn)"
         } catch {
             reader.close()
@@ -53,7 +54,8 @@ extension Supervisor {
         if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
         let lsn = try command.at ?? (command.isForReplica == true ? startPoint(of: cluster) : newestPoint(of: cluster))
         return VolumeExport.Place(
-            volume: "\(volume.id)", lsn: lsn, chunkBytes: volume.chunkBytes, configuration: try setup.base("backup"))
+            volume: "\(volume.id)", lsn: lsn, chunkBytes: volume.chunkBytes, engine: cluster.engine,
+            configuration: try setup.base("backup"))
     }
 
     /// An LSN that covers all acknowledged commits.
