@@ -64,6 +64,18 @@ void bx_track_client(int client, int knock) {
     bx_fds[client].private_fd = knock + 1;
 }
 
+// Fetched blocks must be stored even in a file whose mode forbids writing. Its owner may lift that for a moment.
+static int open_despite_mode(int fd, const char *link) {
+    struct stat info;
+    int made = -1;
+    if (fstat(fd, &info) != 0) return -1;
+    // Another process may be doing the same, and restore the mode too soon.
+    for (int attempt = 0; made < 0 && attempt < 10 && bx_real.fchmod(fd, info.st_mode | 0600) == 0; attempt++)
+        made = bx_real.open(link, O_RDWR | O_CLOEXEC, 0);
+    bx_real.fchmod(fd, info.st_mode);
+    return made >= 0 ? made : bx_real.open(link, O_RDONLY | O_CLOEXEC, 0);
+}
+
 // A separate open file description, because SEEK_DATA on the program's descriptor would move its offset.
 int bx_private_descriptor(int fd, struct bx_fd *file) {
     int held = __atomic_load_n(&file->private_fd, __ATOMIC_ACQUIRE) - 1;
@@ -71,7 +83,7 @@ int bx_private_descriptor(int fd, struct bx_fd *file) {
     char link[40];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     int made = bx_real.open(link, O_RDWR | O_CLOEXEC, 0);
-    if (made < 0 && (errno == EACCES || errno == EROFS)) made = bx_real.open(link, O_RDONLY | O_CLOEXEC, 0);
+    if (made < 0 && (errno == EACCES || errno == EROFS)) made = open_despite_mode(fd, link);
     if (made < 0) return -1;
     if (made >= BX_DESCRIPTORS) {
         bx_real.close(made);

@@ -121,7 +121,9 @@ package struct VolumeRestore {
         defer { umask(mask) }
         var written: UInt64 = 0
         var names: [FileID: String] = [:]
-        var last: String?
+        // The last file stays open: its mode may not allow opening it again.
+        var last: (fd: Int32, path: String)?
+        defer { if let last { close(last.fd) } }
         /// Only path operations run with the owner's permissions: the layers belong to our account.
         @discardableResult
         func perform(_ action: String, _ path: String, _ call: () -> Int32) throws -> Int32 {
@@ -134,8 +136,11 @@ package struct VolumeRestore {
         try namespace.forEachItem { item in
             let path = "\(root)/\(item.path)"
             switch item.entry {
-            case .directory(let mode): try perform("create", path) { mkdir(path, mode_t(mode & 0o7777)) }
-            case .symlink(let target): try perform("create", path) { symlink(target, path) }
+            // As in a cache, the owner must be able to fill it.
+            case .directory(let mode): try perform("create", path) { mkdir(path, mode_t(mode & 0o7777 | 0o700)) }
+            case .symlink(let target):
+                // The shim refuses, and logs, a link that a rename has left pointing out of the volume.
+                try perform("create", path) { symlink(target, path) == 0 || errno == EPERM ? 0 : -1 }
             case .file(let id):
                 if let first = names[id] {
                     try perform("link", path) { link(first, path) }
@@ -143,20 +148,16 @@ package struct VolumeRestore {
                 }
                 guard let file = namespace.file(id) else { return }
                 names[id] = path
-                last = path
                 let fd = try perform("create", path) {
                     open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode_t(file.mode & 0o7777))
                 }
-                defer { close(fd) }
+                if let previous = exchange(&last, with: (fd, path)) { close(previous.fd) }
                 written += try write(id, of: namespace, at: lsn, stores, to: fd, path)
                 progress("\(written >> 20) MB written")
             }
         }
         // One sync waits for all that was written before it.
-        guard let last else { return }
-        let fd = try perform("sync", last) { open(last, O_RDONLY | O_CLOEXEC) }
-        defer { close(fd) }
-        guard fsync(fd) == 0 else { throw failure("sync", last) }
+        if let last, fsync(last.fd) != 0 { throw failure("sync", last.path) }
     }
 
     /// - Returns: the number of bytes written, which excludes holes

@@ -18,6 +18,7 @@ import pymysql
 import pytest
 from moto.server import ThreadedMotoServer
 
+from harness.cluster import remove
 from harness.commits import TABLE, Committer
 from harness.region import Failed, amcheck, children, free_port, is_alive, kill, timestamp, title, until
 
@@ -61,6 +62,19 @@ class TestPostgres:
             connection.execute("CREATE INDEX ON big (body)")
             connection.execute("CREATE TABLE beat (id int PRIMARY KEY, at double precision)")
         return region
+
+    @pytest.mark.long
+    def test_odd_files_do_not_prevent_a_restore(self, region):
+        """A read-only directory, a link that has come to point out of the volume, and an unreadable last file."""
+        with region.connect() as connection:
+            connection.execute(
+                "COPY (SELECT) TO PROGRAM 'mkdir -p a/b closed && echo kept >closed/file && chmod 500 closed"
+                " && ln -s ../../../x a/b/link && mv a/b b && touch ../zzz && chmod 0 ../zzz'")
+            connection.execute("CHECKPOINT")
+        region.command("backup", "create", "odd", "--cluster", "demo")
+        assert query(restore(region, "odd", "--snapshot", "odd"), "SELECT pg_read_file('closed/file')") == ("kept\n",)
+        remove(region, "odd")
+        region.command("backup", "delete", "odd")
 
     def test_snapshot(self, region):
         """A snapshot has everything acknowledged before it was requested, and nothing from after it completed."""

@@ -80,6 +80,15 @@ def test_detach_cache(region):
     amcheck(region.url)
 
 
+def test_a_read_only_file_is_fetched(region):
+    with region.connect() as connection:
+        connection.execute("COPY (SELECT) TO PROGRAM 'echo kept >closed && chmod 400 closed'")
+    detach_cache(region)
+    with region.connect() as connection:
+        assert connection.execute("SELECT pg_read_file('closed')").fetchone() == ("kept\n",)
+        connection.execute("COPY (SELECT) TO PROGRAM 'test $(stat -c %a closed) = 400 && rm -f closed'")
+
+
 def test_a_cold_cache_is_sparse(region):
     """Attaching fetches what is touched, not the volume."""
     checksums(region)
