@@ -37,12 +37,25 @@ extension [TimelinePoint] {
     /// - Parameter end: the end of the log; the timeline is complete up to there
     /// - Returns: nil if `moment` precedes the timeline
     package func place(of moment: UInt64, before end: LSN) -> LSN? {
-        // If the clock was set back, some times occur twice: use the last occurrence.
-        guard let index = lastIndex(where: { $0.microseconds <= moment }) else { return nil }
+        guard let index = lastPoint(notAfter: moment) else { return nil }
         // The log up to a point was written before the point's time, and the log up to the next point within a second
         // of that time.
         let isAtRest = moment - self[index].microseconds >= TimelinePoint.spacing
         let next = isAtRest ? index + 1 : index
         return Swift.min(next < count ? self[next].lsn : end, end)
+    }
+
+    /// If the clock was set back, some times occur twice, and the last occurrence counts. But a clock that was briefly
+    /// behind leaps over times that it has shown before, and those did not occur again.
+    private func lastPoint(notAfter moment: UInt64) -> Int? {
+        guard var index = lastIndex(where: { $0.microseconds <= moment }) else { return nil }
+        while index + 1 < count, moment - self[index].microseconds >= TimelinePoint.spacing,
+            let peak = self[..<index].lastIndex(where: { $0.microseconds > moment }),
+            self[index + 1].microseconds >= self[peak].microseconds,
+            let earlier = self[..<peak].lastIndex(where: { $0.microseconds <= moment })
+        {
+            index = earlier
+        }
+        return index
     }
 }

@@ -43,8 +43,10 @@ extension RestorePoint {
         guard var last = points.last else { return [] }
         var needed: Set<UInt64> = [last.lsn]
         let young = points.filter { $0.time >= moment }
-        while last.fromTime > moment {
+        while true {
             let older = young.filter { $0.from < last.from && $0.lsn < last.lsn }
+            // A point that claims to start before an older one was made while the clock was behind.
+            guard last.fromTime > moment || older.contains(where: { $0.fromTime > last.fromTime }) else { break }
             let touching = older.filter { $0.lsn >= last.from }.min { $0.from < $1.from }
             guard let next = touching ?? older.last else { break }
             needed.insert(next.lsn)

@@ -72,6 +72,22 @@ import VolumeModel
         #expect(point.place(of: 50_500_000, in: timeline) == LSN(300))
     }
 
+    @Test func `a clock that was briefly behind does not hide earlier times`() {
+        let timeline = Self.timeline([50: 100, 55: 200, 59: 300, 20: 400, 60: 500])
+        #expect(timeline.place(of: 55_500_000, before: LSN(600)) == LSN(200))
+        #expect(timeline.place(of: 60_500_000, before: LSN(600)) == LSN(500))
+    }
+
+    @Test func `a clock that was briefly ahead does not hide later times`() {
+        let timeline = Self.timeline([50: 100, 90: 200, 52: 300, 60: 400])
+        #expect(timeline.place(of: 55_000_000, before: LSN(600)) == LSN(400))
+    }
+
+    @Test func `a backup made while the clock was behind does not displace older ones`() throws {
+        let points = [try Self.point(10, 20), try Self.point(15, 25), try Self.point(22, 30, times: 1...30)]
+        #expect(RestorePoint.needed(points, since: 12) == [30, 25, 20])
+    }
+
     @Test func `history starts at a batch boundary, dated to when the log first reached it`() {
         let second: UInt64 = 1_000_000
         let timeline = Self.rested
