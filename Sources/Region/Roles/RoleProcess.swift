@@ -198,7 +198,9 @@ package final class RoleProcess: Sendable {
     ///
     /// Returns immediately. The old runner stops in the background, and its successor starts afterwards.
     private func adopt(_ adoption: Adoption) throws {
-        keys.add(adoption.key.wrapped, of: try RoleConfiguration.volume(adoption.key.volume))
+        let volume = try RoleConfiguration.volume(adoption.key.volume)
+        keys.add(adoption.key.wrapped, of: volume)
+        host?.noteKey(of: volume)
         guard let role = adoption.instance else { return }
         guard let current = instances.first(where: { $0.role.id == role.id }) else {
             return role.isLocked == true ? () : start(role)

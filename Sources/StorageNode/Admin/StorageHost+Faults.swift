@@ -29,10 +29,7 @@ extension StorageHost {
         switch fault {
         case .killNode(let node):
             guard nodes.contains(node) else { throw CallFailure("\(node) is not hosted by this process") }
-            state.withLock { state in
-                state.down.insert(node)
-                forget(node, in: &state)
-            }
+            state.withLock { stopNode(node, in: &$0) }
         case .startNode(let node): try startNode(node)
         case .slowDisk(let milliseconds): device.withLock { $0.delayMilliseconds = milliseconds }
         case .corrupt(let node, let blocks): try corrupt(node, blocks: blocks)
@@ -47,9 +44,6 @@ extension StorageHost {
             for result in results { try result.get() }
         }
     }
-
-    /// A node that was stopped reads its part of the journal again, as after a crash.
-    private func startNode(_ node: NodeID) throws { try rejoin(node) { $0.down.remove(node) != nil } }
 
     /// Cuts the node's log into layers, then flips a bit at `blocks` random places in them.
     private func corrupt(_ node: NodeID, blocks: Int) throws {

@@ -34,6 +34,8 @@ package struct NodeStatus: Sendable, Codable {
         package var isMember: Bool
         /// The group's members as this segment knows them: one set, or two while a node is being replaced.
         package var sets: [[NodeID]]
+        /// True while its node is cut off or its layers are being replaced by a peer's, else nil.
+        package var isUnavailable: Bool?
     }
 
     package var node: NodeID
@@ -64,14 +66,16 @@ private struct SegmentGlance {
     let promised: VolumeEpoch
     let membership: Membership
     let isMember: Bool
+    let isUnavailable: Bool
 
-    init(_ segment: HostedSegment) {
+    init(_ segment: HostedSegment, isIsolated: Bool) {
         self.segment = segment
         scl = segment.machine.scl
         vdl = max(segment.machine.knownVDL, segment.machine.floor.lsn)
         promised = segment.machine.promised
         membership = segment.machine.membership
         isMember = segment.machine.isMember
+        isUnavailable = isIsolated || segment.isCopying
     }
 
     var status: NodeStatus.Segment {
@@ -80,7 +84,7 @@ private struct SegmentGlance {
             volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
             layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
             promised: promised.value, membership: membership.epoch.value,
-            isMember: isMember, sets: membership.sets)
+            isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable ? true : nil)
     }
 }
 
@@ -104,7 +108,9 @@ extension StorageHost {
     /// progress.
     package func status() -> [NodeStatus] {
         let (nodes, glances) = state.withLock { state in
-            (state.nodes.map { Self.status(of: $0, in: state) }, state.segments.values.map(SegmentGlance.init))
+            let isolated = state.isolated
+            let glances = state.segments.map { SegmentGlance($1, isIsolated: isolated.contains($0.node)) }
+            return (state.nodes.map { Self.status(of: $0, in: state) }, glances)
         }
         return nodes.map { node in
             var node = node

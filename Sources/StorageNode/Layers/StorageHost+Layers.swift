@@ -238,8 +238,8 @@ extension StorageHost {
         return found
     }
 
-    /// Forgets payloads that the local members of the group have in layers. A member that is being copied or is still
-    /// replaying may take long enough to fill memory, so it is ignored and later reads the payloads from its journal.
+    /// Forgets payloads that the local members of the group have in layers. A member that is being copied, replaying
+    /// or cut off may take long enough to fill memory, so it is ignored and later reads the payloads from its journal.
     /// If all members are being copied, as after a zone's outage, everything known to be history is dropped.
     func dropTail(_ key: GroupKey) {
         state.withLock { state in
@@ -252,7 +252,7 @@ extension StorageHost {
                 return segment
             }
             let settled = members.filter { !$0.isCopying }
-            let ready = settled.filter { !state.starting.contains($0.id.node) }
+            let ready = settled.filter { state.hears($0.id.node) }
             let floors = (ready.isEmpty ? settled : ready).map(\.machine.floor.lsn)
             // Under the lock, so that a copy that ends now sees the drop.
             if let end = floors.min() ?? members.map(\.machine.knownVDL).min() { state.tails[key]?.drop(upTo: end) }

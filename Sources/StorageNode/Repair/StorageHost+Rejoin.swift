@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Keyring
 internal import Locks
+internal import Logging
 internal import SegmentCore
 internal import Synchronization
-internal import VolumeModel
+package import VolumeModel
 
 /// A node that was out because of an injected fault or a disk failure replays its journal entries, as after a crash.
 extension StorageHost {
@@ -37,6 +39,35 @@ extension StorageHost {
             try read.get()
         }
     }
+
+    /// Restarts the nodes in the background if they replayed their journal without this volume's key and now have it.
+    package func noteKey(of volume: VolumeID) {
+        guard state.withLock({ $0.locked.contains(volume) }), (try? keys.dataKey(volume: volume)) != nil else { return }
+        startWork("unlock") { [self] in
+            let stopped = rejoining.withLock { _ in state.withLock { stopNodes(unlocking: volume, in: &$0) } }
+            for node in stopped {
+                do { try startNode(node) } catch {
+                    logger.error("cannot restart a node", metadata: ["node": "\(node)", "error": "\(error)"])
+                }
+            }
+        }
+    }
+
+    /// All nodes stop at once, because the volume's journal entries are now kept only for nodes that are out.
+    private func stopNodes(unlocking volume: VolumeID, in state: inout State) -> [NodeID] {
+        guard state.locked.remove(volume) != nil else { return [] }
+        let running = state.nodes.filter { !state.isOut($0) }
+        for node in running { stopNode(node, in: &state) }
+        return running
+    }
+
+    /// Drops all that the node has in memory, as a crash would.
+    func stopNode(_ node: NodeID, in state: inout State) {
+        state.down.insert(node)
+        forget(node, in: &state)
+    }
+
+    func startNode(_ node: NodeID) throws { try rejoin(node) { $0.down.remove(node) != nil } }
 
     private func readJournal(of node: NodeID) throws(StorageFailure) {
         var report = Journal.ReplayReport()

@@ -22,7 +22,7 @@ extension VolumeReader {
     /// Failures are not reported for this long: nodes learn the durable LSN shortly after the writer.
     private static let cloneDelay: Duration = .seconds(2)
 
-    /// The nodes that can take part in a clone now: those that are up and hold every group of the volume.
+    /// The nodes that can take part in a clone now: those that are up and serve every group of the volume.
     ///
     /// - Parameter placement: the six nodes that the clone belongs on, sorted
     /// - Returns: nil while the volume is moving to these nodes
@@ -30,7 +30,7 @@ extension VolumeReader {
         let copies = segments(of: survey().nodes)
         guard Set(copies.flatMap { $0.segment.sets.joined() }).isSubset(of: placement) else { return nil }
         let groups = Set(copies.map(\.segment.group))
-        let held = Dictionary(grouping: copies, by: \.node)
+        let held = Dictionary(grouping: copies.filter { $0.segment.isUnavailable != true }, by: \.node)
         return placement.filter { held[$0]?.count == groups.count }
     }
 

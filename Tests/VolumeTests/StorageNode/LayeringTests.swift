@@ -43,6 +43,20 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a node that is cut off keeps no payloads in memory, and catches up afterwards`() throws {
+        try F.run { fixture in
+            for node in F.both { fixture.install(F.both, on: node) }
+            // Node a2 has this part, but does not learn that it is durable.
+            let first = try fixture.append(after: .zero, to: F.both)
+            try fixture.host.inject(.isolate([F.a2]))
+            let end = try fixture.append(5, after: first, to: F.both)
+            try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value && fixture.host.bytesHeld == 0 }
+            try fixture.host.inject(.heal)
+            let last = try fixture.append(1, after: end, to: F.both)
+            try fixture.wait { fixture.segment(of: F.a2)?.layered == last.value }
+        }
+    }
+
     /// merge:  | begins ........................................ ends |
     /// layers:          | cuts until there are many | waits ........ | goes on |
     @Test func `cutting pauses at the delta limit while a merge is in progress`() throws {

@@ -18,9 +18,12 @@ import VolumeModel
 @Suite struct StorageHostTests {
     private struct Keys: VolumeKeySource {
         var locked: VolumeID?
+        let unlocking = Latch()
 
         func dataKey(volume: VolumeID) throws -> SymmetricKey {
-            guard volume != locked else { throw KeyringError("the key ring is an older one", remedy: "none") }
+            guard volume != locked || unlocking.wait(.zero) else {
+                throw KeyringError("the key ring is an older one", remedy: "none")
+            }
             return SymmetricKey(data: Data(repeating: 7, count: 32))
         }
     }
@@ -320,6 +323,22 @@ import VolumeModel
             let again = try Self.open(directory)
             defer { again.stop() }
             #expect(again.status()[0].segments.first { $0.volume == "\(Self.volume)" }?.scl == load.end.value)
+        }
+    }
+
+    @Test func `a volume returns when its key arrives after the start`() throws {
+        try Self.withHost { host, directory in
+            var load = Load(host: host, connection: host.connect { _ in })
+            try load.append(3)
+            host.stop()
+
+            let keys = Keys(locked: Self.volume)
+            let locked = try Self.open(directory, keys: keys)
+            defer { locked.stop() }
+            #expect(locked.status()[0].segments.isEmpty)
+            keys.unlocking.open()
+            locked.noteKey(of: Self.volume)
+            try until { locked.status().contains { $0.state == .up && $0.scl == load.end.value } }
         }
     }
 

@@ -226,6 +226,15 @@ import VolumeModel
         }
     }
 
+    @Test func `a clone does not wait for nodes that are up but cannot serve`() throws {
+        try run { fixture, _ in
+            try fixture.host.inject(.isolate(Array(fixture.nodes.suffix(2))))
+            #expect(fixture.reader.holders(among: fixture.nodes) == Array(fixture.nodes.prefix(4)))
+            try fixture.host.inject(.heal)
+            #expect(fixture.reader.holders(among: fixture.nodes) == fixture.nodes)
+        }
+    }
+
     @Test func `a volume that is on other nodes cannot be cloned`() throws {
         try run { fixture, _ in
             let successor = try #require(NodeID("c3"))
