@@ -247,6 +247,23 @@ def test_clusters_without_a_writer_get_the_new_node(make_region, layout):
 
 
 @pytest.mark.long
+def test_a_cluster_whose_creation_has_stalled_does_not_block_a_replacement(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    assert region.perform("ensureCluster", cluster="shop", engine="postgres", port=5432, superuser="app", password="correct-horse")
+    assert region.perform("ensureInstance", cluster="shop", instance="shop-1", isRunning=False)
+    lose(region, "b2")
+    region.command("volume", "replace", "b2", timeout=120)
+    assert region.perform("ensureInstance", cluster="shop", instance="shop-1")
+    shop = region.wait("shop is available", lambda s: s["clusters"][1]["status"] == "available")["clusters"][1]
+    # With two more nodes away, there is no quorum without the new one.
+    for node in "a1", "a2":
+        region.fault("kill-node", node)
+    with psycopg.connect(shop["writer"]["url"], autocommit=True) as connection:
+        connection.execute("CREATE TABLE committed ()")
+
+
+@pytest.mark.long
 def test_a_backtrack_can_be_undone_after_a_replacement(make_region):
     """Without backups, only the storage nodes have the volume that the cluster had before."""
     region = make_region(arguments=["--no-api", "--backup-days", "0", "--group-bytes", "8M"])

@@ -40,7 +40,9 @@ extension Supervisor {
                 logger.warning("deleting all but the newest backups: the clusters need the disk space")
                 next = .now
             }
-            if ContinuousClock.now >= next {
+            // A supervisor that reaches no majority may have a successor, whose backups these are by now.
+            let isInCharge = hosts.isEmpty || Succession.isEnough(hosts.values.count { $0.contact != nil })
+            if ContinuousClock.now >= next, isInCharge || isInTheWay {
                 let isTidy = backups.tidy(onlyNewest: isInTheWay)
                 // An unreachable object store may hold backups that still need these keys.
                 if isTidy { removeExpiredKeys() }

@@ -147,7 +147,7 @@ extension Supervisor {
         }
     }
 
-    private func hasEnded(_ instance: String) -> Bool {
+    func hasEnded(_ instance: String) -> Bool {
         heard(of: instance) == nil
             && (setup.layout == .compact || !keepers.contains { $0.role == "instance-\(instance)" })
     }

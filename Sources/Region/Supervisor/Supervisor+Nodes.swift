@@ -198,13 +198,19 @@ extension Supervisor {
         }
         // Every process must know the new node first, because notifications stop once the old one leaves.
         guard isKnown else { return true }
-        do { try runStandIns(replacing: nodes.replaced, by: new.id) } catch {
+        do {
+            try commandLock.withLock { _ in try moveStalledCreations(to: new.id) }
+            try runStandIns(replacing: nodes.replaced, by: new.id)
+        } catch {
             replacementTrouble.withLock { $0 = "a volume without a writer: \(error)" }
             return true
         }
         replacementTrouble.withLock { $0 = nil }
         // Query only now: a writer that had not yet learned of a cancellation would report that nothing is left to do.
         let instances = instances()
+        guard try pending(new.id, instances).isEmpty else { return true }
+        // Before the replacement ends: no writer will ever report the members of a former volume.
+        try noteGroups(instances, &noted)
         let isOver = try replacing.withLock { _ in
             // Under this lock a cluster's first instance gets its volume's nodes and its record.
             try commandLock.withLock { _ in
@@ -214,11 +220,31 @@ extension Supervisor {
             }
         }
         guard isOver else { return true }
-        // Before the old node is retired: no writer will ever report the members of a former volume.
-        try noteGroups(instances, &noted)
         try setup.saveRoles()
         logger.notice("node replaced", metadata: ["old": "\(old)", "new": "\(new.id)"])
         return true
+    }
+
+    /// Whether a cluster is being created, but none of its instances runs or is about to.
+    private func isStalled(_ cluster: ClusterRecord) -> Bool {
+        cluster.state == .creating && !setup.mayGetWriter(cluster.volume) && cluster.writer.map(hasEnded) == true
+    }
+
+    /// No driver brings the new node into the volume of such a cluster. If the volume is filled after all, it gets a
+    /// stand-in. Otherwise it has nothing to keep, and is exchanged for one on the current nodes.
+    private func moveStalledCreations(to new: NodeID) throws {
+        for cluster in try setup.metadata.clusters().filter(isStalled) where try !setup.nodes(of: cluster).contains(new)
+        {
+            guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
+                continue
+            }
+            if try machine(ofZone: writer.zone).hasFilledVolume(setup.instance(writer)) {
+                try setup.metadata.setState(.available, cluster: cluster.id)
+            } else {
+                try setup.replaceIncompleteVolume(of: cluster.id)
+            }
+            try setup.saveRoles()
+        }
     }
 
     /// What blocks the old node's removal: volumes with unknown groups, and groups in transition or without the new
@@ -229,6 +255,9 @@ extension Supervisor {
             let name = volume.cluster?.id ?? "\(volume.id)"
             // The volume is empty, and the cluster's first instance will get one on the nodes current at that time.
             if volume.cluster?.state == .creating, !known.contains(where: { $0.cluster == name }) { return [] }
+            if let cluster = volume.cluster, isStalled(cluster), try setup.nodes(of: cluster).contains(new) {
+                return []
+            }
             let groups = members(of: volume, instances)
             guard !groups.isEmpty else { return ["the writer of \(name)"] }
             return groups.filter { $0.sets.count != 1 || !$0.sets[0].contains(new) }
