@@ -25,7 +25,7 @@ import Testing
             let welcome: [UInt8] = [82, 0, 0, 0, 8, 0, 0, 0, 0, 90, 0, 0, 0, 5, 73]
             send(client, welcome, welcome.count, Int32(MSG_NOSIGNAL))
         }
-        _ = try PostgresLink(socket: path, user: "postgres", database: "postgres", timeoutMilliseconds: 10_000)
+        _ = try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
         let login = heard.login.withLock { $0 }
         #expect(login.contains("default_transaction_read_only\0off\0"))
     }

@@ -80,9 +80,7 @@ actor MetricWatch {
         for cluster in observed {
             guard let offer = offers.offer(cluster.engine, cluster.majorVersion) else { continue }
             for instance in cluster.instances where instance.isAvailable {
-                let session = EngineSession(
-                    kind: cluster.engine, binaries: offer.binaries, url: instance.url,
-                    socketDirectory: instance.socketDirectory)
+                let session = EngineSession(offer: offer, url: instance.url, socketDirectory: instance.socketDirectory)
                 sessions.append((instance.id, session))
             }
         }

@@ -17,13 +17,13 @@ struct EngineSession: Sendable {
     private static let mariaOptions =
         "SET lock_wait_timeout = \(lockSeconds) /*M!, max_statement_time = \(statementSeconds) */"
 
-    let kind: EngineKind
-    /// The directory of the engine's programs.
-    let binaries: String
+    let offer: EngineOffer
     /// Includes the master user and password.
     let url: String
     /// The directory of PostgreSQL's socket, if any. It needs no password, so it works even if a user has changed that.
     let socketDirectory: String?
+
+    var kind: EngineKind { offer.kind }
 
     /// Returns rows of fields. The SQL is piped in, so secrets in it do not appear in the process arguments.
     ///
@@ -41,7 +41,7 @@ struct EngineSession: Sendable {
         switch kind {
         case .postgres:
             output = try ProgramRun(
-                "\(binaries)/psql",
+                "\(offer.binaries)/psql",
                 arguments: [
                     "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--field-separator", "\t", "--set",
                     "ON_ERROR_STOP=1", "--host", host, "--port", "\(port)", "--username", parts.user ?? "",
@@ -54,8 +54,8 @@ struct EngineSession: Sendable {
             ).text()
         case .mariadb:
             output = try ProgramRun(
-                FileManager.default.isExecutableFile(atPath: "\(binaries)/mariadb")
-                    ? "\(binaries)/mariadb" : "/usr/bin/mariadb",
+                FileManager.default.isExecutableFile(atPath: "\(offer.binaries)/mariadb")
+                    ? "\(offer.binaries)/mariadb" : "/usr/bin/mariadb",
                 arguments: [
                     "--no-defaults", "--batch", "--skip-column-names", "--connect-timeout=\(Self.connectSeconds)",
                     "--init-command=\(Self.mariaOptions)", "--protocol=tcp", "--host=\(host)", "--port=\(port)",
@@ -72,7 +72,8 @@ struct EngineSession: Sendable {
     /// Avoids psql, which would follow a link to another cluster's socket.
     private func run(_ sql: String, at socket: String, as user: String) throws -> [[String]] {
         let link = try PostgresLink(
-            socket: socket, user: user, database: "postgres", timeoutMilliseconds: (Self.statementSeconds + 1) * 1000)
+            socket: socket, user: user, majorVersion: offer.majorNumber,
+            timeoutMilliseconds: (Self.statementSeconds + 1) * 1000)
         try link.query("SET lock_timeout = '\(Self.lockSeconds)s'; SET statement_timeout = '\(Self.statementSeconds)s'")
         return try link.rows(sql).map { row in row.map { $0 ?? "" } }
     }
@@ -109,7 +110,7 @@ struct EngineSession: Sendable {
             // The health check account shares the password. The master user is changed last, because
             // `accepts(password:)` tests that account.
             let proof =
-                MariaEngine.passwordHash(of: password, binaries: binaries)
+                MariaEngine.passwordHash(of: password, binaries: offer.binaries)
                 .map { "VIA mysql_native_password USING \(Self.literal($0))" } ?? "BY \(Self.literal(password))"
             try run(
                 """

@@ -421,8 +421,7 @@ package actor Reconciler {
 
     func session(_ cluster: ClusterRecord, _ found: ObservedCluster.Instance) -> EngineSession? {
         guard found.isAvailable, let offer = offers.offer(for: cluster) else { return nil }
-        return EngineSession(
-            kind: cluster.engine, binaries: offer.binaries, url: found.url, socketDirectory: found.socketDirectory)
+        return EngineSession(offer: offer, url: found.url, socketDirectory: found.socketDirectory)
     }
 }
 

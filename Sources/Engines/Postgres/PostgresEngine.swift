@@ -99,7 +99,8 @@ package struct PostgresEngine: EngineAdapter {
 
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
         try PostgresLink(
-            socket: socket, user: settings.superuser, database: "postgres", timeoutMilliseconds: timeoutMilliseconds)
+            socket: socket, user: settings.superuser, majorVersion: settings.majorVersion,
+            timeoutMilliseconds: timeoutMilliseconds)
     }
 
     /// A server that takes writes can only become a standby by a restart, and limits that a reader needs can only be
@@ -312,7 +313,7 @@ package struct PostgresEngine: EngineAdapter {
         let said = lines.count > 7 ? lines[7].trimmingCharacters(in: .whitespaces) : "starting"
         guard said == "ready" else { return .notYet("the engine is \(said.isEmpty ? "starting" : said)") }
         return PostgresProbe.knock(
-            socket: socket, user: settings.superuser,
+            socket: socket, user: settings.superuser, majorVersion: settings.majorVersion,
             timeoutMilliseconds: timeoutMilliseconds)
     }
 }

@@ -28,13 +28,21 @@ package final class PostgresLink: EngineLink {
     /// How far the engine had replayed when `checkpoint` was first called.
     private var recovered: UInt64?
 
+    /// The startup parameters that keep a user's login trigger from refusing or recording our sessions. Versions without
+    /// such triggers reject the setting.
+    static func withoutTriggers(_ majorVersion: Int?) -> [String] {
+        majorVersion ?? 0 >= 17 ? ["event_triggers", "off"] : []
+    }
+
     /// The timeout applies to each call on the socket.
-    package init(socket path: String, user: String, database: String, timeoutMilliseconds: Int) throws {
+    package init(socket path: String, user: String, majorVersion: Int?, timeoutMilliseconds: Int) throws {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             throw EngineSilence("PostgreSQL is not listening: \(String(cString: strerror(errno)))")
         }
         self.fd = fd
-        let parameters = ["user", user, "database", database] + Self.settings.flatMap { [$0.key, $0.value] }
+        let parameters =
+            ["user", user, "database", "postgres"] + Self.settings.flatMap { [$0.key, $0.value] }
+            + Self.withoutTriggers(majorVersion)
         do {
             try transmit(nil, [0, 3, 0, 0] + Self.zeroEnded(parameters) + [0])
             _ = try answer()
@@ -140,7 +148,7 @@ package final class PostgresLink: EngineLink {
         let row = try query(
             """
             SELECT count(*) FROM pg_stat_activity
-            WHERE backend_type IN ('client backend', 'walsender', 'logical replication worker', 'autovacuum worker')
+            WHERE backend_type SIMILAR TO 'client backend|walsender|logical replication %worker|autovacuum worker'
                 AND pid <> pg_backend_pid() AND application_name IS DISTINCT FROM 'borealis'
                 AND usename IS DISTINCT FROM \(Self.literal(readers.user))
             """)

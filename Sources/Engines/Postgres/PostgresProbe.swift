@@ -7,12 +7,15 @@ internal import Glibc
 /// Format: postgresql.org/docs/15/protocol-message-formats.html (StartupMessage, ErrorResponse).
 package enum PostgresProbe {
     /// Blocks for at most the timeout.
-    package static func knock(socket path: String, user: String, timeoutMilliseconds: Int) -> EngineReadiness {
+    package static func knock(socket path: String, user: String, majorVersion: Int?, timeoutMilliseconds: Int)
+        -> EngineReadiness
+    {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             return .silent(String(cString: strerror(errno)))
         }
         defer { close(fd) }
-        let packet = startupMessage(user: user)
+        let packet = startupMessage(
+            ["user", user, "database", "postgres"] + PostgresLink.withoutTriggers(majorVersion))
         guard send(fd, packet, packet.count, Int32(MSG_NOSIGNAL)) == packet.count else {
             return .silent("cannot send the startup packet")
         }
@@ -22,13 +25,11 @@ package enum PostgresProbe {
         return judge(answer[..<count])
     }
 
-    static func startupMessage(user: String) -> [UInt8] {
-        let body: [UInt8] = [0, 3, 0, 0] + zeroEnded("user", user, "database", "postgres") + [0]
+    private static func startupMessage(_ parameters: [String]) -> [UInt8] {
+        let body: [UInt8] = [0, 3, 0, 0] + parameters.flatMap { Array($0.utf8) + [0] } + [0]
         let length = UInt32(body.count + 4)
         return withUnsafeBytes(of: length.bigEndian) { Array($0) } + body
     }
-
-    private static func zeroEnded(_ texts: String...) -> [UInt8] { texts.flatMap { Array($0.utf8) + [0] } }
 
     /// An authentication request means that connections are accepted, and so does any error but `cannot_connect_now`.
     static func judge(_ answer: ArraySlice<UInt8>) -> EngineReadiness {
