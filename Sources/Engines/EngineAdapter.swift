@@ -154,8 +154,10 @@ package protocol EngineAdapter: Sendable {
     /// the one in `settings`, and shuts down. Exit code 0 means that everything is synced. If it starts serving
     /// (`readiness`), it has failed and will not exit by itself.
     func adoption(_ mount: EngineMount) throws -> Launch
-    /// The program that converts files which an older major version has adopted. They must then be adopted again. It
-    /// writes to `creationLogFile`, and creates `upgradeMark` last. Without that, the volume suits neither version.
+    /// Like `adoption`, but it only runs recovery and shuts down. Used before and after an upgrade.
+    func recovery(_ mount: EngineMount) throws -> Launch
+    /// The program that converts files which an older major version has shut down cleanly. It writes to
+    /// `creationLogFile`, and creates `upgradeMark` last. Without that, the volume suits neither version.
     func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch
     /// The program to start on a filled volume.
     func launch(_ mount: EngineMount) -> Launch
@@ -203,9 +205,12 @@ extension EngineAdapter {
     /// An empty file that shows that a volume has been converted to this version.
     package func upgradeMark(in root: String) -> String { "\(root)/upgraded-to-\(settings.majorVersion ?? 0)" }
 
+    package func recovery(_ mount: EngineMount) throws -> Launch { throw noUpgrade }
+    package func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch { throw noUpgrade }
+
     /// For an engine of which a machine has one version.
-    package func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch {
-        throw EngineError("\(settings.engine.title) has no upgrade program", remedy: "upgrade its package instead")
+    private var noUpgrade: EngineError {
+        EngineError("\(settings.engine.title) has no upgrade program", remedy: "upgrade its package instead")
     }
 
     /// The `restartReason` of an engine that accepted writes and must no longer do so.

@@ -105,8 +105,11 @@ import Testing
     }
 
     @Test(.mustEnd) func `the records follow an upgrade outside the API`() async throws {
+        _ = try await fixture.perform(
+            "CreateGlobalCluster", ["GlobalClusterIdentifier": "g", "SourceDBClusterIdentifier": "c"])
         try await plane.upgrade("c", to: 17, id: "by-hand")
         try await fixture.reconcile(plane) { $0.clusters["c"]?.engineVersion == "17.6" }
         #expect(instance?.parameterGroup == "default.aurora-postgresql17")
+        #expect(fixture.keeper.state.globalClusters.values.map(\.engineVersion) == ["17.6"])
     }
 }

@@ -193,7 +193,7 @@ def test_invalid_backtrack_times_are_refused(region):
 
 
 @pytest.mark.parametrize("step, count", [
-    ("backtrack-stopped", 2), pytest.param("backtrack-decided", 1, marks=pytest.mark.long)])
+    ("exchange-stopped", 2), pytest.param("exchange-decided", 1, marks=pytest.mark.long)])
 def test_a_supervisor_crash_during_a_backtrack(region, step, count):
     """The cluster is either unchanged or fully backtracked."""
     with region.connect() as connection:

@@ -7,7 +7,8 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, Bank, create
-from harness.cluster import verify, wait_all
+from harness.cluster import instances, verify, wait_all
+from harness.hosts import Machines
 from harness.region import Failed, kill, moment, until
 
 ROWS = 200000
@@ -77,14 +78,73 @@ def test_a_failed_upgrade_says_why_and_can_be_repeated(region, older, newer):
         with pytest.raises(Failed, match=says):
             region.command("upgrade", "--to", version)
     with region.connect() as connection:
+        connection.execute("SELECT pg_create_physical_replication_slot('consumer')")
+        connection.execute("ALTER ROLE CURRENT_USER PASSWORD 'changed'")
         connection.execute("BEGIN; PREPARE TRANSACTION 'undecided'")
+    url = psycopg.conninfo.make_conninfo(region.url, password="changed")
     with pytest.raises(Failed, match="was not upgraded.*prepared transactions"):
         region.command("upgrade", "--to", newer.major)
-    check(region, older)
-    with region.connect() as connection:
+    check(region, older, url)
+    with psycopg.connect(url, autocommit=True) as connection:
+        assert ("consumer",) in connection.execute("SELECT slot_name FROM pg_replication_slots").fetchall()
         connection.execute("COMMIT PREPARED 'undecided'")
     region.command("upgrade", "--to", newer.major)
+    check(region, newer, url)
+
+
+@pytest.mark.long
+def test_a_version_is_refused_if_it_lacks_a_setting(region, older, newer):
+    if newer.major < 17:
+        pytest.skip("the settings differ from version 17 on")
+    assert region.perform("configureInstance", instance="demo-1", settings={"old_snapshot_threshold": "-1", "some.extension": "1"})
+    with pytest.raises(Failed, match="does not have old_snapshot_threshold[^,]"):
+        region.command("upgrade", "--to", newer.major)
+    assert region.perform("configureInstance", instance="demo-1", settings={})
+    region.command("upgrade", "--to", newer.major)
+    assert region.perform("configureInstance", instance="demo-1", settings={"transaction_timeout": "1h"})
+    with pytest.raises(Failed, match="does not have transaction_timeout"):
+        region.command("backtrack", "--undo")
     check(region, newer)
+
+
+@pytest.mark.long
+def test_a_login_trigger_does_not_lock_borealis_out(make_region, newer):
+    if newer.major < 17:
+        pytest.skip("login triggers came with version 17")
+    region = make_region(arguments=["--no-api", "--pg-bin", newer.binaries])
+    region.up()
+    with region.connect() as connection:
+        connection.execute('''
+            CREATE TABLE logins ();
+            CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN PERFORM FROM logins; END';
+            CREATE EVENT TRIGGER note ON login EXECUTE FUNCTION note()''')
+        connection.execute("CHECKPOINT")
+    region.command("instance", "add", "--timeout", 60)
+    wait_all(region, 2)
+
+
+@pytest.mark.long
+def test_a_subscriber_misses_nothing_in_a_failed_upgrade(make_region, region, newer):
+    publisher = make_region(arguments=["--no-api", "--set", "wal_level=logical"])
+    publisher.up()
+    with publisher.connect() as source:
+        source.execute("CREATE TABLE feed (id serial PRIMARY KEY); CREATE PUBLICATION feed FOR TABLE feed")
+        with region.connect() as connection:
+            connection.execute("CREATE TABLE feed (id int PRIMARY KEY)")
+            connection.execute(f"CREATE SUBSCRIPTION feed CONNECTION '{publisher.url}' PUBLICATION feed")
+            until("the table is copied", lambda: connection.execute("SELECT srsubstate FROM pg_subscription_rel").fetchone() == ("r",))
+            connection.execute("CREATE TABLE obstacle (name regproc)")
+        region.command("upgrade", "--to", newer.major, "--timeout", 0)
+
+        def publish_until_undone():
+            source.execute("INSERT INTO feed DEFAULT VALUES")
+            cluster = region.cluster()
+            return cluster["upgrade"].get("failure") and cluster["status"] == "available"
+        until("the upgrade has been undone", publish_until_undone)
+        last, = source.execute("INSERT INTO feed DEFAULT VALUES RETURNING id").fetchone()
+    with region.connect() as connection:
+        until("the last row has arrived", lambda: connection.execute("SELECT max(id) FROM feed").fetchone() == (last,))
+        assert connection.execute("SELECT count(*) FROM feed").fetchone() == (last,)
 
 
 @pytest.mark.long
@@ -101,7 +161,7 @@ def test_an_interrupted_conversion_is_undone(region, older, newer, victim):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("step, is_upgraded", [("clone-made", False), ("backtrack-stopped", False), ("backtrack-decided", True)])
+@pytest.mark.parametrize("step, is_upgraded", [("clone-made", False), ("exchange-stopped", False), ("exchange-decided", True)])
 def test_a_supervisor_crash_before_the_conversion(region, older, newer, step, is_upgraded):
     region.crash_file.write_text(step)
     assert region.command("upgrade", "--to", newer.major, check=False).returncode != 0
@@ -109,6 +169,42 @@ def test_a_supervisor_crash_before_the_conversion(region, older, newer, step, is
     region.up()
     region.connect().close()
     check(region, newer if is_upgraded else older)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("step", ["exchange-stopped", "exchange-decided"])
+def test_a_supervisor_crash_during_the_rollback(region, older, newer, step):
+    with region.connect() as connection:
+        connection.execute("BEGIN; PREPARE TRANSACTION 'undecided'")
+    region.command("upgrade", "--to", newer.major, "--timeout", 0)
+    region.crash_file.write_text(step)
+    until(f"the supervisor has exited at {step}", lambda: region.supervisor() is None)
+    region.up(check=False)
+    check(region, older, wait_all(region, 1)["writer"]["url"])
+
+
+@pytest.mark.long
+def test_another_machine_takes_over_from_one_that_is_lost_during_the_conversion(make_region, older, newer):
+    versions = f"BOREALIS_PG_BIN={older.binaries}:{newer.binaries}"
+    machines = Machines(make_region, "--readers", 2, launcher=lambda zone: ("env", versions))
+    region = machines.region
+    writer = next(i["id"] for i in instances(wait_all(region, 3)) if i["az"] == "b")
+    region.command("failover", "--target", writer)
+    wait_all(region, 3)
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE big AS SELECT 'kept' AS body")
+        region.digest = connection.execute(DIGEST).fetchone()
+    region.command("upgrade", "--to", newer.major, "--timeout", 0)
+    until("the conversion has begun", lambda: "converting" in region.cluster().get("reason", ""))
+    machines.kill("b")
+    cluster = region.wait("another writer serves", lambda status: (
+        (found := status["clusters"][0])["status"] == "available" and found["writer"]["id"] != writer))["clusters"][0]
+    # The successor can start over only if the first attempt had not changed anything yet.
+    version = older if cluster["upgrade"].get("failure") else newer
+    check(region, version)
+    machines.start("b")
+    for instance in instances(wait_all(region, 3)):
+        check(region, version, instance["url"])
 
 
 @pytest.mark.long

@@ -83,6 +83,10 @@ import VolumeModel
             #expect(try metadata.setPaused(true, cluster: "c"))
             #expect(try metadata.exchange(exchange(cluster(), with: 2)))
             #expect(try metadata.formerVolumes().map(\.backupDays) == [2])
+            // Until the new volume is usable, the former one is the only way back.
+            try metadata.expireFormerVolumes(now: Date(timeIntervalSinceNow: 100 * 86_400))
+            #expect(try metadata.removedVolumes().isEmpty && metadata.backtracks(of: "c").count == 1)
+            try metadata.setState(.available, cluster: "c")
             try metadata.setBacktrack(seconds: 2 * 86_400, cluster: "c")
             try metadata.expireFormerVolumes(now: Date(timeIntervalSinceNow: 1.5 * 86_400))
             #expect(try metadata.removedVolumes().isEmpty)
@@ -100,11 +104,13 @@ import VolumeModel
         }
     }
 
-    @Test func `a failover ends when its target is removed`() throws {
+    @Test func `a failover needs a running cluster, and ends when its target is removed`() throws {
         let text = #"{"number": 1, "from": "i", "to": "j", "reason": "", "isPlanned": true, "isComplete": false}"#
         let failover = try JSONDecoder().decode(FailoverRecord.self, from: Data(text.utf8))
         try withCluster { metadata, cluster in
             for id in ["i", "j"] { try metadata.save(InstanceRecord(id: id, cluster: "c")) }
+            #expect(try metadata.setPaused(true, cluster: "c") && !metadata.decide(failover, cluster: "c"))
+            #expect(try metadata.setPaused(false, cluster: "c"))
             #expect(try metadata.decide(failover, cluster: "c"))
             try metadata.removeInstance("i")
             let during = try cluster()

@@ -61,6 +61,12 @@ extension DesiredState {
     /// Records a new major version. Default parameter groups are replaced by that version's, and custom ones stay.
     mutating func setEngineVersion(_ version: String, of cluster: inout ClusterRecord) {
         cluster.engineVersion = version
+        // Only a global cluster's sole member can change its version. Later members must match it.
+        if var global = globalCluster(of: cluster) {
+            global.engineVersion = version
+            global.revision += 1
+            globalClusters[global.id] = global
+        }
         let standard = cluster.offer.defaultGroup
         func follow(_ group: inout String) { if EngineOffer.isDefaultGroup(group) { group = standard } }
         follow(&cluster.parameterGroup)

@@ -56,6 +56,14 @@ extension PostgresEngine {
         return InstalledEngine(binaries: directory, majorVersion: version)
     }
 
+    /// Whether a version certainly has no setting of this name.
+    package static func lacks(setting name: String, in engine: InstalledEngine) -> Bool {
+        let files = ["config_file", "hba_file", "ident_file"].flatMap { ["-c", "\($0)=/dev/null"] }
+        let run = ProgramRun("\(engine.binaries)/postgres", arguments: ["-C", name, "-c", "data_directory=/"] + files)
+        do { _ = try run.text() } catch { return "\(error)".contains("unrecognized configuration parameter") }
+        return false
+    }
+
     private static func firstMissing(in directory: String) -> String? {
         needed.first { access("\(directory)/\($0)", X_OK) != 0 }
     }

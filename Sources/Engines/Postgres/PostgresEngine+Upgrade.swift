@@ -7,8 +7,12 @@
 extension PostgresEngine {
     package func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch {
         let work = "\(mount.root)/upgrade"
-        // These servers listen only on a socket that is private to the engine's account.
-        let options = "-c config_file=\(configurationFile) -c hba_file=\(work)/hba.conf"
+        // These servers listen only on a socket that is private to the engine's account. Their files may be discarded,
+        // so they must not act on the outside world: a subscription would confirm changes that are then lost.
+        let options = [
+            "config_file=\(configurationFile)", "hba_file=\(work)/hba.conf", "max_worker_processes=0",
+            "archive_mode=off", "default_transaction_read_only=off",
+        ].map { "-c \($0)" }.joined(separator: " ")
         let arguments = [
             "\(mount.root)/\(dataDirectory)", work, former.binaries, settings.superuser, socketDirectory, options,
             upgradeMark(in: mount.root),
@@ -34,6 +38,7 @@ extension PostgresEngine {
         cd "$work"
         echo 'local all all trust' >hba.conf
         initdb "$@"
+        [ ! -e "$0/postgresql.auto.conf" ] || cp "$0/postgresql.auto.conf" new
         said=$(pg_upgrade --link --username "$user" --socketdir "$sockets" --old-bindir "$former" \\
             --old-datadir "$0" --old-options "$options" --new-datadir new --new-options "$options" 2>&1) || {
             tail -n 30 new/pg_upgrade_output.d/*/*.txt new/pg_upgrade_output.d/*/log/*.log 2>/dev/null || :
@@ -45,11 +50,11 @@ extension PostgresEngine {
             exit 1
         }
         printf '%s\\n' "$said"
-        [ ! -e "$0/postgresql.auto.conf" ] || cp "$0/postgresql.auto.conf" new
         mv "$0" old
         mv new "$0"
         cd /
         rm -r "$work"
         : >"$mark"
+        sync "$mark"
         """
 }

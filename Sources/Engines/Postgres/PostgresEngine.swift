@@ -176,10 +176,15 @@ package struct PostgresEngine: EngineAdapter {
             ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'
 
             """, to: statements)
-        // The restored settings may name a synchronous standby, but none exists.
-        let mode = ["--single", "-c", "exit_on_error=on", "-c", "synchronous_commit=local"]
-        return server(mount, mode: mode, statements: statements)
+        return server(mount, mode: Self.singleUser, statements: statements)
     }
+
+    package func recovery(_ mount: EngineMount) -> Launch {
+        server(mount, mode: Self.singleUser, statements: "/dev/null")
+    }
+
+    /// The settings may name a synchronous standby, but none exists.
+    private static let singleUser = ["--single", "-c", "exit_on_error=on", "-c", "synchronous_commit=local"]
 
     package func launch(_ mount: EngineMount) -> Launch {
         for name in ["initial-password", "source-password", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
@@ -244,9 +249,9 @@ package struct PostgresEngine: EngineAdapter {
     /// restarts as a standby: only a promotion begins a new timeline, which distinguishes its log from the old primary
     /// cluster's. Any other writer must not, although a shutdown during crash recovery leaves the same state.
     ///
-    /// Statements are given for files restored from a backup. Their replication slots have no consumers: the retained
-    /// WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are therefore
-    /// removed: postgresql.org/docs/15/continuous-archiving.html.
+    /// There are statements to run only for files restored from a backup. Their replication slots have no consumers:
+    /// the retained WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are
+    /// therefore removed: postgresql.org/docs/15/continuous-archiving.html.
     private static let startScript = """
         facts=$("$1/pg_controldata" "$0")
         limits=$2 statements=$3 reset=$4 global=$5
@@ -271,10 +276,8 @@ package struct PostgresEngine: EngineAdapter {
                     set -- "$@" -c "$name=$last"
             fi
         done
-        [ -z "$statements" ] || {
-            rm -rf "$0"/pg_replslot/*
-            exec "$@" postgres <"$statements"
-        }
+        [ ! -s "$statements" ] || rm -rf "$0"/pg_replslot/*
+        [ -z "$statements" ] || exec "$@" postgres <"$statements"
         exec "$@"
         """
 

@@ -189,7 +189,8 @@ extension InstanceRunner {
         let telling = lines.last { line in
             signs.contains { line.contains($0) } && !summaries.contains { line.hasSuffix($0) }
         }
-        return (telling ?? lines.last).map(String.init)
+        // PostgreSQL prints prompts in single-user mode.
+        return (telling ?? lines.last).map { String($0).replacing("backend> ", with: "") }
     }
 }
 

@@ -52,16 +52,26 @@ extension InstanceRunner {
     }
 
     /// Runs the engine to recover another cluster's files and set the administrator's password that clients are given.
-    func adoptData(_ attachment: Attachment, with engine: any EngineAdapter) throws {
+    func adoptData(_ attachment: Attachment) throws {
+        try recover(engine.adoption(mount(attachment)), attachment, alternative: "choose another time or snapshot")
+    }
+
+    /// Runs the engine to recover the cluster's own files. Their accounts and replication slots stay as they are.
+    func recoverData(_ attachment: Attachment, with engine: any EngineAdapter) throws {
+        try recover(engine.recovery(mount(attachment)), attachment, alternative: nil)
+    }
+
+    /// - Parameter alternative: what the user can do if the recovery fails
+    private func recover(_ launch: Launch, _ attachment: Attachment, alternative: String?) throws {
         state.withLock { $0.progress = "the engine is recovering the data" }
-        let exit = try spawnAndWait(engine.adoption(mount(attachment)), ring: attachment.ringPath) { process in
+        let exit = try spawnAndWait(launch, ring: attachment.ringPath) { process in
             Thread.detachNewThread { [self] in endIfItServes(process, root: attachment.root) }
         }
         try killLeftovers()
         guard exit == .code(0) else {
             throw RegionError(
                 "the engine's recovery of the data ended with \(exit): \(lastLine(of: engine.logFile))",
-                remedy: "read \(engine.logFile); choose another time or snapshot")
+                remedy: "read \(engine.logFile)" + (alternative.map { "; \($0)" } ?? ""))
         }
     }
 

@@ -8,12 +8,12 @@ internal import VolumeDriver
 /// Converting a clone's files to the engine's major version. There is one attempt: after a failure or an interruption,
 /// the supervisor discards the clone (`Supervisor+Upgrades`).
 extension InstanceRunner {
-    /// Leaves the volume as `adoptData` does. A failure ends the runner, and stays in its status.
+    /// Leaves the volume as `recoverData` does. A failure ends the runner, and stays in its status.
     func upgradeData(from former: InstalledEngine, _ attachment: Attachment, _ driver: VolumeDriver) throws {
         let isBegun = try Milestone.upgradeBegun.isReached(by: role)
         // An earlier writer may have finished, and taken commits before the metadata learned of it.
         if !isBegun, !PrivateFile.isAbsent(engine.upgradeMark(in: attachment.root)) {
-            return try adoptData(attachment, with: engine)
+            return try recoverData(attachment, with: engine)
         }
         do {
             guard !isBegun else { throw RegionError("the upgrade was interrupted", remedy: "request it again") }
@@ -21,9 +21,9 @@ extension InstanceRunner {
             // The conversion needs files that their own version has shut down cleanly.
             var old = engine.settings
             old.installed = former
-            try adoptData(attachment, with: old.adapter)
+            try recoverData(attachment, with: old.adapter)
             try convert(from: former, driver.reattachAfterEngineExit())
-            try adoptData(driver.reattachAfterEngineExit(), with: engine)
+            try recoverData(driver.reattachAfterEngineExit(), with: engine)
         } catch {
             state.withLock { $0.upgradeFailure = "\(error)" }
             throw error

@@ -407,8 +407,10 @@ package final class InstanceRunner: Sendable {
             try engine.prepare()
             if let former = role.engine.former {
                 try upgradeData(from: former, attachment, driver)
+            } else if role.isUpgrading == true {
+                try recoverData(attachment, with: engine)
             } else {
-                try adoptData(attachment, with: engine)
+                try adoptData(attachment)
             }
             return try noteFilled(driver)
         }
@@ -438,7 +440,7 @@ package final class InstanceRunner: Sendable {
         if role.origin != nil {
             // The previous ring belonged to our account, not the engine's.
             driver.keepRings(false)
-            try adoptData(driver.reattachAfterEngineExit(), with: engine)
+            try adoptData(driver.reattachAfterEngineExit())
         }
         return try noteFilled(driver)
     }

@@ -58,8 +58,10 @@ package struct ClusterRecord: Sendable {
     package var majorVersion: Int?
     package var upgrade: UpgradeRecord?
 
+    /// Whether its writer has yet to carry out an upgrade, or to return from one.
+    var isUpgrading: Bool { state == .cloned && upgrade?.volume == "\(volume)" }
     /// The upgrade that its writer has yet to carry out.
-    var pendingUpgrade: UpgradeRecord? { state == .cloned && upgrade?.volume == "\(volume)" ? upgrade : nil }
+    var pendingUpgrade: UpgradeRecord? { isUpgrading && upgrade?.failure == nil ? upgrade : nil }
 }
 
 extension ClusterRecord {
@@ -93,7 +95,7 @@ package struct UpgradeRecord: Codable, Sendable, Equatable {
     package var id: String
     package var from: Int
     package var to: Int
-    /// The clone that is converted.
+    /// The clone that is converted or, once that is undone, the clone that the cluster has returned to.
     package var volume: String
     /// Why the cluster has returned to its former version.
     package var failure: String?

@@ -117,17 +117,20 @@ extension MetadataStore {
         }
     }
 
-    /// Marks pre-backtrack volumes for removal once their retention has expired.
+    /// Marks pre-backtrack volumes for removal once their retention has expired. Nothing expires while a cluster's new
+    /// volume is not usable yet: the former one is then the only way back.
     package func expireFormerVolumes(now: Date = Date()) throws {
         func moment(_ seconds: Int) -> Int64 { Int64(now.addingTimeInterval(-Double(seconds)).microseconds) }
+        let settled = "backtrack JOIN cluster ON cluster.id = backtrack.cluster AND state = 'available'"
         try database.write { db in
             try db.execute(
                 sql: """
                     UPDATE volume SET isRemoved = 1 WHERE NOT isRemoved AND id IN (
-                        SELECT backtrack.volume FROM backtrack JOIN cluster ON cluster.id = backtrack.cluster
-                        WHERE until < ? - max(0, backtrackSeconds - ?) * 1000000)
+                        SELECT backtrack.volume FROM \(settled) WHERE until < ? - max(0, backtrackSeconds - ?) * 1000000)
                     """, arguments: [moment(Self.keptSeconds), Self.keptSeconds])
-            try db.execute(sql: "DELETE FROM backtrack WHERE until < ?", arguments: [moment(Self.knownSeconds)])
+            try db.execute(
+                sql: "DELETE FROM backtrack WHERE id IN (SELECT backtrack.id FROM \(settled) WHERE until < ?)",
+                arguments: [moment(Self.knownSeconds)])
         }
     }
 

@@ -597,7 +597,7 @@ package final class MetadataStore: Sendable {
         return try database.write {
             try $0.execute(
                 sql: """
-                    UPDATE cluster SET writer = ?1, failover = ?2 WHERE id = ?3 AND writer = ?4
+                    UPDATE cluster SET writer = ?1, failover = ?2 WHERE id = ?3 AND writer = ?4 AND NOT isPaused
                     AND EXISTS (SELECT 1 FROM instance WHERE instance.id = ?1 AND isRunning)
                     """,
                 arguments: [failover.to, text, cluster, failover.from])

@@ -47,6 +47,8 @@ package struct RoleConfiguration: Codable, Sendable {
         package var mayCreate: Bool
         /// Whether the volume has cloned data that the engine may have yet to take over. Nil means false.
         package var isCloned: Bool?
+        /// Whether that data is the cluster's own, up to its last commit. Nil means false.
+        package var isUpgrading: Bool?
         /// The backup to fill the volume from. Nil for a new database.
         package var origin: RestoreSource?
         /// Incremented to request an engine restart. Nil means 0.

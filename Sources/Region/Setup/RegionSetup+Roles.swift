@@ -147,7 +147,7 @@ extension RegionSetup {
             prefetchBytes: try metadata.setting("prefetchBytes").flatMap { UInt64($0) },
             nodes: try nodes(of: cluster).map { "\($0)" }, engine: engine,
             localAt: isWriter ? nil : 0, mayCreate: isWriter && cluster.state != .available,
-            isCloned: cluster.state == .cloned ? true : nil,
+            isCloned: cluster.state == .cloned ? true : nil, isUpgrading: cluster.isUpgrading ? true : nil,
             origin: cluster.state == .creating && engine.replication?.isPrimary != false ? cluster.origin : nil,
             generation: record.generation,
             isLocked: keyObstacle(to: cluster) == nil ? nil : true, account: cluster.account)

@@ -148,7 +148,8 @@ package struct FailoverPolicy {
         }
     }
 
-    private var isLost: Bool {
+    /// Whether the writer's machine must be presumed lost.
+    var isLost: Bool {
         switch members.first(where: { $0.id == writer })?.sight {
         case .lost: true
         // If its machine were up, the process would have been restarted long before this.

@@ -55,7 +55,11 @@ extension Supervisor {
     ) throws -> BacktrackReport {
         let (moment, span) = try destination(of: request, for: cluster)
         try checkHasWriter(cluster)
-        _ = try setup.installed(cluster.engine, span.majorVersion)
+        if let version = try setup.installed(cluster.engine, span.majorVersion).majorVersion,
+            version != cluster.majorVersion, upgrade == nil
+        {
+            try checkSettings(of: cluster, suit: version)
+        }
         let content = try content(of: cluster, at: moment, span, emit: emit)
         defer { giveUp(content.volume) }
         _ = emit(.progress("restarting \(cluster.id) at the target time"))
@@ -64,6 +68,7 @@ extension Supervisor {
         exchange.start = content.start
         exchange.majorVersion = span.majorVersion
         exchange.upgrade = upgrade
+        if request.time == nil { exchange.upgrade?.volume = "\(content.volume.id)" }
         try exchangeVolume(of: cluster, on: content.nodes) { exchange }
         logger.notice(
             "backtracking a cluster",

@@ -257,9 +257,11 @@ extension Supervisor {
         else { return }
         let role = try? setup.instance(stopped)
         // The directory may hold the only record that the volume is filled. Without that record, the next instance
-        // would get a fresh volume.
+        // would get a fresh volume. On a clone it would simply continue.
         let machine = machine(ofZone: record.zone)
-        if let role, role.mayCreate, try machine.hasFilledVolume(role) {
+        if let role, role.mayCreate, role.isCloned != true || !isDown(zone: record.zone),
+            try machine.hasFilledVolume(role)
+        {
             try setup.metadata.setState(.available, cluster: record.cluster)
         }
         try machine.removeInstance(id, role?.engine)
@@ -371,7 +373,7 @@ extension Supervisor {
         }
     }
 
-    private func releaseUnlessWanted(_ id: String) {
+    func releaseUnlessWanted(_ id: String) {
         do {
             try commandLock.withLock { _ in
                 guard try wanted(id) == nil else { return }
@@ -398,7 +400,7 @@ extension Supervisor {
     }
 
     /// Whether a zone's machine is unreachable or has a failed disk, or `borealis fault` has killed the zone.
-    private func isDown(zone: String) -> Bool {
+    func isDown(zone: String) -> Bool {
         if let host = hosts[zone], host.contact == nil || host.report?.disk != nil { return true }
         return faults.withLock { $0.texts.contains(FaultCommand(.killAZ, zone: zone).text) }
     }

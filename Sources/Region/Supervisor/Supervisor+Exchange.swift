@@ -3,6 +3,7 @@
 internal import Engines
 internal import Foundation
 internal import Glibc
+internal import Logging
 internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
@@ -100,7 +101,7 @@ extension Supervisor {
             var exchange = try decide()
             exchange.earliest = earliest
             try setup.saveFirstGroup(exchange.volume.id)
-            CrashPoint.pass("backtrack-stopped")
+            CrashPoint.pass("exchange-stopped")
             // A node replacement that has begun meanwhile may not know of the new volume.
             guard try setup.metadata.nodes().placement == nodes, try setup.metadata.exchange(exchange) else {
                 throw Self.changed(id)
@@ -110,8 +111,11 @@ extension Supervisor {
             _ = try? resume(id)
             throw error
         }
-        CrashPoint.pass("backtrack-decided")
-        try startInstances(of: id)
+        CrashPoint.pass("exchange-decided")
+        // The exchange stands even if this fails, and missing instances are started later.
+        do { try startInstances(of: id) } catch {
+            logger.error("cannot start a cluster's instances", metadata: ["cluster": "\(id)", "error": "\(error)"])
+        }
     }
 
     /// Whether an exchange has paused the cluster. It unpauses the cluster whether it succeeds or fails.
@@ -128,7 +132,9 @@ extension Supervisor {
         let records = try commandLock.withLock { _ in
             let isDecided = try failing.withLock { _ in
                 let now = try self.cluster(cluster.id)
-                return try now.writer == cluster.writer && now.failover?.isComplete != false
+                // A failover cannot complete on a volume that never becomes usable.
+                let isFailingOver = now.failover?.isComplete == false && now.state == .available
+                return try now.writer == cluster.writer && !isFailingOver
                     && setup.metadata.nodes().placement == nodes
                     && setup.metadata.setPaused(true, cluster: cluster.id)
             }

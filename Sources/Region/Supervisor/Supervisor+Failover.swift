@@ -57,7 +57,7 @@ extension Supervisor {
         }
         try failOver(cluster, to: target.id, reason: command.reason ?? "it was requested", isPlanned: true)
         guard try !setup.metadata.clusters().contains(where: { $0.writer == writer }) else {
-            throw RegionError("\(target.id) has just been stopped or removed", remedy: "fail over to another reader")
+            throw RegionError("\(target.id) has just been stopped, paused or removed", remedy: "try again")
         }
         return target.id
     }

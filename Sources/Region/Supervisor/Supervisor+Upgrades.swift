@@ -71,6 +71,7 @@ extension Supervisor {
             throw RegionError("\(cluster.id) is still being created", remedy: "wait until it is available")
         }
         let binaries = try setup.installed(cluster.engine, to).binaries
+        try checkSettings(of: cluster, suit: to)
         // The conversion would succeed, but the engine would not start.
         let isAudited = try setup.metadata.instances().contains {
             $0.cluster == cluster.id && $0.settings[ActivityIdentity.setting] != nil
@@ -79,6 +80,23 @@ extension Supervisor {
             throw RegionError("the activity stream of \(cluster.id) needs \(missing)", remedy: "install it")
         }
         return (from, to)
+    }
+
+    /// Settings stay with a cluster when its major version changes, and the engine would not start with an unknown one.
+    func checkSettings(of cluster: ClusterRecord, suit version: Int) throws {
+        let own = try setup.metadata.instances().filter { $0.cluster == cluster.id }.flatMap(\.settings.keys)
+        let names = try Set(own).union(setup.metadata.engineSettings(cluster: cluster.id).keys)
+        let current = try setup.installed(cluster.engine, cluster.majorVersion)
+        let target = try setup.installed(cluster.engine, version)
+        // Neither version knows the settings of extensions, or ours.
+        let lost = names.sorted().filter {
+            PostgresEngine.lacks(setting: $0, in: target) && !PostgresEngine.lacks(setting: $0, in: current)
+        }
+        guard lost.isEmpty else {
+            throw RegionError(
+                "PostgreSQL \(version) does not have \(lost.joined(separator: ", "))",
+                remedy: "remove that from the settings or parameter groups of \(cluster.id) first")
+        }
     }
 
     /// Returns a cluster whose upgrade has failed to its former version, in the background. Call it until that is done.

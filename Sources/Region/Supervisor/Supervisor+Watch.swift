@@ -157,7 +157,7 @@ extension Supervisor {
 
     private func look(at cluster: ClusterRecord, _ records: [InstanceRecord]) throws {
         guard let writer = cluster.writer else { return }
-        guard cluster.state == .available else { return startMissing(records.filter { $0.id == writer }, of: cluster) }
+        guard cluster.state == .available else { return try look(atUnfilled: cluster, records) }
         guard try !lookAfterPause(of: cluster, records) else { return }
         if let failover = cluster.failover, !failover.isComplete {
             try complete(failover, of: cluster, records)
@@ -181,6 +181,22 @@ extension Supervisor {
             adoptAtOnce(writer)
         }
         if let mark = status.watch.mark { tell(mark, to: cluster.id, records) }
+    }
+
+    /// Only the writer runs until the volume is usable.
+    private func look(atUnfilled cluster: ClusterRecord, _ records: [InstanceRecord]) throws {
+        guard let writer = records.first(where: { $0.id == cluster.writer }) else { return }
+        guard memory.withLock({ $0.exchanging[cluster.id] == nil }) else { return }
+        // An exchange of volumes was interrupted with the engine stopped.
+        if cluster.isPaused { try resume(cluster.id) }
+        startMissing([writer], of: cluster)
+        // Any instance can continue on a clone. A restore, in contrast, depends on the machine that has the backups.
+        guard cluster.state == .cloned, isDown(zone: writer.zone),
+            FailoverPolicy(members: [member(writer)], writer: writer.id).isLost,
+            let heir = records.filter({ $0.isRunning && !isDown(zone: $0.zone) }).min(by: { $0.tier < $1.tier })
+        else { return }
+        try failOver(cluster, to: heir.id, reason: "its machine is lost", isPlanned: false)
+        Thread.detachNewThread { [self] in releaseUnlessWanted(writer.id) }
     }
 
     private func startMissing(_ records: [InstanceRecord], of cluster: ClusterRecord) {
