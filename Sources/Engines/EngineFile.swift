@@ -62,11 +62,7 @@ package enum EngineFile {
 
     /// Removes what is in a directory of the account.
     static func emptyDirectory(_ path: String, of account: EngineAccount?) {
-        account.withRights {
-            for name in (try? Directory.names(in: path)) ?? [] {
-                try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
-            }
-        }
+        account.withRights { _ = bx_empty_directory(path) }
     }
 
     /// The error for the current `errno`.

@@ -96,7 +96,8 @@ package struct ReplicaState: Sendable, Equatable {
         replayedMicroseconds: Int64?, isReceiving: Bool, position: UInt64? = nil, isAtEnd: Bool = false, dead: String?
     ) {
         self.isAtEnd = isAtEnd
-        self.replayedMicroseconds = replayedMicroseconds
+        // An administrator can make the engine say anything.
+        self.replayedMicroseconds = replayedMicroseconds.map { max(0, $0) }
         self.isReceiving = isReceiving
         self.position = position
         self.dead = dead

@@ -34,7 +34,10 @@ extension Namespace {
     }
 
     /// The same order as `items`; iterative, since a hostile snapshot may nest without bound.
-    func walk(_ body: (_ path: String, _ parent: DirectoryID, _ name: String, _ node: Node) throws -> Void) rethrows {
+    func walk(
+        from top: DirectoryID = Self.root,
+        _ body: (_ path: String, _ parent: DirectoryID, _ name: String, _ node: Node) throws -> Void
+    ) rethrows {
         var stack: [(path: String, parent: DirectoryID, name: String, node: Node)] = []
         func push(_ directory: DirectoryID, _ prefix: String) {
             guard let children = directories[directory]?.children else { return }
@@ -42,7 +45,7 @@ extension Namespace {
                 stack.append((prefix + name, directory, name, node))
             }
         }
-        push(Self.root, "")
+        push(top, "")
         while let (path, parent, name, node) = stack.popLast() {
             try body(path, parent, name, node)
             if case .directory(let id) = node { push(id, path + "/") }

@@ -4,8 +4,9 @@ public import VolumeModel
 
 /// The operations, with the semantics of the POSIX calls of the same names.
 ///
-/// Each is O(depth of the path) and either done in full or refused by a thrown error with nothing changed. Those that
-/// may remove a file's last name return the id that became an orphan: its content is to be dropped.
+/// Each is O(depth of the path), except that moving a directory visits its content. Each is either done in full or
+/// refused by a thrown error with nothing changed. Those that may remove a file's last name return the id that became an
+/// orphan: its content is to be dropped.
 extension Namespace {
     /// Creates an empty file. Idempotent for the same path and id.
     public mutating func create(_ path: String, id: FileID, mode: UInt32) throws(NamespaceError) {
@@ -72,6 +73,9 @@ extension Namespace {
         var orphan: FileID?
         if case .directory(let moved) = node {
             guard !isInside(parent, moved) else { throw .invalid(to) }
+            var longest = 0
+            walk(from: moved) { path, _, _, _ in longest = max(longest, 1 + path.utf8.count) }
+            guard to.utf8.count + longest <= Self.pathBytesMax else { throw .invalid(to) }
             switch target {
             case nil: break
             case .directory(let old):
@@ -119,7 +123,9 @@ extension Namespace {
     public mutating func symlink(target: String, path: String) throws(NamespaceError) {
         let (parent, name) = try locate(path)
         guard directories[parent]?.children[name] == nil else { throw .exists(path) }
-        guard target.utf8.count <= Self.nameBytesMax else { throw .invalid(target) }
+        guard (1...Self.pathBytesMax).contains(target.utf8.count), !target.utf8.contains(0) else {
+            throw .invalid(target)
+        }
         directories[parent]?.children[name] = .symlink(target)
     }
 

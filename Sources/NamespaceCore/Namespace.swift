@@ -62,8 +62,10 @@ public struct Namespace: Sendable {
     }
 
     static let root: DirectoryID = 0
-    /// The longest path component or symbolic link target that a snapshot can hold.
-    public static let nameBytesMax = 0xffff
+    /// The longest name that a cache's file system takes.
+    static let nameBytesMax = 255
+    /// The longest path or symbolic link target. With a cache's own path before it, it stays below PATH_MAX.
+    static let pathBytesMax = 3072
 
     /// Nil where a directory was removed. `free` lists those slots.
     var directories: [Directory?]
@@ -173,8 +175,10 @@ extension Namespace {
             }
             name = part
         }
-        guard let name, name.utf8.count <= Self.nameBytesMax else { throw .invalid(path) }
-        // An engine's administrator can forge paths, and root creates them in caches. None may lead out of the volume.
+        guard let name, name.utf8.count <= Self.nameBytesMax, path.utf8.count <= Self.pathBytesMax else {
+            throw .invalid(path)
+        }
+        // An engine's administrator can forge paths. None may lead out of a cache or an archive.
         guard name != ".", name != "..", !name.utf8.contains(0) else { throw .invalid(path) }
         return (at, String(name))
     }

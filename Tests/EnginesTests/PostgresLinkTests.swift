@@ -29,4 +29,23 @@ import Testing
         let login = heard.login.withLock { $0 }
         #expect(login.contains("default_transaction_read_only\0off\0"))
     }
+
+    @Test func `an endless response is an error`() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
+        defer { unlink(path) }
+        let listener = try #require(LocalSocket.listen(path))
+        defer { close(listener) }
+        Thread.detachNewThread {
+            let client = accept(listener, nil, nil)
+            defer { close(client) }
+            // A DataRow with one value, 100 MB of them, and ReadyForQuery.
+            let row: [UInt8] = [68, 0, 1, 0, 10, 0, 1, 0, 1, 0, 0] + [UInt8](repeating: 120, count: 1 << 16)
+            for _ in 0..<1600 { send(client, row, row.count, Int32(MSG_NOSIGNAL)) }
+            send(client, [90, 0, 0, 0, 5, 73] as [UInt8], 6, Int32(MSG_NOSIGNAL))
+        }
+        let error = #expect(throws: EngineSilence.self) {
+            try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
+        }
+        #expect(error.map { "\($0)".contains("too long") } == true)
+    }
 }

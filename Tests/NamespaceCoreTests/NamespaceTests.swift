@@ -192,6 +192,18 @@ private struct NaiveNames {
             #expect(throws: NamespaceError.invalid(path)) { try names.makeDirectory(path, mode: 0o700) }
             #expect(throws: NamespaceError.invalid(path)) { try names.rename(from: "PG", to: path) }
         }
+        #expect(throws: NamespaceError.invalid("")) { try names.symlink(target: "", path: "link") }
+        let name = String(repeating: "n", count: 255)
+        #expect(throws: NamespaceError.invalid(name + "n")) { try names.makeDirectory(name + "n", mode: 0o700) }
+        // Short paths can build a tree too deep for any cache.
+        var deep = names
+        #expect(throws: NamespaceError.invalid("new/\(name)")) {
+            for _ in 0..<16 {
+                try deep.makeDirectory("new", mode: 0o700)
+                try deep.rename(from: "base", to: "new/\(name)")
+                try deep.rename(from: "new", to: "base")
+            }
+        }
         #expect(throws: NamespaceError.exists("base/1")) { try names.create("base/1", id: FileID(9), mode: 0) }
         try names.create("base/1", id: FileID(5), mode: 0)
         try names.changeMode("base", mode: 0o750)

@@ -43,8 +43,8 @@
 #define BX_PATH_MAX 1024u
 /* Maximum data in one entry. Writes are split at multiples of this size, which no engine page crosses. */
 #define BX_WRITE_MAX (256u * 1024u)
-/* Maximum file size: 16 TiB, as on ext4. */
-#define BX_FILE_MAX 0x100000000000ull
+/* Maximum file size: a block less than 16 TiB, as on ext4. */
+#define BX_FILE_MAX 0xffffffff000ull
 
 enum { BX_OPEN = 0, BX_FAILED = 1 };
 

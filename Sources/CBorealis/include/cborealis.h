@@ -120,6 +120,9 @@ int bx_change_local_range(const char *first, int bits, _Bool is_wanted);
 /* Sends a gratuitous ARP for an IPv4 address, if it belongs to a directly attached network. Returns 0, or -1 with
    errno. Requires CAP_NET_RAW. */
 int bx_announce_address(const char *address);
+/* Removes all that is in a directory, however deep and whatever its names, without following a link. Removes as much as
+   it can. Returns 0, or -1 with errno. */
+int bx_empty_directory(const char *path);
 int64_t bx_monotonic_ns(void);
 /* Bounds glibc's malloc arenas and lets it give memory back early. */
 void bx_limit_malloc_arenas(int arenas);

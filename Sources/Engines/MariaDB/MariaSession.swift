@@ -21,6 +21,8 @@ package final class MariaSession {
     /// No response to our queries has longer packets.
     private static let packetBytesMax = 1 << 20
     private static let columnsMax = 1024
+    /// The most memory that the rows of one result may take, and what each value takes besides its text, in bytes.
+    private static let result = (bytesMax: 128 << 20, valueBytes: 64)
 
     private let fd: Int32
     private let title: String
@@ -91,8 +93,11 @@ package final class MariaSession {
         }
         _ = try receive()
         var rows: [Row] = []
+        var bytes = 0
         while true {
             let packet = try receive()
+            bytes += packet.count + (1 + names.count) * Self.result.valueBytes
+            guard bytes <= Self.result.bytesMax else { throw malformed }
             if packet.first == 0xfe, packet.count < 9 { return rows }
             if packet.first == 0xff { throw refusal(packet, of: "the query") }
             var fields = MariaFields(packet)

@@ -9,6 +9,7 @@ internal import Glibc
 package final class PostgresLink: EngineLink {
     /// A result of one of our queries is far shorter.
     private static let messageBytesMax = 1 << 20
+    private static let answerBytesMax = 32 << 20
     /// The prefix of the heartbeat messages sent to readers. Identifies them in a WAL dump.
     private static let beatPrefix = "borealis"
     /// These override any session defaults that users have set.
@@ -179,13 +180,15 @@ package final class PostgresLink: EngineLink {
 
     // MARK: - Messages
 
-    /// `0/16B3740` as a number.
+    /// `0/16B3740` as a number. Nil from 2^63 on, which no log reaches, so that sums do not overflow.
     static func position(_ text: String) -> UInt64? {
         let parts = text.split(separator: "/")
-        guard parts.count == 2, let high = UInt64(parts[0], radix: 16), let low = UInt64(parts[1], radix: 16) else {
+        guard parts.count == 2, let high = UInt32(parts[0], radix: 16), let low = UInt32(parts[1], radix: 16),
+            high <= Int32.max
+        else {
             return nil
         }
-        return high << 32 | low
+        return UInt64(high) << 32 | UInt64(low)
     }
 
     private static func zeroEnded(_ texts: [String]) -> [UInt8] { texts.flatMap { Array($0.utf8) + [0] } }
@@ -205,8 +208,11 @@ package final class PostgresLink: EngineLink {
     private func answer() throws -> [[String?]] {
         var rows: [[String?]] = []
         var failure: String?
+        var bytes = 0
         while true {
             let (type, body) = try receive()
+            bytes += 5 + body.count
+            guard bytes <= Self.answerBytesMax else { throw EngineSilence("PostgreSQL's response is too long") }
             switch type {
             case UInt8(ascii: "Z"):
                 if let failure { throw EngineError("PostgreSQL reported: \(failure)", remedy: "see its log") }

@@ -45,7 +45,8 @@ struct LocalMachine: Machine {
     /// The directory holds only a cache, configuration and logs. Everything else is in the volume.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
         DataDirectory.emptyInstance(directory.instance(id), of: engine)
-        try? FileManager.default.removeItem(atPath: directory.instance(id))
+        // What the engine's account could not remove may still be under its control.
+        EngineFile.removeDirectory(directory.instance(id), of: nil)
         // The process's settings contain the master password.
         try? FileManager.default.removeItem(atPath: directory.configuration("instance-\(id)"))
     }

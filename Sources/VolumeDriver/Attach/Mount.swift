@@ -42,9 +42,7 @@ extension VolumeDriver {
         var info = stat()
         guard lstat(root, &info) == 0, configuration.owner.uid >= 0, info.st_uid != uid_t(configuration.owner.uid)
         else { return }
-        try asAccount((Int32(info.st_uid), Int32(info.st_gid))) {
-            for name in try Directory.names(in: root) { try removeTree("\(root)/\(name)") }
-        }
+        try asAccount((Int32(info.st_uid), Int32(info.st_gid))) { try empty(root) }
     }
 
     /// Rebuilds the local directory and creates a ring for it.
@@ -55,7 +53,8 @@ extension VolumeDriver {
         let nextFile = FileID(max(1, namespace.maximumFileID.value + 1))
         let ring = try makeRing(mode: mode, nextFile: nextFile)
         try asOwner {
-            try keepInodes(of: namespace)
+            // The engine may have left names that are not text, or paths that are too long.
+            do { try keepInodes(of: namespace) } catch { try empty(root) }
             var linked: [FileID: String] = [:]
             try namespace.forEachItem { item in try lay(item, namespace, ring, linked: &linked) }
             // Checked last, when there is free space again.
@@ -67,11 +66,10 @@ extension VolumeDriver {
     /// ZFS and many network file systems do not reliably distinguish a hole from adjacent or recently written data. On
     /// those, an engine would read zeros for an absent block.
     private func checkHoles() throws(DriverError) {
-        let path = "\(root)/.holes"
+        let path = "\(root)/.holes-\(UInt64.random(in: 0 ... .max))"
         let block = [UInt8](repeating: 1, count: 4096)
         // A tmpfs may have huge pages, of 2 MiB, for files that are longer than one.
         let start = off_t(1024 * block.count)
-        unlink(path)
         let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o600)
         guard fd >= 0 else { throw failed("create", path) }
         defer { close(fd) }
@@ -284,15 +282,17 @@ extension VolumeDriver {
         }
     }
 
+    private func empty(_ path: String) throws(DriverError) {
+        chmod(path, 0o700)
+        guard bx_empty_directory(path) == 0 else { throw failed("empty", path) }
+    }
+
     /// Removes a file, or a directory with all that is in it. Never follows a symbolic link.
     private func removeTree(_ path: String) throws(DriverError) {
         var info = stat()
         guard lstat(path, &info) == 0 else { return }
         if info.st_mode & S_IFMT == S_IFDIR {
-            chmod(path, 0o700)
-            let names: [String]
-            do { names = try Directory.names(in: path) } catch { throw DriverError("\(error)") }
-            for name in names { try removeTree(path + "/" + name) }
+            try empty(path)
             guard rmdir(path) == 0 else { throw failed("remove", path) }
         } else {
             guard unlink(path) == 0 else { throw failed("remove", path) }

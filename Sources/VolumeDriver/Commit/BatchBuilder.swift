@@ -159,7 +159,7 @@ final class BatchBuilder {
             end = UInt64(range.at) + UInt64(range.length)
             bytes += Int(range.length)
         }
-        return end <= head.length && bytes == dataBytes
+        return end <= min(head.length, UInt64(UInt32.max)) && bytes == dataBytes
     }
 
     /// Marks the wall-clock time in the log.

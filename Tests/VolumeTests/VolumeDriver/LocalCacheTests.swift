@@ -47,6 +47,25 @@ import VolumeDriver
         }
     }
 
+    @Test func `a cache is rebuilt whatever the engine has left in it`() throws {
+        try withFiles { driver, root, _ in
+            var place = open(root, O_RDONLY)
+            close(openat(place, [-1, 0] as [CChar], O_CREAT | O_WRONLY, 0o600))
+            // A link to the cache's parent, below a path that no system call takes.
+            let name = String(repeating: "d", count: 200)
+            for _ in 0..<30 {
+                try #require(mkdirat(place, name, 0o700) == 0)
+                close(exchange(&place, with: openat(place, name, O_RDONLY)))
+            }
+            try #require(symlinkat("\(root)/..", place, "link") == 0)
+            close(place)
+            #expect(FileManager.default.createFile(atPath: "\(root)/../outside", contents: nil))
+            _ = try driver.reattachAfterEngineExit(keepingCache: false)
+            #expect(try Directory.names(in: root) == ["inner", "second"])
+            #expect(FileManager.default.fileExists(atPath: "\(root)/../outside"))
+        }
+    }
+
     @Test func `rebuilding a cache restores hard links`() throws {
         try withFiles { driver, root, ringPath in
             var ring = try EngineRing(mapping: ringPath)

@@ -44,6 +44,18 @@ import VolumeDriver
         }
     }
 
+    @Test func `a write whose range ends beyond 32 bits fails its driver`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            ring.create("file", as: 1, "text")
+            let range = withUnsafeBytes(of: bx_range(at: .max, length: 1)) { Array($0) }
+            ring.enter(Int(BX_OP_WRITE), file: 1, length: 1 << 32, ranges: 1, body: range + [7])
+            try until { ring.isFailed }
+        }
+    }
+
     @Test func `a producer that died mid-entry is distinguished from a slow one`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Emptying a directory whose content somebody else controls, and may change meanwhile.
+//
+// Nothing is reached by a path, so no link is followed and names are only bytes. Nor is there any descent: each
+// subdirectory's own subdirectories are moved to the top, where a later pass finds them.
+#define _GNU_SOURCE
+#include "include/cborealis.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+// Only an account without privileges is ever refused, so following a link here gives it nothing that it lacks.
+static bool unlock(int parent, const char *name) { return errno == EACCES && fchmodat(parent, name, 0700, 0) == 0; }
+
+static DIR *enter(int parent, const char *name) {
+    const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    int fd = openat(parent, name, flags);
+    if (fd < 0 && unlock(parent, name)) fd = openat(parent, name, flags);
+    if (fd < 0) return NULL;
+    DIR *stream = fdopendir(fd);
+    if (!stream) close(fd);
+    return stream;
+}
+
+// Skips `.` and `..`. At the end errno is 0, unless the listing has failed.
+static const struct dirent *next(DIR *stream) {
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(stream);
+        if (!entry || (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)) return entry;
+    }
+}
+
+// Moves a directory to the top, under a name that nothing else there is likely to have.
+static int hoist(int parent, const struct dirent *entry, int top) {
+    char name[48];
+    snprintf(name, sizeof name, ".removing-%llu", (unsigned long long)entry->d_ino);
+    const int status = renameat(parent, entry->d_name, top, name);
+    return status != 0 && unlock(parent, entry->d_name) ? renameat(parent, entry->d_name, top, name) : status;
+}
+
+static int dissolve(int top, const char *name) {
+    DIR *stream = enter(top, name);
+    if (!stream) return -1;
+    const int fd = dirfd(stream);
+    fchmod(fd, 0700);
+    for (const struct dirent *entry; (entry = next(stream));)
+        if (unlinkat(fd, entry->d_name, 0) != 0 && (errno != EISDIR || hoist(fd, entry, top) != 0)) break;
+    const int error = errno;
+    closedir(stream);
+    errno = error;
+    return error == 0 ? unlinkat(top, name, AT_REMOVEDIR) : -1;
+}
+
+int bx_empty_directory(const char *path) {
+    DIR *stream = enter(AT_FDCWD, path);
+    if (!stream) return -1;
+    const int top = dirfd(stream);
+    int error = 0;
+    for (bool is_shrinking = true; is_shrinking; rewinddir(stream)) {
+        is_shrinking = false;
+        error = 0;
+        for (const struct dirent *entry; (entry = next(stream));) {
+            const char *name = entry->d_name;
+            if (unlinkat(top, name, 0) == 0 || (errno == EISDIR && dissolve(top, name) == 0)) is_shrinking = true;
+            else error = errno;
+        }
+        if (errno != 0) error = errno;
+    }
+    closedir(stream);
+    errno = error;
+    return error == 0 ? 0 : -1;
+}
