@@ -302,6 +302,8 @@ package struct MariaConfiguration: Sendable {
         "master_info_file": "a reader keeps it local",
         "innodb_force_recovery": "it can discard committed changes at startup",
         "tc_heuristic_recover": "it resolves prepared transactions without knowing their outcome",
+        "init_rpl_role": "a replica's recovery discards commits that are only in the binlog",
+        "rpl_semi_sync_slave_enabled": "a replica's recovery discards commits that are only in the binlog",
         "chroot": "the volume would not be found",
         "debug_no_sync": "commits would be acknowledged before a write quorum has them",
         ActivityIdentity.setting: ActivityIdentity.reason,

@@ -28,6 +28,10 @@ final class MariaLink: EngineLink {
     private let authority: String?
     /// Reader: the time of the latest writer start that has been replayed.
     private var writerStart: String?
+    /// Reader: the latest heartbeat that has been replayed, and since when.
+    private var replayed: (beat: Int64?, since: ContinuousClock.Instant)?
+    /// How long a client's lock may hold up a reader's replay. Aurora restarts a reader that is this far behind.
+    private static let lockPatience = Duration.seconds(60)
     private var secondary: MariaSecondary
 
     init(_ session: MariaSession, _ settings: ReplicationSettings, authority: String?) {
@@ -84,10 +88,20 @@ final class MariaLink: EngineLink {
         if replication.settings.isReader {
             state.dead = try now.map { try $0.failure ?? problemOfChange(to: start) } ?? problemOfRecovery()
             if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }
+            if state.dead == nil, try isLockedOut(at: beat) { state.dead = "a client's lock is blocking replay" }
         } else {
             try secondary.judge(&state, now, start: start)
         }
         return state
+    }
+
+    /// Whether replay has stood still for too long and is waiting for a lock, which an idle transaction can hold.
+    private func isLockedOut(at beat: Int64?) throws -> Bool {
+        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now) }
+        guard let replayed, replayed.since.duration(to: .now) > Self.lockPatience else { return false }
+        return try !session.run(
+            "SELECT id FROM information_schema.processlist WHERE user = 'system user' AND state LIKE 'Waiting for % lock'"
+        ).isEmpty
     }
 
     func users(besides readers: ReplicationAccount) throws -> Int {

@@ -48,6 +48,18 @@ def test_a_reader_whose_replay_is_killed_is_remounted(region):
     assert is_replicated(region, "second")
 
 
+@pytest.mark.long
+def test_an_idle_transaction_does_not_stop_a_reader_for_good(region):
+    assert is_replicated(region, "locked")
+    before = reader(region)
+    with Connection(before["url"]) as idle, region.connect() as connection:
+        idle.execute("BEGIN")
+        idle.execute("SELECT * FROM shop.locked")
+        connection.execute("ALTER TABLE shop.locked ADD COLUMN more INT")
+        region.wait("the reader remounts", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
+    assert is_replicated(region, "unlocked")
+
+
 def test_a_dump_lock_is_not_mistaken_for_a_frozen_writer(region):
     """The lock is held for longer than the timeout for an unresponsive writer."""
     engine = region.writer_pid()
