@@ -29,6 +29,14 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         }
     }
 
+    /// Settings that keep an engine from acting by itself, for one whose changes will be discarded.
+    package var passiveSettings: [String: String] {
+        switch self {
+        case .postgres: ["max_logical_replication_workers": "0", "archive_mode": "off"]
+        case .mariadb: ["event_scheduler": "OFF"]
+        }
+    }
+
     /// The Debian package with its server.
     package func package(_ majorVersion: Int? = nil) -> String {
         switch self {

@@ -72,6 +72,7 @@ extension RegionSetup {
         settings.engine.replication = nil
         settings.engine.isPublic = nil
         settings.engine.overrides[ActivityIdentity.setting] = nil
+        settings.engine.overrides.merge(settings.engine.engine.passiveSettings) { $1 }
         settings.engine.logins = nil
         settings.engine.port = try command.port ?? Ports.choose(except: [])
         guard Ports.isFree(settings.engine.port) else {
