@@ -299,3 +299,27 @@ def test_a_target_that_is_stopped_during_the_failover_stays_stopped(make_region)
     region.wait("the writer is stopped", lambda s: s["clusters"][0]["status"] == "stopped")
     assert region.perform("ensureInstance", **target)
     assert wait_all(region, 2)["writer"]["id"] == target["instance"]
+
+
+@pytest.mark.long
+def test_an_order_that_a_hung_zone_has_delayed_does_not_undo_a_failover(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up("--readers", 1)
+    [reader] = wait_all(region, 2)["readers"]
+    writer, hung = region.writer_pid(), region.process("storage-c")
+    kill(hung, signal.SIGSTOP)
+    try:
+        order = threading.Thread(target=lambda: region.perform("configureInstance", instance=reader["id"], settings={"work_mem": "7MB"}))
+        order.start()
+        settings = region.directory / f"run/instance-{reader['id']}.json"
+        until("the order waits for the hung zone", lambda: "7MB" in settings.read_text())
+        kill(writer)
+        order.join()
+    finally:
+        kill(hung, signal.SIGCONT)
+
+    def serves():
+        with contextlib.suppress(psycopg.Error), psycopg.connect(reader["url"], connect_timeout=5) as connection:
+            return connection.execute("SELECT current_setting('work_mem'), pg_is_in_recovery()").fetchone() == ("7MB", False)
+    until("the new writer has the setting", serves)
+    assert wait_all(region, 2)["writer"]["id"] == reader["id"]

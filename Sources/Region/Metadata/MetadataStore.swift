@@ -591,7 +591,8 @@ package final class MetadataStore: Sendable {
     }
 
     /// Atomically changes the writer and records the failover.
-    /// - Returns: false if the writer is no longer `failover.from`, or `failover.to` has been stopped or removed
+    /// - Returns: false if the cluster is paused, its writer is no longer `failover.from`, or `failover.to` has been
+    ///   stopped or removed
     package func decide(_ failover: FailoverRecord, cluster: String) throws -> Bool {
         let text = try Self.text(failover)
         return try database.write {

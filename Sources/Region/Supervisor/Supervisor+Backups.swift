@@ -41,7 +41,8 @@ extension Supervisor {
                 next = .now
             }
             // A supervisor that reaches no majority may have a successor, whose backups these are by now.
-            let isInCharge = hosts.isEmpty || Succession.isEnough(hosts.values.count { $0.contact != nil })
+            let isInCharge =
+                !Succession.isEnough(hosts.count - 1) || Succession.isEnough(hosts.values.count { $0.contact != nil })
             if ContinuousClock.now >= next, isInCharge || isInTheWay {
                 let isTidy = backups.tidy(onlyNewest: isInTheWay)
                 // An unreachable object store may hold backups that still need these keys.

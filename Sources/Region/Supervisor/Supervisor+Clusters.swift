@@ -305,7 +305,8 @@ extension Supervisor {
             guard let configuration = try setup.roles().first(where: { $0.role == role }) else { return }
             return try startProcess(configuration)
         }
-        tell(Adoption(key: key, instance: settings), to: keeper)
+        // A hung storage process may have taken long enough for a failover to change the instance's part.
+        tell(Adoption(key: key, instance: keyKnown ? settings : try setup.instance(record)), to: keeper)
     }
 
     /// Sends the storage processes a volume's key, and the instance if they are to run one.

@@ -199,8 +199,8 @@ extension Supervisor {
         // Every process must know the new node first, because notifications stop once the old one leaves.
         guard isKnown else { return true }
         do {
-            try commandLock.withLock { _ in try moveStalledCreations(to: new.id) }
             try runStandIns(replacing: nodes.replaced, by: new.id)
+            try commandLock.withLock { _ in try moveStalledCreations(to: new.id) }
         } catch {
             replacementTrouble.withLock { $0 = "a volume without a writer: \(error)" }
             return true

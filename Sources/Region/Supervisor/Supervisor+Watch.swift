@@ -31,6 +31,8 @@ extension Supervisor {
         var told: [String: ContinuousClock.Instant] = [:]
         /// When a process was last told to start a missing instance, by instance.
         var missed: [String: ContinuousClock.Instant] = [:]
+        /// Since when an instance has reported the wrong part, or was last told the right one.
+        var miscast: [String: ContinuousClock.Instant] = [:]
         /// When an instance was abandoned as a writer for failing to start. Cleared once its successor serves.
         var givenUp: [String: ContinuousClock.Instant] = [:]
         /// When a cluster's readers were last sent a stream mark.
@@ -162,6 +164,11 @@ extension Supervisor {
         if let failover = cluster.failover, !failover.isComplete {
             try complete(failover, of: cluster, records)
             remind(failover, of: cluster)
+        } else {
+            for record in records where isMiscast(record, writer: writer) {
+                logger.notice("an instance has the wrong part", metadata: ["instance": "\(record.id)"])
+                Thread.detachNewThread { [self] in adoptAtOnce(record.id) }
+            }
         }
         startMissing(records, of: cluster)
         guard records.count > 1 else { return }
@@ -192,9 +199,12 @@ extension Supervisor {
         startMissing([writer], of: cluster)
         // Any instance can continue on a clone. A restore, in contrast, depends on the machine that has the backups.
         guard cluster.state == .cloned, isDown(zone: writer.zone),
-            FailoverPolicy(members: [member(writer)], writer: writer.id).isLost,
-            let heir = records.filter({ $0.isRunning && !isDown(zone: $0.zone) }).min(by: { $0.tier < $1.tier })
+            FailoverPolicy(members: [member(writer)], writer: writer.id).isLost
         else { return }
+        // A writer that was interrupted itself would undo an upgrade that its successor may have finished.
+        let former = cluster.failover.flatMap { $0.isComplete ? nil : $0.from }
+        let heirs = records.filter { $0.isRunning && $0.id != former && !isDown(zone: $0.zone) }
+        guard let heir = heirs.min(by: { $0.tier < $1.tier }) else { return }
         try failOver(cluster, to: heir.id, reason: "its machine is lost", isPlanned: false)
         Thread.detachNewThread { [self] in releaseUnlessWanted(writer.id) }
     }
@@ -222,6 +232,20 @@ extension Supervisor {
             else { return false }
             memory.missed[record.id] = .now
             return true
+        }
+    }
+
+    /// Whether the writer has been running as a reader for a while, or the reverse. That happens when an order from
+    /// before a failover arrives after it.
+    private func isMiscast(_ record: InstanceRecord, writer: String) -> Bool {
+        let isWrong = heard(of: record.id).map { status, ago in
+            ago < Self.commonSilence && (status.part == .writer) != (record.id == writer)
+        }
+        return memory.withLock { memory in
+            let since = memory.miscast[record.id] ?? .now
+            let isDue = isWrong == true && since.duration(to: .now) >= Self.reminderInterval
+            memory.miscast[record.id] = isWrong == true && !isDue ? since : nil
+            return isDue
         }
     }
 
