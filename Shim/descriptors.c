@@ -66,13 +66,15 @@ void bx_track_client(int client, int knock) {
 
 // Fetched blocks must be stored even in a file whose mode forbids writing. Its owner may lift that for a moment.
 static int open_despite_mode(int fd, const char *link) {
-    struct stat info;
     int made = -1;
-    if (fstat(fd, &info) != 0) return -1;
-    // Another process may be doing the same, and restore the mode too soon.
-    for (int attempt = 0; made < 0 && attempt < 10 && bx_real.fchmod(fd, info.st_mode | 0600) == 0; attempt++)
+    // Another process may be doing the same. Then it is the one to restore the mode, and may do so too soon.
+    for (int attempt = 0; made < 0 && attempt < 10; attempt++) {
+        struct stat info;
+        if (fstat(fd, &info) != 0) return -1;
+        const bool is_lifted = (info.st_mode & 0600) != 0600 && bx_real.fchmod(fd, info.st_mode | 0600) == 0;
         made = bx_real.open(link, O_RDWR | O_CLOEXEC, 0);
-    bx_real.fchmod(fd, info.st_mode);
+        if (is_lifted) bx_real.fchmod(fd, info.st_mode);
+    }
     return made >= 0 ? made : bx_real.open(link, O_RDONLY | O_CLOEXEC, 0);
 }
 

@@ -44,7 +44,7 @@ package final class StorageHost: Sendable {
         /// A group with so many layers that its next cut waits for merging.
         var overgrown: GroupKey?
         /// Volumes in the journal whose data key could not be opened, as with an older key ring. Their entries are kept
-        /// for the next start, and other volumes are unaffected.
+        /// until the key arrives (`noteKey`), and other volumes are served meanwhile.
         var locked: Set<VolumeID> = []
         /// Segments that threads are making for drivers.
         var making: Set<SegmentID> = []

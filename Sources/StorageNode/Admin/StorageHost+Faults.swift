@@ -36,10 +36,11 @@ extension StorageHost {
         case .isolate(let nodes): state.withLock { $0.isolated.formUnion(nodes) }
         case .heal:
             device.withLock { $0.delayMilliseconds = 0 }
-            let down = state.withLock { state in
-                state.isolated = []
-                return state.down
+            let (down, behind) = state.withLock { state in
+                let reconnected = exchange(&state.isolated, with: []).filter(state.isReady)
+                return (state.down, state.withdrawSegmentsLackingPayloads(of: reconnected))
             }
+            endCopies(of: behind)
             let results = down.sorted().map { node in Result { try startNode(node) } }
             for result in results { try result.get() }
         }

@@ -28,9 +28,7 @@ extension StorageHost {
             checkLayers()
             let behind = state.withLock { state in
                 state.starting.remove(node)
-                let behind = state.segments.values.filter { $0.id.node == node && $0.lacksPayloads }
-                for segment in behind { segment.isCopying = true }
-                return behind
+                return state.withdrawSegmentsLackingPayloads(of: [node])
             }
             settle()
             // The replay has reloaded payloads that other nodes have in layers.
@@ -43,6 +41,7 @@ extension StorageHost {
     /// Restarts the nodes in the background if they replayed their journal without this volume's key and now have it.
     package func noteKey(of volume: VolumeID) {
         guard state.withLock({ $0.locked.contains(volume) }), (try? keys.dataKey(volume: volume)) != nil else { return }
+        logger.notice("restarting the nodes, which now have a volume's key", metadata: ["volume": "\(volume)"])
         startWork("unlock") { [self] in
             let stopped = rejoining.withLock { _ in state.withLock { stopNodes(unlocking: volume, in: &$0) } }
             for node in stopped {
@@ -95,5 +94,14 @@ extension StorageHost {
             }
             try repeatCheckpoint(of: node, &device)
         }
+    }
+}
+
+extension StorageHost.State {
+    /// Takes segments out of service whose payloads were dropped while their node was away. Pass them to `endCopies`.
+    mutating func withdrawSegmentsLackingPayloads(of nodes: Set<NodeID>) -> [HostedSegment] {
+        let behind = segments.values.filter { nodes.contains($0.id.node) && !$0.isCopying && $0.lacksPayloads }
+        for segment in behind { segment.isCopying = true }
+        return behind
     }
 }
