@@ -11,9 +11,9 @@ let house: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
 ]
 
-/// For targets on the path of every commit or proxy request. Exclusive access is checked at run time only in debug
-/// builds, because the checks were a fifth of a request's instructions. Small `public` declarations may be inlined into
-/// other targets (`package` ones never are).
+/// For targets on the path of every commit or proxy request, and for the simulator. Exclusive access is checked at run
+/// time only in debug builds, because the checks were a fifth of a request's instructions. Small `public` declarations
+/// may be inlined into other targets (`package` ones never are).
 let hotPath: [SwiftSetting] =
     house + [
         .unsafeFlags(["-enforce-exclusivity=unchecked", "-cross-module-optimization"], .when(configuration: .release))
@@ -139,7 +139,7 @@ let package = Package(
         .target(
             name: "Engines",
             dependencies: ["MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", "Files", crypto, logging],
-            swiftSettings: house),
+            swiftSettings: management),
         .target(
             name: "Endpoints", dependencies: ["NetworkModel", "CBorealis", nioCore, nioPosix, logging],
             swiftSettings: house),
@@ -167,11 +167,13 @@ let package = Package(
                 "Region", "Proxy", "ControlPlane", "Endpoints", "Engines", "StorageNode", "Keyring", "NetworkModel",
                 "VolumeModel", "Files", arguments, logging, metrics,
             ],
-            swiftSettings: management),
+            swiftSettings: management,
+            // Code can be mapped on huge pages only if its address and its offset in the file are aligned alike.
+            linkerSettings: [.unsafeFlags(["-Xlinker", "-zmax-page-size=0x200000"])]),
         .target(
             name: "SimulationKit",
             dependencies: ["QuorumCore", "SegmentCore", "LayerCore", "LogWire", "VolumeModel", "CBorealis", nioCore],
-            swiftSettings: house),
+            swiftSettings: hotPath),
         // The codecs as a filter program, which tests compare with botocore's.
         .executableTarget(name: "codecprobe", dependencies: ["AWSProtocol"], swiftSettings: house),
         .executableTarget(name: "simulate", dependencies: ["SimulationKit", arguments], swiftSettings: house),

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Foundation
 
-/// 2 MiB pages for the engines' buffer pools, which reduce TLB misses.
+/// 2 MiB pages for the engines' buffer pools and for our own code, which reduce TLB misses.
 ///
 /// Linux allocates huge pages on demand, up to a limit that defaults to 0. They come from free memory and are released
 /// when the last process using them exits: Documentation/admin-guide/mm/hugetlbpage.rst. An engine that gets none falls
@@ -21,6 +22,12 @@ package enum HugePages {
         let pages = ProcessInfo.processInfo.physicalMemory / 2 / (2 << 20)
         try? "\(pages)".write(toFile: limit, atomically: false, encoding: .ascii)
         return areOffered
+    }
+
+    /// Puts this program's code on transparent huge pages, unless those are turned off. May read from the disk.
+    package static func mapOwnCode() {
+        guard !KernelFile.text("/sys/kernel/mm/transparent_hugepage/enabled").contains("[never]") else { return }
+        bx_map_code_on_huge_pages()
     }
 
     private static func number(_ file: String) -> Int {

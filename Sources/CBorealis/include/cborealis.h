@@ -126,6 +126,10 @@ int bx_empty_directory(const char *path);
 int64_t bx_monotonic_ns(void);
 /* Bounds glibc's malloc arenas and lets it give memory back early. */
 void bx_limit_malloc_arenas(int arenas);
+/* Asks Linux to map the code of the program and of Swift's runtime on huge pages. They are in the page cache, so all
+   processes share them. May read the files. Has no effect unless the kernel and the file system support it:
+   MADV_COLLAPSE in madvise(2). */
+void bx_map_code_on_huge_pages(void);
 /* Names the calling thread (Linux keeps 15 bytes) and resets what it inherited from its creator: niceness and CPU
    affinity to the main thread's, and file system ids to the process's. */
 void bx_thread_begins(const char *name);

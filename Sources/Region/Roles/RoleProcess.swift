@@ -81,6 +81,7 @@ package final class RoleProcess: Sendable {
             try process.answer(request, emit: emit)
         }
         logger.info("started")
+        startThread("huge-pages") { HugePages.mapOwnCode() }
         started()
         let signal = signals.wait()
         logger.info("stopping", metadata: ["signal": "\(signal)"])
