@@ -2,8 +2,9 @@
 //
 // Emptying a directory whose content somebody else controls, and may change meanwhile.
 //
-// Nothing is reached by a path, so no link is followed and names are only bytes. Nor is there any descent: each
-// subdirectory's own subdirectories are moved to the top, where a later pass finds them.
+// Nothing is reached by a path, so no link is followed and names are only bytes. The descent is bounded: a directory
+// that lies deeper is moved to the top, where a later pass finds it. Moving is a last resort, because it fails in an
+// encrypted directory whose key is gone.
 #define _GNU_SOURCE
 #include "include/cborealis.h"
 
@@ -16,8 +17,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-// Only an account without privileges is ever refused, so following a link here gives it nothing that it lacks.
-static bool unlock(int parent, const char *name) { return errno == EACCES && fchmodat(parent, name, 0700, 0) == 0; }
+// Each level holds a descriptor.
+#define DEPTH_MAX 32
+
+// After a refusal, gives a directory's owner all permissions.
+static bool unlock(int parent, const char *name) {
+    return errno == EACCES && fchmodat(parent, name, 0700, AT_SYMLINK_NOFOLLOW) == 0;
+}
 
 static DIR *enter(int parent, const char *name) {
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
@@ -46,17 +52,16 @@ static int hoist(int parent, const struct dirent *entry, int top) {
     return status != 0 && unlock(parent, entry->d_name) ? renameat(parent, entry->d_name, top, name) : status;
 }
 
-static int dissolve(int top, const char *name) {
-    DIR *stream = enter(top, name);
+static int remove_entry(int parent, const struct dirent *entry, int top, int depth) {
+    if (unlinkat(parent, entry->d_name, 0) == 0) return 0;
+    if (errno != EISDIR) return -1;
+    if (depth == DEPTH_MAX) return hoist(parent, entry, top);
+    DIR *stream = enter(parent, entry->d_name);
     if (!stream) return -1;
-    const int fd = dirfd(stream);
-    fchmod(fd, 0700);
-    for (const struct dirent *entry; (entry = next(stream));)
-        if (unlinkat(fd, entry->d_name, 0) != 0 && (errno != EISDIR || hoist(fd, entry, top) != 0)) break;
-    const int error = errno;
+    fchmod(dirfd(stream), 0700);
+    for (const struct dirent *child; (child = next(stream));) remove_entry(dirfd(stream), child, top, depth + 1);
     closedir(stream);
-    errno = error;
-    return error == 0 ? unlinkat(top, name, AT_REMOVEDIR) : -1;
+    return unlinkat(parent, entry->d_name, AT_REMOVEDIR);
 }
 
 int bx_empty_directory(const char *path) {
@@ -68,8 +73,7 @@ int bx_empty_directory(const char *path) {
         is_shrinking = false;
         error = 0;
         for (const struct dirent *entry; (entry = next(stream));) {
-            const char *name = entry->d_name;
-            if (unlinkat(top, name, 0) == 0 || (errno == EISDIR && dissolve(top, name) == 0)) is_shrinking = true;
+            if (remove_entry(top, entry, top, 0) == 0) is_shrinking = true;
             else error = errno;
         }
         if (errno != 0) error = errno;

@@ -53,7 +53,7 @@ import VolumeDriver
             close(openat(place, [-1, 0] as [CChar], O_CREAT | O_WRONLY, 0o600))
             // A link to the cache's parent, below a path that no system call takes.
             let name = String(repeating: "d", count: 200)
-            for _ in 0..<30 {
+            for _ in 0..<100 {
                 try #require(mkdirat(place, name, 0o700) == 0)
                 close(exchange(&place, with: openat(place, name, O_RDONLY)))
             }
