@@ -5,6 +5,7 @@ import base64
 import http.server
 import json
 import pathlib
+import signal
 import socket
 import subprocess
 import tempfile
@@ -101,8 +102,10 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
             settings = {
                 "aws_access_key_id": key["AccessKeyId"], "aws_secret_access_key": key["SecretAccessKey"]}
             session = etcd_api.client("sts", **settings).get_session_token()["Credentials"]
-            # The leader loses its leadership: its next write is refused, and it exits.
+            # The leader loses its leadership: its next write is refused, and it exits. It is frozen until the other one
+            # leads, because it could otherwise restart and win again.
             first = etcd_api.region.process("control")
+            kill(first, signal.SIGSTOP)
             call(etcd, "kv/deleterange", key=b64("/borealis/one/leader"))
             other = etcd_api.client("rds", ONCE, endpoint_url=f"http://127.0.0.1:{port}")
 
@@ -111,7 +114,10 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
                     return other.describe_db_subnet_groups(DBSubnetGroupName=name)["DBSubnetGroups"]
                 except Exception:
                     return None
-            until("the second control plane leads with the same state", leads, 60)
+            try:
+                until("the second control plane leads with the same state", leads, 60)
+            finally:
+                kill(first, signal.SIGCONT)
             temporary = {
                 "aws_access_key_id": session["AccessKeyId"], "aws_secret_access_key": session["SecretAccessKey"],
                 "aws_session_token": session["SessionToken"]}
