@@ -36,6 +36,24 @@ bool bx_pattern_matches(const char *pattern, const char *text, size_t length) {
     return *pattern == 0;
 }
 
+// RFC 3629, section 3. libc's conversions depend on the engine's locale.
+bool bx_is_utf8(const char *text) {
+    static const uint32_t least[] = {0, 0x80, 0x800, 0x10000};
+    for (const unsigned char *at = (const unsigned char *)text; *at;) {
+        const unsigned lead = *at++;
+        if (lead < 0x80) continue;
+        if (lead < 0xc0 || lead >= 0xf8) return false;
+        const int more = lead < 0xe0 ? 1 : lead < 0xf0 ? 2 : 3;
+        uint32_t code = lead & (0x3f >> more);
+        for (int i = 0; i < more; i++) {
+            if ((*at & 0xc0) != 0x80) return false;
+            code = code << 6 | (*at++ & 0x3f);
+        }
+        if (code < least[more] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return false;
+    }
+    return true;
+}
+
 bool bx_normalise(const char *base, const char *path, char *to, size_t room) {
     size_t n = 0;
     if (path[0] != '/') {

@@ -158,6 +158,12 @@ int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, cons
         errno = EIO;
         return -1;
     }
+    // The namespace holds text. Other names would come back altered after an attach.
+    if (!bx_is_utf8(path) || (other && !bx_is_utf8(other))) {
+        bx_complain("names in the volume must be valid UTF-8");
+        errno = EILSEQ;
+        return -1;
+    }
     if (!bx_shipping()) return 0;
     size_t first = strlen(path) + 1, second = other ? strlen(other) + 1 : 0;
     bx_lock_names();

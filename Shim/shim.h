@@ -96,6 +96,7 @@ struct bx_place {
 };
 
 bool bx_pattern_matches(const char *pattern, const char *text, size_t length);
+bool bx_is_utf8(const char *text);
 // Writes `path`, taken relative to the absolute `base`, without ".", ".." and double slashes. False: too long.
 bool bx_normalise(const char *base, const char *path, char *to, size_t room);
 void bx_classify(struct bx_place *place);

@@ -587,6 +587,8 @@ int main(int count, char **arguments) {
     // Links.
     FAILS(symlink("/etc/passwd", "escape") < 0, EPERM);
     FAILS(symlink("../../x", "d/escape") < 0, EPERM);
+    FAILS(creat("caf\xe9", 0600) < 0, EILSEQ);
+    FAILS(rename("d", "caf\xe9") < 0, EILSEQ);
     MUST(symlink("../x", "d/inside") == 0 && symlink("kept", "alias") == 0);
     fd = open("d/inside/through", O_RDWR | O_CREAT, 0600);
     MUST(fd >= 0 && write(fd, page, 300) == 300);

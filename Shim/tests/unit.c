@@ -108,9 +108,18 @@ static void test_paths(void) {
     assert(place.where == BX_LOCAL);
 }
 
+static void test_utf8(void) {
+    assert(bx_is_utf8("") && bx_is_utf8("base/5") && bx_is_utf8("\u00e9\u0800\ud7ff\ue000\U00010000\U0010ffff"));
+    // Latin-1, a stray continuation, a cut sequence, overlong forms, a surrogate, and beyond Unicode.
+    const char *bad[] = {"\xe9t\xe9", "\x80", "\xe2\x82", "\xc0\xaf", "\xe0\x9f\xbf", "\xf0\x8f\xbf\xbf", "\xed\xa0\x80",
+                         "\xf4\x90\x80\x80", "\xf8\x90\x80\x80"};
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) assert(!bx_is_utf8(bad[i]));
+}
+
 int main(void) {
     test_diff();
     test_patterns();
     test_paths();
+    test_utf8();
     return 0;
 }
