@@ -31,7 +31,7 @@ package final class PostgresLink: EngineLink {
 
     /// The startup parameters that keep a user's login trigger from refusing or recording our sessions. Versions without
     /// such triggers reject the setting.
-    static func withoutTriggers(_ majorVersion: Int?) -> [String] {
+    private static func withoutTriggers(_ majorVersion: Int?) -> [String] {
         majorVersion ?? 0 >= 17 ? ["event_triggers", "off"] : []
     }
 
@@ -41,11 +41,8 @@ package final class PostgresLink: EngineLink {
             throw EngineSilence("PostgreSQL is not listening: \(String(cString: strerror(errno)))")
         }
         self.fd = fd
-        let parameters =
-            ["user", user, "database", "postgres"] + Self.settings.flatMap { [$0.key, $0.value] }
-            + Self.withoutTriggers(majorVersion)
         do {
-            try transmit(nil, [0, 3, 0, 0] + Self.zeroEnded(parameters) + [0])
+            try transmit(Self.startupMessage(user: user, majorVersion: majorVersion))
             _ = try answer()
         } catch {
             Glibc.close(fd)
@@ -191,14 +188,23 @@ package final class PostgresLink: EngineLink {
         return UInt64(high) << 32 | UInt64(low)
     }
 
-    private static func zeroEnded(_ texts: [String]) -> [UInt8] { texts.flatMap { Array($0.utf8) + [0] } }
     static func literal(_ text: String) -> String { "'" + text.replacing("'", with: "''") + "'" }
     static func identifier(_ text: String) -> String { "\"" + text.replacing("\"", with: "\"\"") + "\"" }
 
-    /// - Parameter type: nil for the first message, which has none
-    private func transmit(_ type: UInt8?, _ body: [UInt8]) throws {
-        let length = withUnsafeBytes(of: UInt32(body.count + 4).bigEndian) { Array($0) }
-        let packet = (type.map { [$0] } ?? []) + length + body
+    static func startupMessage(user: String, majorVersion: Int?) -> [UInt8] {
+        let parameters =
+            ["user", user, "database", "postgres"] + settings.flatMap { [$0.key, $0.value] }
+            + withoutTriggers(majorVersion)
+        return withLength([0, 3, 0, 0] + parameters.flatMap { Array($0.utf8) + [0] } + [0])
+    }
+
+    private static func withLength(_ body: [UInt8]) -> [UInt8] {
+        withUnsafeBytes(of: UInt32(body.count + 4).bigEndian) { Array($0) } + body
+    }
+
+    private func transmit(_ type: UInt8, _ body: [UInt8]) throws { try transmit([type] + Self.withLength(body)) }
+
+    private func transmit(_ packet: [UInt8]) throws {
         guard send(fd, packet, packet.count, Int32(MSG_NOSIGNAL)) == packet.count else {
             throw EngineSilence("cannot send to PostgreSQL: \(String(cString: strerror(errno)))")
         }
@@ -269,7 +275,8 @@ package final class PostgresLink: EngineLink {
 
     private static func message(in body: [UInt8]) -> String { field(UInt8(ascii: "M"), in: body) ?? "an error" }
 
-    private static func field(_ type: UInt8, in body: [UInt8]) -> String? {
+    /// A field of an ErrorResponse.
+    static func field(_ type: UInt8, in body: [UInt8]) -> String? {
         body.split(separator: 0).first { $0.first == type }.map { String(decoding: $0.dropFirst(), as: UTF8.self) }
     }
 }

@@ -14,8 +14,7 @@ package enum PostgresProbe {
             return .silent(String(cString: strerror(errno)))
         }
         defer { close(fd) }
-        let packet = startupMessage(
-            ["user", user, "database", "postgres"] + PostgresLink.withoutTriggers(majorVersion))
+        let packet = PostgresLink.startupMessage(user: user, majorVersion: majorVersion)
         guard send(fd, packet, packet.count, Int32(MSG_NOSIGNAL)) == packet.count else {
             return .silent("cannot send the startup packet")
         }
@@ -25,28 +24,15 @@ package enum PostgresProbe {
         return judge(answer[..<count])
     }
 
-    private static func startupMessage(_ parameters: [String]) -> [UInt8] {
-        let body: [UInt8] = [0, 3, 0, 0] + parameters.flatMap { Array($0.utf8) + [0] } + [0]
-        let length = UInt32(body.count + 4)
-        return withUnsafeBytes(of: length.bigEndian) { Array($0) } + body
-    }
-
     /// An authentication request means that connections are accepted, and so does any error but `cannot_connect_now`.
     static func judge(_ answer: ArraySlice<UInt8>) -> EngineReadiness {
         switch answer.first {
         case UInt8(ascii: "R"): return .ready
         case UInt8(ascii: "E"):
-            let fields = errorFields(answer)
-            return fields[UInt8(ascii: "C")] == "57P03" ? .notYet(fields[UInt8(ascii: "M")] ?? "starting") : .ready
+            let body = Array(answer.dropFirst(5))
+            guard PostgresLink.field(UInt8(ascii: "C"), in: body) == "57P03" else { return .ready }
+            return .notYet(PostgresLink.field(UInt8(ascii: "M"), in: body) ?? "starting")
         default: return .silent("invalid PostgreSQL response")
         }
-    }
-
-    private static func errorFields(_ answer: ArraySlice<UInt8>) -> [UInt8: String] {
-        var fields: [UInt8: String] = [:]
-        for part in answer.dropFirst(5).split(separator: 0) {
-            if let type = part.first { fields[type] = String(decoding: part.dropFirst(), as: UTF8.self) }
-        }
-        return fields
     }
 }
