@@ -180,6 +180,12 @@ public struct WriterMachine: Sendable {
     /// The highest LSN that a write quorum of the group has.
     public func pgcl(of group: GroupID) -> LSN? { places[group].map { groups[$0].pgcl } }
 
+    /// The SCL that a segment has last reported to this writer; zero before its first answer.
+    public func scl(of group: GroupID, on node: NodeID) -> LSN? {
+        guard let place = places[group], let index = groups[place].index(of: node) else { return nil }
+        return groups[place].nodes[index].scl
+    }
+
     /// Parts that are not durable and that the segment has not acknowledged, oldest first: what to send it on
     /// reconnecting.
     public func undurable(group: GroupID, node: NodeID) -> [BatchHeader] {

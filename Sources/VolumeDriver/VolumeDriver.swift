@@ -120,11 +120,12 @@ package final class VolumeDriver: Sendable {
         let events = TransportEvents(
             reply: { relay.driver?.replied($0) },
             connection: { nodes, isUp in relay.driver?.connection(nodes, isUp) })
+        let commits = configuration.mode == .writer
         transport =
             if let fault = configuration.networkFault {
-                try FaultyTransport(fault, events) { try storage.open($0) }
+                try FaultyTransport(fault, events) { try storage.open($0, commits: commits) }
             } else {
-                try storage.open(events)
+                try storage.open(events, commits: commits)
             }
         relay.set(self)
         transport.start()

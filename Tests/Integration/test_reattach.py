@@ -200,9 +200,12 @@ def test_cold_reads_with_a_zone_down(region):
     region.wait_nodes()
 
 
-def test_cold_reads_go_on_while_commits_wait(make_region):
-    """Three copies are not a write quorum, but any of them can serve a read."""
-    region = make_region()
+COLD_READ = "SELECT count(*) FROM wide WHERE body = repeat(md5(id::text), 20)"
+
+
+def cold_region(make_region, layout):
+    """A region whose cache lacks `wide`. Reading that table writes nothing."""
+    region = make_region(layout=layout)
     region.up("--set", "autovacuum=off")
     with region.connect() as connection:
         connection.execute(f"CREATE TABLE wide AS {TABLES['wide']}")
@@ -210,6 +213,34 @@ def test_cold_reads_go_on_while_commits_wait(make_region):
         connection.execute("VACUUM FREEZE")
     detach_cache(region)
     region.wait_caught_up()
+    return region
+
+
+def test_cold_reads_do_not_wait_for_journal_flushes(make_region):
+    region = cold_region(make_region, "zones")
+    with region.connect() as writer, region.connect() as reader, ThreadPoolExecutor() as pool:
+        def is_syncing():
+            return reader.execute("SELECT FROM pg_stat_activity WHERE wait_event ILIKE 'WALSync'").rowcount > 0
+
+        is_syncing()
+        writer.execute("UPDATE counter SET n = 1")
+        processes = [one["pid"] for one in region.status()["processes"]]
+        try:
+            for zone in "abc":
+                region.fault("slow-disk", zone, "--ms", 60000)
+            commit = pool.submit(writer.execute, "UPDATE counter SET n = 2")
+            until("the commit waits", is_syncing)
+            assert reader.execute(COLD_READ).fetchone() == (20000,)
+            assert not commit.done()
+        finally:
+            # Healing would wait for the flushes.
+            for pid in processes:
+                kill(pid)
+
+
+def test_cold_reads_go_on_while_commits_wait(make_region):
+    """Three copies are not a write quorum, but any of them can serve a read."""
+    region = cold_region(make_region, "compact")
     with region.connect() as writer, region.connect() as reader, ThreadPoolExecutor() as pool:
         writer.execute("UPDATE counter SET n = 1")
         try:
@@ -218,7 +249,7 @@ def test_cold_reads_go_on_while_commits_wait(make_region):
             commit = pool.submit(writer.execute, "UPDATE counter SET n = 2")
             region.wait_reason("commits wait")
             fetches = region.cluster()["driver"]["fetches"]
-            read = pool.submit(reader.execute, "SELECT count(*) FROM wide WHERE body = repeat(md5(id::text), 20)")
+            read = pool.submit(reader.execute, COLD_READ)
             assert read.result(60).fetchone() == (20000,)
             assert region.cluster()["driver"]["fetches"] > fetches and not commit.done()
         finally:
@@ -362,7 +393,7 @@ def test_the_cap_holds_under_load(make_region, layout):
     subprocess.run([f"{PG_BIN}/pgbench", "-i", "-q", "-s", "8", url], check=True, timeout=300, **quiet)
 
     def used():
-        """Without the WAL, which is not evicted."""
+        """Without the WAL, whose newest files are not evicted."""
         return region.cached_bytes() - region.cached_bytes("*/pg_wal/*")
 
     until("the excess from the load is evicted", lambda: used() < 1.5 * cap, 60, context=used)

@@ -37,6 +37,13 @@ import VolumeModel
         #expect(first() == [nodes[0], nodes[2]])
     }
 
+    @Test func `a node that is behind comes after complete ones, and before those that failed`() {
+        var preference = NodePreference()
+        preference.failed(nodes[1], now: 0)
+        let order = preference.order(nodes, now: 1, isRemote: { $0 != nodes[0] }, isBehind: { $0 == nodes[0] })
+        #expect(order == [nodes[2], nodes[0], nodes[1]])
+    }
+
     @Test func `a failure is forgotten after a while`() {
         var preference = NodePreference()
         preference.failed(nodes[0], now: 0)

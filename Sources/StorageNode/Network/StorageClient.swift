@@ -36,6 +36,8 @@ package final class StorageClient: Sendable {
     /// The most bytes buffered for a process that is not reading. It is twice what a writer has in flight, so only a
     /// process that has fallen behind the others reaches it.
     private static let pendingMost = 128 << 20
+    /// How often abandoned calls are forgotten.
+    private static let callsPerCleanup: UInt64 = 256
 
     package init(
         _ address: PeerAddress, role: Frame.Role, security: TransportSecurity,
@@ -86,7 +88,9 @@ package final class StorageClient: Sendable {
         let call = PendingCall(onAnswer: onAnswer)
         let (link, request) = state.withLock { state in
             state.lastCall += 1
-            state.calls = state.calls.filter { $0.value.call != nil }
+            if state.lastCall.isMultiple(of: Self.callsPerCleanup) {
+                state.calls = state.calls.filter { $0.value.call != nil }
+            }
             if state.link != nil { state.calls[state.lastCall] = Asked(call: call) }
             return (state.link, state.lastCall)
         }

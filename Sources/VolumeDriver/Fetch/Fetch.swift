@@ -67,22 +67,15 @@ extension VolumeDriver {
         _ file: FileID, offset: UInt64, into buffer: UnsafeMutableRawBufferPointer,
         patience: Int64 = VolumeDriver.patience
     ) throws {
-        let block = UInt64(BX_BLOCK)
         memset(buffer.baseAddress!, 0, buffer.count)
         var at = offset
         let end = offset + UInt64(buffer.count)
         while at < end {
             let chunk = at / configuration.chunkBytes
             let until = min(end, (chunk + 1) * configuration.chunkBytes)
-            let (id, group, lsn, complete, nodes) = core.withLock { core in place(of: file, chunk: chunk, &core) }
-            let count = UInt32((until - at + block - 1) / block)
+            let source = core.withLock { core in self.source(of: file, chunk: chunk, &core) }
             let part = UnsafeMutableRawBufferPointer(rebasing: buffer[Int(at - offset)..<Int(until - offset)])
-            let stripe = Int(UInt32(truncatingIfNeeded: id.value &+ at / Self.stripeBytes))
-            try fill(part, from: nodes, stripe: stripe, patience: patience) { node in
-                .blocks(
-                    volume: self.configuration.volume, group: group, node: node, file: id, first: at / block,
-                    count: count, at: lsn, complete: complete)
-            }
+            try fill(part, from: source, offset: at, patience: patience)
             at = until
         }
         // Storage drops a removed file's content even if the file is still open. Zeros would be mistaken for its data.
@@ -91,9 +84,19 @@ extension VolumeDriver {
         }
     }
 
-    private func place(
-        of file: FileID, chunk: UInt64, _ core: inout Core
-    ) -> (file: FileID, group: GroupID, lsn: LSN, complete: LSN, nodes: [NodeID]) {
+    /// Where the volume has a chunk of a file.
+    private struct Source {
+        var file: FileID
+        var group: GroupID
+        var lsn: LSN
+        /// The SCL that a node needs to answer as of `lsn`.
+        var complete: LSN
+        var nodes: [NodeID]
+        /// The nodes that have not acknowledged `complete`. Only a writer knows them.
+        var behind: [NodeID]
+    }
+
+    private func source(of file: FileID, chunk: UInt64, _ core: inout Core) -> Source {
         let counterpart = core.counterparts.ids[file]
         let mapped =
             if let counterpart {
@@ -102,23 +105,31 @@ extension VolumeDriver {
                 core.builder?.namespace.group(of: file, chunk: chunk) ?? core.namespace?.group(of: file, chunk: chunk)
             }
         let group = mapped ?? .namespace
-        let complete = core.writer?.pgcl(of: group) ?? .zero
-        return (
-            counterpart ?? file, group, core.vdl, max(complete, core.required[group] ?? .zero),
-            core.writer?.membership(of: group)?.nodes ?? transport.nodes
-        )
+        let complete = max(core.writer?.pgcl(of: group) ?? .zero, core.required[group] ?? .zero)
+        let nodes = core.writer?.membership(of: group)?.nodes ?? transport.nodes
+        return Source(
+            file: counterpart ?? file, group: group, lsn: core.vdl, complete: complete, nodes: nodes,
+            behind: nodes.filter { core.writer?.scl(of: group, on: $0) ?? complete < complete })
     }
 
     /// Fills the buffer from the first node whose answer arrives intact.
     private func fill(
-        _ buffer: UnsafeMutableRawBufferPointer, from nodes: [NodeID], stripe: Int, patience: Int64,
-        asking call: (NodeID) -> ServiceCall
+        _ buffer: UnsafeMutableRawBufferPointer, from source: Source, offset: UInt64, patience: Int64
     ) throws {
+        func call(_ node: NodeID) -> ServiceCall {
+            .blocks(
+                volume: configuration.volume, group: source.group, node: node, file: source.file,
+                first: offset / UInt64(BX_BLOCK), count: (UInt32(buffer.count) + BX_BLOCK - 1) / BX_BLOCK,
+                at: source.lsn, complete: source.complete)
+        }
+        let stripe = Int(UInt32(truncatingIfNeeded: source.file.value &+ offset / Self.stripeBytes))
         let deadline = bx_monotonic_ns() + patience
         var failures: [String] = []
         repeat {
             let order = core.withLock {
-                $0.preference.order(nodes, stripe: stripe, now: bx_monotonic_ns(), isRemote: transport.isRemote)
+                $0.preference.order(
+                    source.nodes, stripe: stripe, now: bx_monotonic_ns(), isRemote: transport.isRemote,
+                    isBehind: source.behind.contains)
             }
             let found = transport.answers(from: order, to: call) { node, answer in
                 try BlockAnswer.read(answer, into: buffer)

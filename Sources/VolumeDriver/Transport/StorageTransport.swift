@@ -100,10 +100,11 @@ extension StorageTransport {
 }
 
 extension StorageAccess {
-    func open(_ events: TransportEvents) throws -> any StorageTransport {
+    /// - Parameter commits: whether batches will be appended
+    func open(_ events: TransportEvents, commits: Bool = false) throws -> any StorageTransport {
         switch self {
         case .inProcess(let host): LocalTransport(host, events)
-        case .remote(let peers, let security): try RemoteTransport(peers, security, events)
+        case .remote(let peers, let security): try RemoteTransport(peers, security, events, commits: commits)
         }
     }
 }
@@ -160,6 +161,9 @@ final class LocalTransport: StorageTransport {
 }
 
 /// One connection per storage process. A batch is sent to each process once, for all its nodes.
+///
+/// A writer reads blocks over a second connection. On the first, a request would wait for the journal flush before it,
+/// and an acknowledgement for the blocks before it.
 final class RemoteTransport: StorageTransport {
     private struct Batch {
         var parts: [StorageHost.AppendedPart]
@@ -169,21 +173,24 @@ final class RemoteTransport: StorageTransport {
     private let directory: PeerDirectory
     /// By index of the directory.
     private let clients: [StorageClient]
+    /// Likewise; empty if nothing is appended.
+    private let readClients: [StorageClient]
     private let late: Mutex<LateProcess<Batch>>
 
-    init(_ peers: PeerDirectory, _ security: TransportSecurity, _ events: TransportEvents) throws {
+    init(_ peers: PeerDirectory, _ security: TransportSecurity, _ events: TransportEvents, commits: Bool) throws {
         directory = peers
         clients = try peers.addresses.enumerated().map { index, peer in
             try StorageClient(
                 peer, role: .driver, security: security,
                 onConnect: { events.connection(peers.nodes(at: index), $0) }, onReply: events.reply)
         }
+        readClients = commits ? try peers.addresses.map { try StorageClient($0, role: .tool, security: security) } : []
         late = Mutex(LateProcess(of: clients.count))
     }
 
     var nodes: [NodeID] { directory.nodes }
 
-    func start() { for client in clients { client.start() } }
+    func start() { for client in clients + readClients { client.start() } }
 
     func append(_ parts: [StorageHost.AppendedPart], vdl: LSN) {
         let batch = Batch(parts: parts, vdl: vdl)
@@ -251,15 +258,18 @@ final class RemoteTransport: StorageTransport {
     }
 
     func ask(_ question: ServiceCall, node: NodeID, onAnswer: @escaping @Sendable () -> Void) -> PendingCall {
-        guard let client = client(of: node) else {
+        guard let index = directory.index(of: node) else {
             return PendingCall(answered: .failure(DriverError("no storage process hosts \(node)")))
         }
-        return client.ask(question, onAnswer: onAnswer)
+        if case .blocks = question, !readClients.isEmpty, readClients[index].isWritable {
+            return readClients[index].ask(question, onAnswer: onAnswer)
+        }
+        return clients[index].ask(question, onAnswer: onAnswer)
     }
 
     func isCongested(_ node: NodeID) -> Bool { !(client(of: node)?.isWritable ?? false) }
 
     func isRemote(_ node: NodeID) -> Bool { client(of: node)?.isRemote ?? false }
 
-    func close() { for client in clients { client.close() } }
+    func close() { for client in clients + readClients { client.close() } }
 }
