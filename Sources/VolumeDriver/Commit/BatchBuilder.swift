@@ -61,7 +61,8 @@ final class BatchBuilder {
     var bytes: Int { Int(position.value - start.value) }
     var isEmpty: Bool { position == start }
 
-    /// Buffers that have grown beyond this are not kept for the next batch, bytes.
+    /// Larger buffers, in bytes, are kept only while batches keep filling a good part of them, as in a bulk load.
+    /// Growing one anew for each batch would spend a third of the pump's time on page faults and copies.
     private static let keptBytesMax = 64 << 10
 
     /// Seals the gathered parts, group 0's first (empty if only others have records), and starts the next batch.
@@ -72,9 +73,11 @@ final class BatchBuilder {
         let from = start
         start = position
         var taken: [(group: GroupID, payload: ByteBuffer)] = []
-        for part in parts where part.group == .namespace || !part.encoder.isEmpty {
+        // A volume may have thousands of groups, of which a batch touches few.
+        parts.removeAll { $0.group != .namespace && $0.encoder.isEmpty }
+        for part in parts {
             taken.append((part.group, seal(part.group, part.encoder.buffer, from, position)))
-            part.encoder.restart(keepingBytes: Self.keptBytesMax)
+            part.encoder.restart(keepingBytes: max(Self.keptBytesMax, 16 * part.encoder.buffer.readableBytes))
         }
         return (from, position, taken)
     }
