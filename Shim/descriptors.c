@@ -26,6 +26,7 @@ static int track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t 
     file->private_fd = 0;
     file->slot = slot;
     file->last_chunk = 0;
+    file->last_extent = 0;
     file->streak = 0;
     file->inode = inode;
     file->id = id;

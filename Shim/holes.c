@@ -27,6 +27,22 @@ bool bx_may_have_holes(struct bx_fd *file) {
     return (file->flags & BX_FD_HOLES) || (bx_load(&bx.ring->mode) & BX_MODE_EVICTED);
 }
 
+bool bx_may_lack_blocks(struct bx_fd *file) {
+    if (BX_LIKELY(!bx_may_have_holes(file))) return false;
+    const bx_file *slot = slot_of(file);
+    return !slot || !(bx_load(&slot->flags) & BX_FILE_WHOLE);
+}
+
+// Consecutive calls within an extent count once, so that a scan weighs no more than a single lookup.
+void bx_note_use(struct bx_fd *file, off_t offset) {
+    const uint32_t extent = (uint32_t)(offset / BX_EXTENT_BYTES) + 1;
+    if (bx_load(&file->last_extent) == extent) return;
+    bx_store(&file->last_extent, extent);
+    uint8_t *usage = &bx.usage[bx_usage_index(file->inode, (uint64_t)offset)];
+    const uint8_t count = bx_load(usage);
+    if (count < UINT8_MAX) bx_store(usage, count + 1);
+}
+
 uint32_t bx_evictions(struct bx_fd *file) {
     const bx_file *slot = slot_of(file);
     return slot ? bx_load(&slot->evictions) : 0;
@@ -175,7 +191,7 @@ static bool follow_scan(int fd, struct bx_fd *file, off_t offset) {
 }
 
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked) {
-    if (length == 0 || !bx_may_have_holes(file)) return 0;
+    if (length == 0 || !bx_may_lack_blocks(file)) return 0;
     int own = bx_private_descriptor(fd, file);
     if (own < 0) return -1;
     int saved = errno;
@@ -208,7 +224,7 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
 #define HINT_BYTES (8 * (off_t)BX_FETCH_BYTES)
 
 void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
-    if (offset < 0 || length < 0 || !bx_may_have_holes(file) || bx_failed()) return;
+    if (offset < 0 || length < 0 || !bx_may_lack_blocks(file) || bx_failed()) return;
     int saved = errno;
     int own = bx_private_descriptor(fd, file);
     const off_t size = own < 0 ? -1 : bx_size(own);

@@ -7,6 +7,7 @@
 // call is retried under the range locks, which prevent eviction.
 #define BX_GUARDED_READ(fd, file, at, size, n, call)                               \
     do {                                                                           \
+        bx_note_use(file, at);                                                     \
         const uint32_t before = bx_evictions(file);                                \
         if (!(before & 1)) {                                                       \
             n = bx_make_present(fd, file, at, size, false) == 0 ? call : -1;       \

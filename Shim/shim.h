@@ -61,6 +61,7 @@ struct bx_state {
     bool is_engine; // this process, or one that it was forked from, has listened for clients
     uint32_t pid;
     bx_ring *ring;
+    uint8_t *usage;
     bx_file *files;
     bx_fetch *fetches;
     char *fetch_data;
@@ -141,6 +142,7 @@ struct bx_fd {
                         // and fills, or a client's knock; for BX_KIND_PRIVATE, the owner plus one
     uint32_t slot;      // in the file table
     uint32_t last_chunk; // atomic: the chunk read last, if blocks may be absent
+    uint32_t last_extent; // atomic: the extent used last, plus one
     union {
         struct {
             uint64_t inode;
@@ -242,7 +244,11 @@ void bx_unlock_span(const struct bx_lock_set *set);
 // Whether blocks of the file can be absent. The driver may evict at any time, so the answer holds only under a range
 // lock, or for as long as `bx_evictions` stays even and unchanged.
 bool bx_may_have_holes(struct bx_fd *file);
+// Like `bx_may_have_holes`, but false once all absent blocks have been fetched. Any hole is then a run of zeros.
+bool bx_may_lack_blocks(struct bx_fd *file);
 uint32_t bx_evictions(struct bx_fd *file);
+// Counts a read or write towards keeping its extent in the cache.
+void bx_note_use(struct bx_fd *file, off_t offset);
 // Finds the first hole in [from, to). Returns 1, 0 if there is none, or -1 with errno. Everything past the end of the
 // file counts as a hole. Moves the descriptor's offset.
 int bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);

@@ -43,7 +43,7 @@ static void map_ring(const char *path) {
     bx_ring *ring = map;
     if (ring->magic != BX_MAGIC || ring->version != BX_VERSION) refuse("incompatible ring version", path);
     uint64_t total = st.st_size;
-    bool fits = ring->total_bytes <= total &&
+    bool fits = ring->total_bytes <= total && ring->usage_offset + BX_USAGE_COUNTS <= total &&
                 ring->file_table_offset + ring->file_table_slots * sizeof(bx_file) <= total &&
                 ring->fetch_offset + ring->fetch_slots * sizeof(bx_fetch) <= total &&
                 ring->fetch_data_offset + ring->fetch_slots * BX_FETCH_BYTES <= total &&
@@ -55,6 +55,7 @@ static void map_ring(const char *path) {
     // Where the system allows it, fewer and larger pages: every process takes its own faults on the ring.
     madvise(map, total, MADV_HUGEPAGE);
     bx.ring = ring;
+    bx.usage = (uint8_t *)map + ring->usage_offset;
     bx.files = (bx_file *)((char *)map + ring->file_table_offset);
     bx.fetches = (bx_fetch *)((char *)map + ring->fetch_offset);
     bx.fetch_data = (char *)map + ring->fetch_data_offset;

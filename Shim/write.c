@@ -173,7 +173,7 @@ static int complete_edges(struct piece *piece) {
 static void compare(struct piece *piece) {
     const char *copy = piece->buffers->copy, *old = piece->buffers->old;
     bx_range *ranges = piece->buffers->ranges;
-    if (!piece->holes) {
+    if (!piece->holes || !bx_may_lack_blocks(piece->file)) {
         piece->count = bx_diff(copy, old, 0, piece->length, ranges, 0);
         return;
     }
@@ -344,6 +344,7 @@ valid:;
         if (well && at == piece.offset) {
             while (parts->iov_len == skip) parts++, skip = 0;
             gather(buffers->copy, piece.length, &parts, &skip);
+            bx_note_use(file, piece.offset);
             piece.holes = bx_may_have_holes(file);
             well = write_piece(&piece);
             if (well) done += piece.length;

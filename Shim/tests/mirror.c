@@ -103,6 +103,8 @@ static void make_ring(void) {
     at += 4096;
     uint64_t data = at;
     at += fetch_slots * BX_FETCH_BYTES;
+    uint64_t usage = at;
+    at += BX_USAGE_COUNTS;
     uint64_t log = at;
     at += log_bytes;
     if (ftruncate(fd, (off_t)at) != 0) fatal("cannot size the ring");
@@ -113,6 +115,7 @@ static void make_ring(void) {
     ring->version = BX_VERSION;
     ring->mode = (local_mode ? BX_MODE_LOCAL : 0) | (evict ? BX_MODE_EVICTED : 0);
     ring->total_bytes = at;
+    ring->usage_offset = usage;
     ring->file_table_offset = table;
     ring->file_table_slots = slots;
     ring->fetch_offset = fetch;
@@ -321,7 +324,7 @@ static bool serve(void) {
     return any;
 }
 
-// ---- Eviction: some chunks of some files, when the ring is empty.
+// ---- Eviction: some chunks of some files, when the ring is empty. A file that is complete again is marked as whole.
 
 static uint32_t chance = 12345;
 static uint32_t dice(void) { return chance = chance * 1664525 + 1013904223, chance >> 8; }
@@ -334,11 +337,14 @@ static void evict_file(const char *path) {
     if (fstat(fd, &st) == 0 && st.st_size > 0 && (slot = slot_of(st.st_ino, false)) && slot->id) {
         uint64_t chunk = dice() % ((uint64_t)st.st_size / BX_FETCH_BYTES + 1) * BX_FETCH_BYTES;
         uint32_t *lock = &ring->locks[bx_lock_index(st.st_ino, chunk)], none = 0;
-        if (__atomic_compare_exchange_n(lock, &none, (uint32_t)syscall(SYS_gettid), false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST)) {
+        if (slot->flags == BX_FILE_HOLES && lseek(fd, 0, SEEK_HOLE) == lseek(fd, 0, SEEK_END)) {
+            __atomic_fetch_or(&slot->flags, BX_FILE_WHOLE, __ATOMIC_SEQ_CST);
+        } else if (__atomic_compare_exchange_n(lock, &none, (uint32_t)syscall(SYS_gettid), false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST)) {
             if (__atomic_load_n(&ring->tail, __ATOMIC_SEQ_CST) == ring->head) {
                 __atomic_fetch_add(&slot->evictions, 1, __ATOMIC_SEQ_CST);
                 bool mapped = __atomic_load_n(&slot->flags, __ATOMIC_SEQ_CST) & BX_FILE_MAPPED;
                 if (!mapped) __atomic_fetch_or(&slot->flags, BX_FILE_HOLES, __ATOMIC_SEQ_CST);
+                if (!mapped) __atomic_fetch_and(&slot->flags, ~BX_FILE_WHOLE, __ATOMIC_SEQ_CST);
                 if (!mapped && fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)chunk, BX_FETCH_BYTES) == 0) punched++;
                 __atomic_fetch_add(&slot->evictions, 1, __ATOMIC_SEQ_CST);
             }

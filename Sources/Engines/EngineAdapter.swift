@@ -131,9 +131,12 @@ package protocol EngineAdapter: Sendable {
     var settings: EngineSettings { get }
     /// fnmatch(3) patterns of file names that stay local: they are never shipped and may be lost.
     var localNames: [String] { get }
-    /// fnmatch(3) patterns of paths within the volume whose blocks the cache's size cap does not evict: logs that are
-    /// read at most once more and soon deleted whole.
+    /// Extended fnmatch(3) patterns of the log files that the engine fills one after another. The newest stay in the
+    /// local cache.
     var logPaths: [String] { get }
+    /// Patterns of files that exist while a program that may bypass the shim has yet to read a log file. No log is
+    /// evicted meanwhile.
+    var logHoldPaths: [String] { get }
     /// Extended fnmatch(3) patterns of the files whose pages are identical on a reader and its writer: 8 KiB each,
     /// beginning with their LSN. Nil if readers replay rows.
     var replayedPaths: [String]? { get }

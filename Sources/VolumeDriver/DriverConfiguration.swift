@@ -27,8 +27,10 @@ package struct DriverConfiguration: Sendable {
     package var prefetchBytes: UInt64 = 0
     /// Account that owns the files; -1 keeps the caller's.
     package var owner: (uid: Int32, gid: Int32) = (-1, -1)
-    /// fnmatch patterns of paths whose blocks are not evicted.
-    package var unevicted: [String] = []
+    /// fnmatch patterns of the engine's log files. The newest are not evicted from, because commits would wait for that.
+    package var logs: [String] = []
+    /// fnmatch patterns of files whose existence keeps all `logs` from being evicted.
+    package var logHolds: [String] = []
     /// For a mount whose read point moves: fnmatch patterns of the files that its engine changes only by replaying the
     /// writer's log. Each of their blocks begins with the 8-byte LSN of its last change. No other file is evicted from
     /// (`Counterparts`).

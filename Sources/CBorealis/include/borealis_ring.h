@@ -2,9 +2,10 @@
 //
 // The shared-memory ABI between the shim (inside every engine process) and the driver.
 //
-// One file, mapped by all processes of one engine run, holds four areas:
+// One file, mapped by all processes of one engine run, holds five areas:
 //
 //   control      one bx_ring: positions, wake-up words, limits
+//   usage counts how often each part of the cache was used lately, for eviction
 //   file table   open-addressing hash: local inode -> volume file id
 //   fetch slots  requests for blocks that the local cache lacks, with a data buffer each
 //   log          a byte ring of entries, each a file operation, in the order they happened
@@ -35,7 +36,7 @@
 #include <stdint.h>
 
 #define BX_MAGIC 0x31474e4952585842ull /* "BXXRING1" */
-#define BX_VERSION 7u
+#define BX_VERSION 8u
 #define BX_ALIGN 64u
 #define BX_LOCKS 4096u
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
@@ -101,6 +102,7 @@ typedef struct bx_entry { /* 64 bytes; the body follows */
 enum {
     BX_FILE_HOLES = 1,  /* may lack blocks: a hole in the local file is a block to fetch */
     BX_FILE_MAPPED = 2, /* a process reads the file through a mapping, so its blocks must not be evicted */
+    BX_FILE_WHOLE = 4,  /* overrides BX_FILE_HOLES until the next eviction: every absent block has been fetched */
 };
 
 typedef struct bx_file { /* 32 bytes */
@@ -125,6 +127,14 @@ static inline uint64_t bx_file_hash(uint64_t inode) {
 // maps to it. Multiple locks must be taken in ascending order.
 static inline uint32_t bx_lock_index(uint64_t inode, uint64_t offset) {
     return 1 + (uint32_t)(bx_file_hash(inode * 31 + offset / BX_FETCH_BYTES) % (BX_LOCKS - 1));
+}
+
+// The usage count, one byte, of the BX_EXTENT_BYTES-aligned extent that holds `offset`. The shim raises it and the
+// driver halves it. It is only advice: racing updates get lost, and extents may share a count.
+#define BX_EXTENT_BYTES (1024u * 1024u)
+#define BX_USAGE_COUNTS (256u * 1024u)
+static inline uint32_t bx_usage_index(uint64_t inode, uint64_t offset) {
+    return (uint32_t)((bx_file_hash(inode) + offset / BX_EXTENT_BYTES) % BX_USAGE_COUNTS);
 }
 
 /* bx_fetch.state */
@@ -168,7 +178,8 @@ typedef struct bx_ring {
     uint64_t log_offset, log_bytes; /* log_bytes: a power of two */
     uint32_t state;                 /* atomic; BX_OPEN or BX_FAILED */
     uint32_t driver_pid;
-    uint8_t pad0[40];
+    uint64_t usage_offset;
+    uint8_t pad0[32];
 
     uint64_t tail; /* atomic: reserved up to here */
     uint8_t pad1[56];

@@ -19,6 +19,7 @@ package struct MariaEngine: EngineAdapter {
     package let localNames = ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1", "#innodb_temp"]
     /// None: InnoDB's log file is permanent, and binlogs are long-lived.
     package let logPaths: [String] = []
+    package let logHoldPaths: [String] = []
     package let replayedPaths: [String]? = nil
     package var scratchDirectories: [String] { [temporaryDirectory, relayDirectory] }
 

@@ -17,7 +17,9 @@ package struct PostgresEngine: EngineAdapter {
     package let localNames = [
         "postmaster.pid", "postmaster.opts", "pgsql_tmp*", "pg_internal.init*", ".s.PGSQL*", Self.standbySignal,
     ]
-    package let logPaths = ["*/pg_wal/*"]
+    package let logPaths = ["*/pg_wal/+([0-9A-F])"]
+    /// WAL files that wait for `archive_command`.
+    package let logHoldPaths = ["*/pg_wal/archive_status/*.ready"]
     /// The main forks of relations. Free space and visibility maps also change without getting a new LSN.
     package let replayedPaths: [String]? = ["*/@(base/*|global|pg_tblspc/*)/+([0-9.])"]
     /// None: its temporary files are in its data directory.

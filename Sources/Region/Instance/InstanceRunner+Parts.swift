@@ -47,7 +47,7 @@ extension InstanceRunner {
         configuration.cacheBytesMax = role.cacheBytesMax
         if let bytes = role.prefetchBytes { configuration.prefetchBytes = bytes }
         if let account { configuration.owner = (account.uid, account.gid) }
-        configuration.unevicted = engine.logPaths
+        (configuration.logs, configuration.logHolds) = (engine.logPaths, engine.logHoldPaths)
         if role.part == .reader { configuration.replayed = engine.replayedPaths }
         if role.part != .mount { configuration.networkFault = networkFault }
         configuration.nodes = try role.nodes.map(RoleConfiguration.node)

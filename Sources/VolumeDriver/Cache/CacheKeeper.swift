@@ -32,9 +32,7 @@ extension VolumeDriver {
             let seen = keeperBell.value
             let now = bx_monotonic_ns()
             if now >= diskDue {
-                if let path = fileWithLostWrites(ring) {
-                    fail("the disk of the local cache has lost writes to \(path)")
-                }
+                inspectFiles(ring)
                 // With very many files the check takes a second. Spend at most a twentieth of the time on it.
                 let end = bx_monotonic_ns()
                 diskDue = end + max(Self.diskLookNanoseconds, 20 * (end - now))
@@ -49,16 +47,21 @@ extension VolumeDriver {
         }
     }
 
-    /// A cache file that has had a write-back error, if any.
+    /// Looks for files that have had a write-back error, and for files that have been fetched completely.
     ///
     /// The cache is never flushed, so the engine never sees such an error. Once the kernel has dropped the pages, the
     /// engine reads stale content, and its next write is shipped as a diff against that, which corrupts the volume.
-    private func fileWithLostWrites(_ ring: Ring) -> String? {
-        cachedFiles(ring).first { file in
-            guard !keeper.isStopping, let (fd, _, _) = openCached(file.path, file.id, ring) else { return false }
+    private func inspectFiles(_ ring: Ring) {
+        for file in cachedFiles(ring) where !keeper.isStopping {
+            guard let (fd, inode, size) = openCached(file.path, file.id, ring) else { continue }
             defer { close(fd) }
-            return bx_has_lost_writes(fd)
-        }?.path
+            if bx_has_lost_writes(fd) { return fail("the disk of the local cache has lost writes to \(file.path)") }
+            guard file.bytes >= size, ring.mayLackBlocks(inode: inode), !hasHole(fd, 0, size) else { continue }
+            // Look again with no write under way: one that fails is undone by punching holes.
+            ring.withFileLocked(inode: inode, size: size) {
+                if lseek(fd, 0, SEEK_END) == size, !hasHole(fd, 0, size) { ring.markWhole(inode: inode) }
+            }
+        }
     }
 
     /// Call before stopping the pump, because the keeper may be waiting for durability.

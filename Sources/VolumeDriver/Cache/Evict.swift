@@ -9,19 +9,22 @@ internal import VolumeModel
 
 /// Keeping the local cache within its budget.
 ///
-/// A clock hand without reference bits sweeps the files and punches out each chunk that it passes. The engine's own
-/// buffers keep the hot pages, so a premature eviction costs one fetch. A writer can evict any block once its log is
+/// A sweep punches the least used extents out of the files (`ClockSweep`). A writer can evict any block once its log is
 /// durable, a mount only those that the volume also has (`Counterparts`).
 extension VolumeDriver {
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
+    /// Extents that the hand passes between two checks of whether the keeper is stopping.
+    private static let extentsAtOnce = 1024
+    /// The log file that the engine is writing, and the next, which it may have created ahead.
+    private static let currentLogFiles = 2
     /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
     private static let extendedMatch: Int32 = 1 << 5
 
     /// What the keeper remembers from round to round.
     struct Eviction {
         var budget: CacheBudget
-        var hand = (file: FileID.none, offset: UInt64(0))
+        var hand = ClockSweep.Place(file: .none, offset: 0)
         var hasReportedDisk = false
     }
 
@@ -51,49 +54,55 @@ extension VolumeDriver {
         let intakeMax = counters.intake + Int64(eviction.budget.ceiling(over: limit)) - Int64(used)
         core.withLock { $0.intakeMax.sweep = intakeMax }
         defer { core.withLock { $0.intakeMax.sweep = .max } }
-        let excess = used - CacheBudget.target(under: limit)
-        guard let freed = sweep(files.filter(isEvictable), from: &eviction.hand, for: excess, ring) else {
-            return false
+        var sweep = ClockSweep(freeing: used - CacheBudget.target(under: limit))
+        let candidates = evictable(among: files)
+        while sweep.beginLap() {
+            guard circle(candidates, from: &eviction.hand, &sweep, ring) else { return false }
         }
-        eviction.budget.swept(leaving: used - min(used, freed), limit: limit, now: bx_monotonic_ns())
+        eviction.budget.swept(leaving: used - min(used, sweep.freed), limit: limit, now: bx_monotonic_ns())
         return true
     }
 
-    private func isEvictable(_ file: CachedFile) -> Bool {
-        func matches(_ patterns: [String]) -> Bool {
-            patterns.contains { fnmatch($0, file.path, Self.extendedMatch) == 0 }
+    /// - Parameter files: sorted by id, which is the order of their creation
+    private func evictable(among files: [CachedFile]) -> [CachedFile] {
+        func matching(_ patterns: [String]) -> [CachedFile] {
+            files.filter { file in patterns.contains { fnmatch($0, file.path, Self.extendedMatch) == 0 } }
         }
-        return file.bytes > 0 && !matches(configuration.unevicted) && configuration.replayed.map(matches) ?? true
+        let keptLogs = matching(configuration.logHolds).isEmpty ? Self.currentLogFiles : .max
+        let kept = Set(matching(configuration.logs).suffix(keptLogs).map(\.id))
+        return (configuration.replayed.map(matching) ?? files).filter { $0.bytes > 0 && !kept.contains($0.id) }
     }
 
-    /// Advances the hand until `wanted` bytes are freed or it has gone full circle.
-    /// - Returns: bytes freed; nil if storage is not ready or the keeper is stopping
-    private func sweep(
-        _ files: [CachedFile], from hand: inout (file: FileID, offset: UInt64), for wanted: UInt64, _ ring: Ring
-    ) -> UInt64? {
-        guard let first = files.firstIndex(where: { $0.id >= hand.file }) ?? files.indices.first else { return 0 }
-        var freed: UInt64 = 0
+    /// Advances the hand until the sweep has freed enough or the hand has gone full circle.
+    /// - Returns: false if storage is not ready or the keeper is stopping
+    private func circle(
+        _ files: [CachedFile], from hand: inout ClockSweep.Place, _ sweep: inout ClockSweep, _ ring: Ring
+    ) -> Bool {
+        guard let first = files.firstIndex(where: { $0.id >= hand.file }) ?? files.indices.first else { return true }
         // If the hand starts in the middle of a file, that file's beginning comes last.
         for file in files[first...] + files[..<(hand.offset > 0 ? first + 1 : first)] {
-            if hand.file != file.id { hand = (file.id, 0) }
+            if hand.file != file.id { hand = ClockSweep.Place(file: file.id, offset: 0) }
             repeat {
-                guard freed < wanted else { return freed }
-                guard !keeper.isStopping, let bytes = try? evict(file, at: &hand.offset, most: wanted - freed, ring)
-                else {
-                    return nil
+                guard sweep.remaining > 0 else { return true }
+                guard !keeper.isStopping, let bytes = try? evict(file, at: &hand.offset, &sweep, ring) else {
+                    return false
                 }
-                freed += bytes
+                sweep.freed += bytes
                 grantRoom(ring) { _ in bytes / 2 }
             } while hand.offset > 0
+            // Otherwise the next lap would begin by aging this file again.
+            hand.file = FileID(file.id.value &+ 1)
         }
-        return freed
+        return true
     }
 
-    /// Punches some chunks out of one file.
+    /// Punches some extents out of one file.
     /// - Parameter offset: moves past them, and to zero at the end of the file
     /// - Returns: bytes freed
     /// - Throws: if the storage nodes do not answer in time
-    private func evict(_ file: CachedFile, at offset: inout UInt64, most: UInt64, _ ring: Ring) throws -> UInt64 {
+    private func evict(
+        _ file: CachedFile, at offset: inout UInt64, _ sweep: inout ClockSweep, _ ring: Ring
+    ) throws -> UInt64 {
         let start = exchange(&offset, with: 0)
         let isMount = configuration.mode != .writer
         guard try !isMount || findCounterpart(of: file), let (fd, inode, size) = openCached(file.path, file.id, ring)
@@ -104,9 +113,11 @@ extension VolumeDriver {
         // These holes are local zeros that the volume does not have. They must not turn into absent blocks.
         if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return 0 }
         let chunkBytes = UInt64(BX_FETCH_BYTES)
-        let chunks = Self.presentChunks(fd, from: start, count: min(Self.chunksAtOnce, Int(most / chunkBytes) + 1))
-        guard let last = chunks.last else { return 0 }
-        offset = last + chunkBytes
+        let count = min(Self.chunksAtOnce, Int(sweep.remaining / chunkBytes) + 1)
+        offset = start
+        let chunks = Self.presentChunks(fd, from: &offset, count: count) { extent in
+            sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: inode, offset: extent))
+        }
         let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
         var freed: UInt64 = 0
         let isQuiet = withQuietChunks(chunks, inode: inode, after: \.tail, ring) { locked in
@@ -123,14 +134,26 @@ extension VolumeDriver {
         return freed
     }
 
-    /// The offsets of the next chunks that are at least partly present.
-    private static func presentChunks(_ fd: Int32, from start: UInt64, count: Int) -> [UInt64] {
-        let chunkBytes = UInt64(BX_FETCH_BYTES)
+    /// The offsets of about `count` chunks that are at least partly present, from the next extents that are chosen.
+    /// - Parameter offset: moves past those extents, and to zero at the end of the file
+    private static func presentChunks(
+        _ fd: Int32, from offset: inout UInt64, count: Int, isChosen: (_ extent: UInt64) -> Bool
+    ) -> [UInt64] {
+        func nextPresent(_ unit: UInt32, from start: UInt64) -> UInt64? {
+            UInt64(exactly: bx_next_data(fd, Int64(start))).map { $0 - $0 % UInt64(unit) }
+        }
         var chunks: [UInt64] = []
-        while chunks.count < count {
-            let data = bx_next_data(fd, Int64(chunks.last.map { $0 + chunkBytes } ?? start))
-            guard data >= 0 else { break }
-            chunks.append(UInt64(data) / chunkBytes * chunkBytes)
+        for _ in 0..<extentsAtOnce where chunks.count < count {
+            guard var at = nextPresent(BX_EXTENT_BYTES, from: offset) else {
+                offset = 0
+                break
+            }
+            offset = at + UInt64(BX_EXTENT_BYTES)
+            guard isChosen(at) else { continue }
+            while let chunk = nextPresent(BX_FETCH_BYTES, from: at), chunk < offset {
+                chunks.append(chunk)
+                at = chunk + UInt64(BX_FETCH_BYTES)
+            }
         }
         return chunks
     }

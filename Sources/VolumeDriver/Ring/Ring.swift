@@ -30,6 +30,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     let control: UnsafeMutablePointer<bx_ring>
     let log: UnsafeMutableRawPointer
     let mask: UInt64
+    let usage: UnsafeMutablePointer<UInt8>
     let files: UnsafeMutablePointer<bx_file>
     let fetches: UnsafeMutablePointer<bx_fetch>
     let fetchData: UnsafeMutableRawPointer
@@ -68,7 +69,8 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         let room = Self.room(in: path)
         let logBytes = min(logBytes, room)
         fileSlots = min(Self.fileSlotsMax, room / MemoryLayout<bx_file>.stride)
-        let tableAt = aligned(MemoryLayout<bx_ring>.size)
+        let usageAt = aligned(MemoryLayout<bx_ring>.size)
+        let tableAt = aligned(usageAt + Int(BX_USAGE_COUNTS))
         let fetchAt = aligned(tableAt + fileSlots * MemoryLayout<bx_file>.stride)
         let fetchDataAt = aligned(fetchAt + Self.fetchSlots * MemoryLayout<bx_fetch>.stride)
         let logAt = aligned(fetchDataAt + Self.fetchSlots * Int(BX_FETCH_BYTES))
@@ -94,6 +96,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         descriptor = fd
         base = mapped
         control = mapped.bindMemory(to: bx_ring.self, capacity: 1)
+        usage = (mapped + usageAt).bindMemory(to: UInt8.self, capacity: Int(BX_USAGE_COUNTS))
         files = (mapped + tableAt).bindMemory(to: bx_file.self, capacity: fileSlots)
         fetches = (mapped + fetchAt).bindMemory(to: bx_fetch.self, capacity: Self.fetchSlots)
         fetchData = mapped + fetchDataAt
@@ -102,6 +105,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         control.pointee.version = BX_VERSION
         control.pointee.mode = mode
         control.pointee.total_bytes = UInt64(bytes)
+        control.pointee.usage_offset = UInt64(usageAt)
         control.pointee.file_table_offset = UInt64(tableAt)
         control.pointee.file_table_slots = UInt64(fileSlots)
         control.pointee.fetch_offset = UInt64(fetchAt)

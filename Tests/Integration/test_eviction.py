@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a full local cache keeps, and what it gives up first."""
+
+import subprocess
+
+import pytest
+
+from harness.region import until
+
+CAP = 32 << 20
+PAGES_PER_MIB = 128
+ROWS_PER_MIB = 8 * PAGES_PER_MIB
+SOUND = "body = repeat(md5(id::text), 30)"
+# An archiver that succeeds unless the data directory has a file called `stalled`.
+ARCHIVING = ["--set", "archive_mode=on", "--set", "archive_command=test ! -e stalled"]
+
+
+@pytest.fixture(scope="module")
+def region(make_region):
+    region = make_region()
+    region.up("--cache-bytes", CAP, "--set", "shared_buffers=2MB", "--set", "autovacuum=off", *ARCHIVING)
+    with region.connect() as connection:
+        for name, mebibytes in ("hot", 6), ("cold", 48):
+            connection.execute(
+                f"CREATE TABLE {name} AS SELECT i AS id, repeat(md5(i::text), 30) AS body"
+                f" FROM generate_series(0, {mebibytes * ROWS_PER_MIB - 1}) i")
+        connection.execute("CREATE UNIQUE INDEX ON hot (id)")
+        connection.execute("VACUUM FREEZE ANALYZE hot, cold")
+        # The two newest WAL files stay in the cache, so keep them small.
+        for _ in range(2):
+            fill_wal_file(connection, 0)
+        connection.execute("CHECKPOINT")
+    return region
+
+
+def fill_wal_file(connection, mebibytes):
+    """Logs a message of that size, ends the WAL file, and returns its name."""
+    connection.execute("SELECT pg_logical_emit_message(true, 'test', repeat('w', %s))", [mebibytes << 20])
+    return connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()[0]
+
+
+def count(connection, table, condition="true"):
+    return connection.execute(f"SELECT count(*) FROM {table} WHERE {SOUND} AND {condition}").fetchone()[0]
+
+
+def pattern(connection, table):
+    return "*/" + connection.execute("SELECT pg_relation_filepath(%s)", [table]).fetchone()[0]
+
+
+def await_sweep(region):
+    # Directories and local files do not count towards the cap.
+    until("the cache is within its cap", lambda: region.cached_bytes() < CAP + (1 << 20), context=region.cached_bytes)
+
+
+def test_a_scan_does_not_displace_a_table_in_use(region):
+    lookups = f"SELECT count((SELECT 1 FROM hot WHERE {SOUND} AND id = n * 7919 % 6000)) FROM generate_series(1, 3000) n"
+    with region.connect() as connection:
+        hot = pattern(connection, "hot")
+        await_sweep(region)
+        evicted = region.cluster()["driver"]["evictedBytes"]
+        for first in 2 * [*range(0, 48 * PAGES_PER_MIB, 8 * PAGES_PER_MIB)]:
+            assert connection.execute(lookups).fetchone() == (3000,)
+            pages = f"ctid >= '({first},0)' AND ctid < '({first + 8 * PAGES_PER_MIB},0)'"
+            assert count(connection, "cold", pages) == 8 * ROWS_PER_MIB
+            await_sweep(region)
+            assert region.cached_bytes(hot) > 4 << 20
+    assert region.cluster()["driver"]["evictedBytes"] - evicted > CAP
+
+
+def looks_for_holes(connection, table):
+    """How often the session's process looks for a hole while it scans the table."""
+    command = ["strace", "-e", "trace=lseek", "-p", str(connection.info.backend_pid)]
+    with subprocess.Popen(["timeout", "120", *command], stderr=subprocess.PIPE, text=True, pipesize=1 << 20) as tracer:
+        try:
+            if "attached" not in (line := tracer.stderr.readline()):
+                pytest.skip(f"cannot trace the engine: {line}")
+            count(connection, table)
+        finally:
+            tracer.terminate()
+        return tracer.stderr.read().count("SEEK_DATA")
+
+
+def test_a_fetched_file_is_read_unchecked_until_it_is_evicted(region):
+    region.command("volume", "detach-cache")
+    with region.connect() as connection:
+        hot = pattern(connection, "hot")
+        assert looks_for_holes(connection, "hot") > 6 * PAGES_PER_MIB
+        until("the file counts as whole", lambda: looks_for_holes(connection, "hot") == 0, pause=2)
+        until("the file is evicted from", lambda: count(connection, "cold") and region.cached_bytes(hot) < 3 << 20)
+        assert count(connection, "hot") == 6 * ROWS_PER_MIB
+
+
+def test_retained_wal_is_evicted_once_it_is_archived(region):
+    with region.connect() as connection:
+        def digests():
+            return [connection.execute("SELECT md5(pg_read_binary_file(%s))", [path]).fetchone() for path in paths]
+
+        connection.execute("SELECT pg_create_physical_replication_slot('forgotten', true)")
+        connection.execute("COPY (SELECT) TO PROGRAM 'touch stalled'")
+        paths = [f"pg_wal/{fill_wal_file(connection, 10)}" for _ in range(5)]
+        before, cold = digests(), pattern(connection, "cold")
+        assert count(connection, "cold", "ctid < '(100,0)'") > 0
+        until("a sweep has taken all that it may", lambda: region.cached_bytes(cold) == 0)
+        assert all(region.cached_bytes(f"*/{path}") >= 10 << 20 for path in paths)
+
+        connection.execute("COPY (SELECT) TO PROGRAM 'rm stalled'")
+        # Wakes the archiver.
+        fill_wal_file(connection, 0)
+        await_sweep(region)
+        assert digests() == before
+        connection.execute("SELECT pg_drop_replication_slot('forgotten')")
