@@ -38,7 +38,7 @@ class PostgresFleet(Fleet):
         "compact": "Borealis, six copies in one process",
         "zones": "Borealis, six copies in three processes",
     }
-    larger, crash = ("stock", "stock-huge", "compact", "zones"), ("stock", "compact", "zones")
+    larger, crash = ("stock", "stock-huge", "ceiling", "compact", "zones"), ("stock", "compact", "zones")
     select = ("stock", "compact", "zones")
     tiny = {"scale": 1, "larger_clients": 4, "larger_slice": 1, "attaches": 1, "attach_small_scale": 1}
 
