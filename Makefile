@@ -10,6 +10,11 @@ export PATH := $(PATH):/usr/sbin:/sbin
 SWIFT := swift
 # The compilers spend much of their time in malloc. Huge pages and larger malloc caches cut compile time by a tenth.
 BUILD := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864:glibc.malloc.tcache_count=4000 $(SWIFT) build -c release
+# scripts/compile chooses which libraries to optimize. The linker would then look for Swift's runtime beside that script.
+RUNTIME := $$($(SWIFT) -print-target-info | sed -nE 's/.*"runtimeResourcePath": "(.*)".*/\1/p')
+BUILD += -Xswiftc -driver-use-frontend-path -Xswiftc "$(CURDIR)/scripts/compile" -Xswiftc -resource-dir -Xswiftc "$(RUNTIME)"
+# BoringSSL is the only C++, and line numbers are enough for its backtraces.
+BUILD += -Xcxx -gline-tables-only
 BOREALIS := .build/release/borealis
 SEEDS ?= 1..2000
 MINUTES ?= 10

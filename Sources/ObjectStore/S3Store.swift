@@ -27,6 +27,8 @@ struct S3Store: ObjectStore {
         var configuration = HTTPClient.Configuration()
         configuration.redirectConfiguration = .disallow
         configuration.connectionPool.retryConnectionEstablishment = false
+        // Amazon S3 speaks nothing else, and HTTP/2 is compiled without optimization.
+        configuration.httpVersion = .http1Only
         return HTTPClient(configuration: configuration)
     }()
 
