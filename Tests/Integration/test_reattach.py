@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness.bank import SETTINGS, create
-from harness.region import PG_BIN, amcheck, kill, until
+from harness.region import PG_BIN, amcheck, is_alive, kill, until
 
 TABLES = {
     "wide": "SELECT i AS id, repeat(md5(i::text), 20) AS body FROM generate_series(1, 20000) i",
@@ -224,7 +224,7 @@ def test_cold_reads_do_not_wait_for_journal_flushes(make_region):
 
         is_syncing()
         writer.execute("UPDATE counter SET n = 1")
-        processes = [one["pid"] for one in region.status()["processes"]]
+        processes = [region.supervisor(), *region.pids()]
         try:
             for zone in "abc":
                 region.fault("slow-disk", zone, "--ms", 60000)
@@ -236,6 +236,9 @@ def test_cold_reads_do_not_wait_for_journal_flushes(make_region):
             # Healing would wait for the flushes.
             for pid in processes:
                 kill(pid)
+    until("the region has exited", lambda: not any(map(is_alive, processes)))
+    # Frees the killed engine's shared memory.
+    region.up()
 
 
 def test_cold_reads_go_on_while_commits_wait(make_region):
