@@ -41,8 +41,8 @@ extension Namespace {
         var stack: [(path: String, parent: DirectoryID, name: String, node: Node)] = []
         func push(_ directory: DirectoryID, _ prefix: String) {
             guard let children = directories[directory]?.children else { return }
-            for (name, node) in children.sorted(by: { Self.before($1.key, $0.key) }) {
-                stack.append((prefix + name, directory, name, node))
+            for (name, node) in children.sorted(by: { $0.key > $1.key }) {
+                stack.append((prefix + name.text, directory, name.text, node))
             }
         }
         push(top, "")
@@ -51,9 +51,6 @@ extension Namespace {
             if case .directory(let id) = node { push(id, path + "/") }
         }
     }
-
-    /// The order of UTF-8 bytes: `String`'s own order depends on Unicode's normal forms.
-    private static func before(_ a: String, _ b: String) -> Bool { a.utf8.lexicographicallyPrecedes(b.utf8) }
 }
 
 extension Namespace: Equatable {

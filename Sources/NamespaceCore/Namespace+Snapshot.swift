@@ -131,7 +131,7 @@ extension Namespace {
             node = .symlink(target)
         default: throw .badSnapshot("kind")
         }
-        guard directories[parent]?.children.updateValue(node, forKey: name) == nil else {
+        guard directories[parent]?.children.updateValue(node, forKey: Name(name)) == nil else {
             throw .badSnapshot("name listed twice")
         }
     }

@@ -55,10 +55,19 @@ public struct Namespace: Sendable {
         case symlink(String)
     }
 
+    /// A name within a directory. It compares by its bytes, as in Linux, whereas `String` equates Unicode's normal forms.
+    struct Name: Hashable, Comparable, Sendable {
+        let text: String
+
+        init(_ text: String) { self.text = text }
+        static func == (a: Name, b: Name) -> Bool { a.text.utf8.elementsEqual(b.text.utf8) }
+        static func < (a: Name, b: Name) -> Bool { a.text.utf8.lexicographicallyPrecedes(b.text.utf8) }
+    }
+
     struct Directory: Sendable {
         var mode: UInt32
         var parent: DirectoryID
-        var children: [String: Node] = [:]
+        var children: [Name: Node] = [:]
     }
 
     static let root: DirectoryID = 0
@@ -162,12 +171,12 @@ extension Namespace {
     }
 
     /// Returns the path's parent directory and last component. Empty components (`a//b`, `a/`) are skipped.
-    func locate(_ path: String) throws(NamespaceError) -> (DirectoryID, String) {
+    func locate(_ path: String) throws(NamespaceError) -> (DirectoryID, Name) {
         var at = Self.root
         var name: Substring?
         for part in path.utf8.split(separator: UInt8(ascii: "/")).lazy.map(Substring.init) {
             if let parent = name {
-                switch directories[at]?.children[String(parent)] {
+                switch directories[at]?.children[Name(String(parent))] {
                 case .directory(let next): at = next
                 case nil: throw .noEntry(path)
                 default: throw .notDirectory(path)
@@ -180,6 +189,6 @@ extension Namespace {
         }
         // An engine's administrator can forge paths. None may lead out of a cache or an archive.
         guard name != ".", name != "..", !name.utf8.contains(0) else { throw .invalid(path) }
-        return (at, String(name))
+        return (at, Name(String(name)))
     }
 }

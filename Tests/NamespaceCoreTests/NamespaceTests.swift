@@ -42,6 +42,17 @@ private struct NaiveNames {
 }
 
 @Suite struct NamespaceTests {
+    @Test func `names that differ only in their Unicode normal form are different files`() throws {
+        let (composed, decomposed) = ("caf\u{e9}", "cafe\u{301}")
+        var namespace = Namespace()
+        try namespace.create(composed, id: FileID(1), mode: 0o600)
+        try namespace.create(decomposed, id: FileID(2), mode: 0o600)
+        namespace = try Namespace(decoding: namespace.encoded)
+        #expect([composed, decomposed].map(namespace.fileID) == [FileID(1), FileID(2)])
+        #expect(try namespace.rename(from: composed, to: decomposed) == FileID(2))
+        #expect([composed, decomposed].map(namespace.fileID) == [nil, FileID(1)])
+    }
+
     @Test(arguments: [1, 2, 3, 4, 5] as [UInt64])
     func `operations do what the file system calls do`(seed: UInt64) throws {
         print("seed \(seed)")

@@ -189,14 +189,6 @@ extension VolumeDriver {
     /// empties those files. Some file systems (ext4 without a journal) allocate inodes slowly right after many were
     /// freed, and a failover needs the same files again. Files that would be slow to free go to the trash.
     private func keepInodes(of namespace: Namespace) throws(DriverError) {
-        var (directories, files): (Set<String>, Set<String>) = ([], [])
-        namespace.forEachItem { item in
-            switch item.entry {
-            case .directory: directories.insert(item.path)
-            case .file(let id): if namespace.file(id)?.links == 1 { files.insert(item.path) }
-            case .symlink: break
-            }
-        }
         let usesTrash = mayFreeSlowly
         var filled = 0
         var pending = [""]
@@ -216,11 +208,12 @@ extension VolumeDriver {
                     let isCostly = filled > Self.freedFilesMax || info.st_blocks * 512 >= Self.largeFileBytes
                     if isCostly, moveToTrash(path, inode: info.st_ino) { continue }
                 }
-                switch kind {
-                case S_IFDIR where usesTrash && relative == Self.trashName: break
-                case S_IFDIR where directories.contains(relative): pending.append(relative)
+                switch (kind, namespace.entry(at: relative)) {
+                case (S_IFDIR, _) where usesTrash && relative == Self.trashName: break
+                case (S_IFDIR, .directory): pending.append(relative)
                 // A hard-linked file is not reused: its other names would show the new content.
-                case S_IFREG where files.contains(relative) && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600:
+                case (S_IFREG, .file(let id))
+                where namespace.file(id)?.links == 1 && info.st_nlink == 1 && info.st_mode & 0o600 == 0o600:
                     break
                 default: try removeTree(path)
                 }
