@@ -189,8 +189,7 @@ public struct WriterMachine: Sendable {
     /// Parts that are not durable and that the segment has not acknowledged, oldest first: what to send it on
     /// reconnecting.
     public func undurable(group: GroupID, node: NodeID) -> [BatchHeader] {
-        guard let place = places[group], let index = groups[place].index(of: node) else { return [] }
-        let scl = groups[place].nodes[index].scl
+        guard let place = places[group], let scl = scl(of: group, on: node) else { return [] }
         let parts = groups[place].parts
         return Array(parts.suffix(from: parts.partition { $0.end <= scl }))
     }

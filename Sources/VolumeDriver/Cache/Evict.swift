@@ -84,9 +84,10 @@ extension VolumeDriver {
             if hand.file != file.id { hand = ClockSweep.Place(file: file.id, offset: 0) }
             repeat {
                 guard sweep.remaining > 0 else { return true }
-                guard !keeper.isStopping, let bytes = try? evict(file, at: &hand.offset, &sweep, ring) else {
+                guard !keeper.isStopping, let (bytes, next) = try? evict(file, from: hand.offset, &sweep, ring) else {
                     return false
                 }
+                hand.offset = next
                 sweep.freed += bytes
                 grantRoom(ring) { _ in bytes / 2 }
             } while hand.offset > 0
@@ -97,25 +98,20 @@ extension VolumeDriver {
     }
 
     /// Punches some extents out of one file.
-    /// - Parameter offset: moves past them, and to zero at the end of the file
-    /// - Returns: bytes freed
+    /// - Returns: bytes freed, and the offset to continue at, which is zero when the file is done
     /// - Throws: if the storage nodes do not answer in time
     private func evict(
-        _ file: CachedFile, at offset: inout UInt64, _ sweep: inout ClockSweep, _ ring: Ring
-    ) throws -> UInt64 {
-        let start = exchange(&offset, with: 0)
+        _ file: CachedFile, from start: UInt64, _ sweep: inout ClockSweep, _ ring: Ring
+    ) throws -> (freed: UInt64, next: UInt64) {
         let isMount = configuration.mode != .writer
         guard try !isMount || findCounterpart(of: file), let (fd, inode, size) = openCached(file.path, file.id, ring)
-        else {
-            return 0
-        }
+        else { return (0, 0) }
         defer { close(fd) }
         // These holes are local zeros that the volume does not have. They must not turn into absent blocks.
-        if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return 0 }
+        if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return (0, 0) }
         let chunkBytes = UInt64(BX_FETCH_BYTES)
         let count = min(Self.chunksAtOnce, Int(sweep.remaining / chunkBytes) + 1)
-        offset = start
-        let chunks = Self.presentChunks(fd, from: &offset, count: count) { extent in
+        let (chunks, next) = Self.presentChunks(fd, from: start, count: count) { extent in
             sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: inode, offset: extent))
         }
         let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
@@ -131,23 +127,20 @@ extension VolumeDriver {
         }
         guard isQuiet else { throw DriverError("the log is not durable yet") }
         core.withLock { $0.counters.evictedBytes += freed }
-        return freed
+        return (freed, next)
     }
 
     /// The offsets of about `count` chunks that are at least partly present, from the next extents that are chosen.
-    /// - Parameter offset: moves past those extents, and to zero at the end of the file
+    /// `next` lies past those extents, or is zero at the end of the file.
     private static func presentChunks(
-        _ fd: Int32, from offset: inout UInt64, count: Int, isChosen: (_ extent: UInt64) -> Bool
-    ) -> [UInt64] {
+        _ fd: Int32, from start: UInt64, count: Int, isChosen: (_ extent: UInt64) -> Bool
+    ) -> (chunks: [UInt64], next: UInt64) {
         func nextPresent(_ unit: UInt32, from start: UInt64) -> UInt64? {
             UInt64(exactly: bx_next_data(fd, Int64(start))).map { $0 - $0 % UInt64(unit) }
         }
-        var chunks: [UInt64] = []
+        var (chunks, offset) = ([UInt64](), start)
         for _ in 0..<extentsAtOnce where chunks.count < count {
-            guard var at = nextPresent(BX_EXTENT_BYTES, from: offset) else {
-                offset = 0
-                break
-            }
+            guard var at = nextPresent(BX_EXTENT_BYTES, from: offset) else { return (chunks, 0) }
             offset = at + UInt64(BX_EXTENT_BYTES)
             guard isChosen(at) else { continue }
             while let chunk = nextPresent(BX_FETCH_BYTES, from: at), chunk < offset {
@@ -155,7 +148,7 @@ extension VolumeDriver {
                 at = chunk + UInt64(BX_FETCH_BYTES)
             }
         }
-        return chunks
+        return (chunks, offset)
     }
 
     /// - Returns: bytes freed
