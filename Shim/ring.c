@@ -129,7 +129,6 @@ bx_entry *bx_reserve(uint16_t op, uint32_t body) {
         bx_store(&filler->state, BX_COMMITTED);
         tail += pad;
     }
-    if (op != BX_OP_WRITE) bx_max64(&ring->barrier, tail + size);
     // The consumer zeroed this room, so fields that are not set here read as zero.
     bx_entry *entry = (bx_entry *)(bx.log + (tail & mask));
     entry->size = (uint32_t)size;

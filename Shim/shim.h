@@ -191,6 +191,8 @@ static inline bool bx_failed(void) { return __atomic_load_n(&bx.ring->state, __A
 // Claims room for an entry with `body` bytes after the header. NULL with errno EIO when the volume has failed.
 bx_entry *bx_reserve(uint16_t op, uint32_t body);
 void bx_publish(bx_entry *entry);
+// Makes later fetches wait for all entries reserved so far. Call before content is removed from a local file.
+static inline void bx_raise_barrier(void) { bx_max64(&bx.ring->barrier, bx_load(&bx.ring->tail)); }
 // BX_COMMITTED or BX_ABANDONED. A null entry (nothing is shipped) is allowed.
 void bx_finish(bx_entry *entry, uint32_t state);
 // An entry that names one or two paths, published. `*entry` is NULL when nothing is shipped. -1 with errno on failure.

@@ -142,7 +142,7 @@ static bool restore(const struct piece *piece, size_t done) {
     size_t before = done < piece->old ? done : piece->old;
     if (piece->forced) {
         // What was absent becomes absent again, and with it blocks whose last write may still be in the ring.
-        bx_max64(&bx.ring->barrier, bx_load(&bx.ring->tail));
+        bx_raise_barrier();
         for (size_t i = 0; i < piece->count && well; i++) {
             off_t from = (piece->offset + piece->buffers->ranges[i].at) & ~(off_t)(BX_HOLE - 1);
             off_t to = (piece->offset + piece->buffers->ranges[i].at + piece->buffers->ranges[i].length + BX_HOLE - 1) &
@@ -469,6 +469,7 @@ static int resize(int fd, struct bx_fd *file, off_t size, bool may_shrink) {
             entry->file = file->id;
             entry->offset = (uint64_t)size;
             bx_publish(entry);
+            if (size < old) bx_raise_barrier();
         }
         status = bx_real.ftruncate(fd, size);
         int error = errno;
@@ -536,6 +537,7 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
         entry->length = (uint64_t)length;
         entry->flags = keep_size ? BX_KEEP_SIZE : 0;
         bx_publish(entry);
+        if (offset < inside) bx_raise_barrier();
     }
     bool well = true, touched = false;
     if (offset < inside) {

@@ -249,7 +249,8 @@ def test_cold_reads_go_on_while_commits_wait(make_region):
         try:
             for node in "a1", "b1", "c1":
                 region.fault("kill-node", node)
-            commit = pool.submit(writer.execute, "UPDATE counter SET n = 2")
+            # Creates, extends and overwrites files.
+            commit = pool.submit(writer.execute, "UPDATE counter SET n = 2; CREATE TABLE fresh AS TABLE counter")
             region.wait_reason("commits wait")
             fetches = region.cluster()["driver"]["fetches"]
             read = pool.submit(reader.execute, COLD_READ)

@@ -27,9 +27,9 @@
 // The doorbell is the word `consumer_asleep`, on which the consumer sleeps. Only the thread that changes it from
 // non-zero to 0 makes the wake-up system call, so a busy consumer costs producers nothing.
 //
-// Fetching. A write makes its blocks present, so no write that is still in the ring concerns an absent block. Other
-// operations may (a truncation, a new file), and so may a failed write that is undone by punching holes. These raise
-// `barrier` before they touch the local file, and a fetch is answered once `durable` has passed it.
+// Fetching. A write makes its blocks present, and the volume reads as zeros beyond a file's end. So an entry that is
+// still in the ring concerns an absent block only if content was removed locally: by a truncation, a punched hole, or
+// the undoing of a failed write. These raise `barrier` first, and a fetch is answered once `durable` has passed it.
 #ifndef BOREALIS_RING_H
 #define BOREALIS_RING_H
 
