@@ -220,6 +220,27 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     return 0;
 }
 
+int bx_make_whole(const char *path) {
+    struct stat st;
+    if (lstat(path, &st) != 0) return -1;
+    if (!S_ISREG(st.st_mode)) return 0;
+    int fd = bx_open_any(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0), status = 0;
+    if (fd < 0) return -1;
+    struct bx_fd *file = bx_file_at(fd);
+    if (file) {
+        const uint32_t evictions = bx_evictions(file);
+        status = bx_make_present(fd, file, 0, (uint64_t)st.st_size, false);
+        if (status == 0 && (evictions % 2 != 0 || bx_evictions(file) != evictions)) {
+            errno = EAGAIN;
+            status = -1;
+        }
+    }
+    int error = errno;
+    bx_close_descriptor(fd);
+    errno = error;
+    return status;
+}
+
 // Longer hints are truncated: a sequential read of that length fetches whole chunks anyway.
 #define HINT_BYTES (8 * (off_t)BX_FETCH_BYTES)
 

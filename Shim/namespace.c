@@ -56,22 +56,8 @@ static int cross(const char *what, const char *path) {
 // Fetches all of a file that is about to get a name outside the volume, where a hole would be read as zeros. If the
 // cache cannot hold it, EXDEV makes programs such as mv copy it instead.
 static int make_whole(const char *path) {
-    struct stat st;
-    if (lstat(path, &st) != 0) return -1;
-    if (!S_ISREG(st.st_mode)) return 0;
-    int fd = bx_open_any(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0), status = 0;
-    if (fd < 0) return -1;
-    struct bx_fd *file = bx_file_at(fd);
-    if (file) {
-        const uint32_t evictions = bx_evictions(file);
-        status = bx_make_present(fd, file, 0, (uint64_t)st.st_size, false);
-        if (status == 0 && (evictions % 2 != 0 || bx_evictions(file) != evictions))
-            status = cross("rename or link", path);
-    }
-    int error = errno;
-    bx_close_descriptor(fd);
-    errno = error;
-    return status;
+    const int status = bx_make_whole(path);
+    return status != 0 && errno == EAGAIN ? cross("rename or link", path) : status;
 }
 
 // ---- Rename.

@@ -256,6 +256,8 @@ void bx_note_use(struct bx_fd *file, off_t offset);
 int bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);
 // Makes [offset, offset + length) present. `locked`: the caller holds the range locks.
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked);
+// Makes all of a file present. Fails with EAGAIN if blocks were evicted meanwhile.
+int bx_make_whole(const char *path);
 // Tells the driver that [offset, offset + length) is about to be read. Does not wait, and the hint may be lost. A
 // length of 0 means to the end of the file.
 void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a full local cache keeps, and what it gives up first."""
 
+import re
 import subprocess
 
 import pytest
@@ -11,8 +12,8 @@ CAP = 32 << 20
 PAGES_PER_MIB = 128
 ROWS_PER_MIB = 8 * PAGES_PER_MIB
 SOUND = "body = repeat(md5(id::text), 30)"
-# An archiver that succeeds unless the data directory has a file called `stalled`.
-ARCHIVING = ["--set", "archive_mode=on", "--set", "archive_command=test ! -e stalled"]
+# An archiver that logs a digest and bypasses the shim, as a Go program does. It fails while a file `stalled` exists.
+ARCHIVING = ["--set", "archive_mode=on", "--set", 'archive_command=test ! -e stalled && LD_PRELOAD= md5sum "%p" >&2']
 
 
 @pytest.fixture(scope="module")
@@ -88,6 +89,23 @@ def test_a_fetched_file_is_read_unchecked_until_it_is_evicted(region):
         until("the file counts as whole", lambda: looks_for_holes(connection, "hot") == 0, pause=2)
         until("the file is evicted from", lambda: count(connection, "cold") and region.cached_bytes(hot) < 3 << 20)
         assert count(connection, "hot") == 6 * ROWS_PER_MIB
+
+
+def test_wal_from_before_a_cold_attach_is_archived_intact(region):
+    with region.connect() as connection:
+        connection.execute("COPY (SELECT) TO PROGRAM 'touch stalled'")
+        path = f"pg_wal/{fill_wal_file(connection, 2)}"
+        [digest] = connection.execute("SELECT md5(pg_read_binary_file(%s))", [path]).fetchone()
+    region.command("volume", "detach-cache")
+    with region.connect() as connection:
+        connection.execute("COPY (SELECT) TO PROGRAM 'rm stalled'")
+        fill_wal_file(connection, 0)
+
+    def archived():
+        logs = region.directory.glob("instances/*/engine/*.log")
+        return re.findall(rf"(\w{{32}})  {path}", "".join(log.read_text() for log in logs))
+
+    assert until("the file is archived", archived) == [digest]
 
 
 def test_retained_wal_is_evicted_once_it_is_archived(region):

@@ -41,6 +41,9 @@ package struct PostgresConfiguration: Sendable {
             reason: "an engine is never restarted on a used ring: the instance restarts it on a new one"),
         Setting(name: "wal_sync_method", value: "fdatasync", reason: "the simplest call, and the one that is tested"),
         Setting(
+            name: "wal_recycle", value: "off",
+            reason: "a new WAL file costs nothing here, and the local cache takes the newest for the one in use"),
+        Setting(
             name: "dynamic_shared_memory_type", value: "posix",
             reason: "mmap uses shared writable mappings in the data directory, which the shim cannot see"),
         Setting(
@@ -52,9 +55,6 @@ package struct PostgresConfiguration: Sendable {
         Setting(
             name: "full_page_writes", value: "off",
             reason: "one engine write is one record of the volume's log, so a page is never torn"),
-        Setting(
-            name: "wal_recycle", value: "off",
-            reason: "a recycled WAL file must be overwritten, while a new one costs nothing here"),
         Setting(
             name: "wal_init_zero", value: "off", reason: "zeros need not be shipped: space is not reserved in a log"),
         Setting(
