@@ -15,6 +15,9 @@ RUNTIME := $$($(SWIFT) -print-target-info | sed -nE 's/.*"runtimeResourcePath": 
 BUILD += -Xswiftc -driver-use-frontend-path -Xswiftc "$(CURDIR)/scripts/compile" -Xswiftc -resource-dir -Xswiftc "$(RUNTIME)"
 # BoringSSL is the only C++, and line numbers are enough for its backtraces.
 BUILD += -Xcxx -gline-tables-only
+# A third of its compile time would go to parsing the same standard headers.
+BUILD += -Xcxx -fmodules -Xcxx -fno-implicit-module-maps -Xcxx "-fmodules-cache-path=$(CURDIR)/.build/cxx"
+BUILD += -Xcxx "-fmodule-map-file=$(CURDIR)/scripts/cxx/module.modulemap" -Xcxx "--include=$(CURDIR)/scripts/cxx/standard.hpp"
 BOREALIS := .build/release/borealis
 SEEDS ?= 1..2000
 MINUTES ?= 10
