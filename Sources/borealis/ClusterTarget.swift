@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import ArgumentParser
-internal import Glibc
 internal import Region
 
 /// Options that select a command's cluster and control its output.
@@ -30,6 +29,7 @@ struct ClusterTarget: ParsableArguments {
     /// - Parameter look: returns the result, if any, and a progress message
     /// - Returns: nil if the timeout is 0
     func follow<Found>(_ what: String, _ look: () throws -> (Found?, String)) throws -> Found? {
+        let pacer = StatusPacer()
         var last = ""
         var end = ContinuousClock.now + .seconds(timeout)
         while timeout > 0 {
@@ -45,7 +45,7 @@ struct ClusterTarget: ParsableArguments {
                     "\(what) is not available and has made no progress for \(timeout) s: \(last)",
                     remedy: "the operation continues: see `borealis status` and `borealis backup list`")
             }
-            usleep(100_000)
+            pacer.pause()
         }
         return nil
     }
@@ -66,10 +66,11 @@ struct ClusterTarget: ParsableArguments {
         for what: String, in cluster: String, _ look: (StatusReport.Cluster) -> Found?
     ) throws -> Found? {
         let end = ContinuousClock.now + .seconds(timeout)
+        let pacer = StatusPacer()
         while ContinuousClock.now < end {
             let found = try region.status().clusters.first { $0.id == cluster }
             if let found, let result = look(found) { return result }
-            usleep(50_000)
+            pacer.pause()
         }
         guard timeout == 0 else {
             throw RegionError("\(what) is not available after \(timeout) s", remedy: "see `borealis status`")

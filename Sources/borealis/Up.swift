@@ -105,13 +105,14 @@ struct Up: ParsableCommand {
 
     /// Prints the region's progress until everything is available.
     private static func follow(_ supervisor: Supervisor, quiet: Bool) -> StatusReport {
+        let pacer = StatusPacer()
         var last = ""
         while true {
             let report = supervisor.status()
             if report.isAvailable && report.nodes.contains(where: { $0.state == .up }) { return report }
             if report.progressText != last && !quiet { Terminal.note(report.progressText) }
             last = report.progressText
-            usleep(100_000)
+            pacer.pause()
         }
     }
 

@@ -45,6 +45,17 @@ import Testing
         #expect(members.map { $0["IsClusterWriter"]?.boolean } == [false, true])
     }
 
+    @Test(.mustEnd) func `an engine that is slow to start is polled less and less often`() async throws {
+        await plane.obstruct("the engine is recovering")
+        try await make("c", ["i"])
+        try await fixture.reconcile(plane, for: .seconds(3))
+        // The fastest rate would give 60.
+        #expect(await plane.looks < 35)
+        #expect(fixture.keeper.state.instances["i"]?.status == .creating)
+        await plane.obstruct(nil)
+        try await settle("c")
+    }
+
     @Test(.mustEnd) func `the data plane has token logins only while IAM authentication is enabled`()
         async throws
     {

@@ -62,10 +62,14 @@ package actor Reconciler {
     }
 
     /// Runs until the task is cancelled.
+    ///
+    /// A pass involves every process of the region, and an engine can take minutes to start. So while the state does not
+    /// change, passes slow down to the idle rate.
     package func run() async {
         async let backups: Void = watchBackups()
+        var (seen, changed) = (keeper.version, ContinuousClock.now)
         while !Task.isCancelled {
-            let seen = keeper.version
+            if keeper.version != seen { (seen, changed) = (keeper.version, .now) }
             do { try await pass() } catch {
                 logger.warning("the control plane cannot reach the region", metadata: ["error": "\(error)"])
                 try? await Task.sleep(for: Self.idleInterval)
@@ -73,6 +77,7 @@ package actor Reconciler {
             }
             if isBusy || keeper.version != seen {
                 try? await Task.sleep(for: Self.busyInterval)
+                await keeper.awaitChange(since: seen, for: min(changed.duration(to: .now) / 8, Self.idleInterval))
             } else {
                 await keeper.awaitChange(since: seen, for: Self.idleInterval)
             }

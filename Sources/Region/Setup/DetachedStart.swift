@@ -60,6 +60,7 @@ package enum DetachedStart {
         launch.diesWithParent = false
         let supervisor = try ChildProcess.spawn(launch)
         let end = ContinuousClock.now + .seconds(timeoutSeconds)
+        let pacer = StatusPacer()
         var last = ""
         while ContinuousClock.now < end {
             if let exit = supervisor.poll() { throw failure(log: log, from: logged, exit: exit) }
@@ -71,7 +72,7 @@ package enum DetachedStart {
                 if now != last { progress(now) }
                 last = now
             }
-            usleep(50_000)
+            pacer.pause()
         }
         throw RegionError(
             "not available after \(timeoutSeconds) s: \(last)",
