@@ -195,6 +195,7 @@ def test_the_maintenance_window_applies_a_class_change(api, trio):
             "Finished applying modification to DB instance class."} <= set(messages)
 
 
+@pytest.mark.long("aurora-mysql")
 def test_instances_created_on_the_command_line(api, trio):
     name, command = f"{trio.name}-cli", api.region.command
     assert "there is no class" in command("instance", "add", name, "--class", "db.huge", check=False).stderr

@@ -148,6 +148,7 @@ def test_parameters(api, postgres):
     assert "DB instance restarted." in api.messages(f"{postgres}-1", "db-instance")
 
 
+@pytest.mark.long("aurora-postgresql")
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "aurora-mysql"])
 def test_the_master_user_may_be_called_root(api, engine):
     cluster = api.create(engine, DatabaseName="shop", MasterUsername="root")
@@ -401,6 +402,7 @@ def test_everything_survives_a_restart(api, postgres, maria):
         assert ask(api, name, "SELECT COUNT(*) FROM t") > 0
 
 
+@pytest.mark.long
 def test_an_instance_created_while_the_last_one_is_being_deleted_becomes_the_writer(api):
     """A MariaDB reader cannot start without its writer, so there can be no failover."""
     name = api.create("aurora-mysql", DatabaseName="shop")

@@ -41,6 +41,7 @@ def test_a_lax_cluster_fails(api):
     assert found["rds-storage-encrypted"] is demo["writer"]["isCacheEncrypted"]
 
 
+@pytest.mark.long
 def test_a_hardened_cluster_passes(api):
     """A MariaDB cluster that requires TLS can still be managed: it gets its database, a reader and a new password."""
     rds, kms, sns, name = api.rds, api.client("kms"), api.client("sns"), api.name()

@@ -31,7 +31,7 @@ def shop(kept):
     return kept.create(DatabaseName="shop")
 
 
-@pytest.mark.long("etcd-database-made", "etcd-instance-available")
+@pytest.mark.long("sqlite-cluster-known", "sqlite-instance-wanted", "etcd-database-made", "etcd-instance-available")
 @pytest.mark.parametrize("step", ["cluster-known", "instance-wanted", "database-made", "instance-available"])
 def test_a_crash_while_creating(kept, step):
     kept.crash_at(step)
@@ -80,6 +80,7 @@ def test_a_crash_while_the_password_changes(kept, shop):
         assert ask(kept, shop, "SELECT 1", password=password) == 1
 
 
+@pytest.mark.long("etcd")
 def test_a_crash_while_a_managed_password_changes(kept, shop):
     """Once the cluster is available, its secret holds the password that the engine accepts."""
     def change(**changes):

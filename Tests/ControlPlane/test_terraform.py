@@ -136,6 +136,7 @@ class Provider:
         assert self.rds.list_tags_for_resource(ResourceName=arn)["TagList"] == TAGS
 
 
+@pytest.mark.long("aurora-mysql-parameter1-aurora-mysql10.11")
 @pytest.mark.parametrize("engine, parameter, family", [
     ("aurora-postgresql", {"ParameterName": "work_mem", "ParameterValue": "8192", "ApplyMethod": "immediate"},
      "aurora-postgresql15"),

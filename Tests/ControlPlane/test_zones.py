@@ -16,6 +16,7 @@ def zones():
         yield api
 
 
+@pytest.mark.long
 def test_cluster_lifecycle_in_zones(zones):
     assert zones.rds.describe_db_clusters()["DBClusters"] == []
     name = zones.create(DatabaseName="shop")

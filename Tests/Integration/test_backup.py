@@ -134,6 +134,7 @@ class TestPostgres:
             url = restore(region, f"with-{snapshot}", "--snapshot", snapshot)
             assert query(url, "SELECT current_user, rolsuper FROM pg_roles WHERE rolname = current_user") == ("postgres", True)
 
+    @pytest.mark.long
     def test_a_killed_restore(self, region):
         """The process that writes the files dies with the storage process, and no engine may write to its ring. The
         restore still completes."""
@@ -255,6 +256,7 @@ def test_without_the_object_store(make_region):
     assert query(region.url, "SELECT 1") == (1,)
 
 
+@pytest.mark.long
 def test_a_disk_that_is_not_mounted(make_region, tmp_path):
     """The mount point is empty. Nothing is written there, and the disk's contents are found again later."""
     region = make_region(arguments=["--no-api"])
@@ -272,6 +274,7 @@ def test_a_disk_that_is_not_mounted(make_region, tmp_path):
     assert query(restore(region, "found", "--snapshot", "second"), "SELECT 1") == (1,)
 
 
+@pytest.mark.long
 def test_without_a_retention_period(make_region):
     """Only snapshots and the data that they need are kept. A snapshot can be recreated even if there have been no
     writes since."""
@@ -303,6 +306,7 @@ def test_a_clock_that_was_set_back(make_region):
     assert query(restore(region, "back", "--cluster", "demo", "--time", timestamp(time.time())), "TABLE later") == (1,)
 
 
+@pytest.mark.long("mount")
 @pytest.mark.parametrize("way", ["snapshot", "mount"])
 def test_a_crash_with_no_subsequent_writer(make_region, way):
     """As when the last instance was being removed: nobody has told the nodes that the last commits are durable."""
@@ -399,6 +403,7 @@ def test_backtrack_from_a_backup(make_region, layout):
     assert query(restore(region, "then", "--cluster", "demo", "--time", then), "SELECT n FROM kept") == (1,)
 
 
+@pytest.mark.long
 def test_a_snapshot_passes_over_damaged_copies(make_region):
     region = make_region(layout="zones", arguments=["--no-api"])
     region.up()

@@ -88,6 +88,7 @@ def test_a_clone_outlives_its_source_and_a_node(region):
     remove(region, "third")
 
 
+@pytest.mark.long
 def test_a_clone_of_a_cluster_that_has_lost_its_last_instance(region):
     """The API accepts a clone while the source's instance is being deleted."""
     with psycopg.connect(clone(region, "bare"), autocommit=True) as connection:

@@ -223,7 +223,7 @@ def test_a_crash_is_logged_without_the_slow_lookup_of_symbols(region, bank):
     bank.wait_for_commits(20)
 
 
-@pytest.mark.long("compact")
+@pytest.mark.long
 def test_crash_during_an_outage(region, bank):
     """The engine dies while commits wait. Those recovered when the quorum returns were not acknowledged earlier.
 

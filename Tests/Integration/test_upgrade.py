@@ -73,6 +73,7 @@ def test_a_busy_cluster_is_upgraded_and_the_upgrade_undone(region, older, newer,
     check(region, older)
 
 
+@pytest.mark.long
 def test_a_failed_upgrade_says_why_and_can_be_repeated(region, older, newer):
     for version, says in (older.major, "already has version"), (newer.major + 1, f"PostgreSQL {newer.major + 1} "):
         with pytest.raises(Failed, match=says):

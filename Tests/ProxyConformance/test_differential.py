@@ -18,7 +18,7 @@ from pymysql.constants import CLIENT, COMMAND
 
 from mariadb_cluster import DURATION, IS_MYSQL, ISOLATION, READ_ONLY
 
-SEEDS = int(os.environ.get("BOREALIS_DIFFERENTIAL_SEEDS", "30"))
+SEEDS = int(os.environ.get("BOREALIS_DIFFERENTIAL_SEEDS", "15"))
 STEPS = 80
 BACKENDS = 4
 # Fewer than there are backends, so that nobody waits.

@@ -68,11 +68,11 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("readNeedsSCL", "off"),
     ])
     func `disabling a safety rule causes a detected violation`(rule: String, value: String) {
-        // Without this rule, only one seed in a thousand loses data.
-        let seeds: UInt64 = rule == "repairBeforeTruncation" ? 5000 : 500
-        let isUnsafe = (1...seeds).lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
+        // Without this rule, only one seed in a thousand loses data, so the search starts at a known one.
+        let seeds: ClosedRange<UInt64> = rule == "repairBeforeTruncation" ? 937...6000 : 1...500
+        let isUnsafe = seeds.lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
             .contains { $0.violation != nil && !$0.isStalled }
-        #expect(isUnsafe, "no safety violation in \(seeds) seeds without \(rule)")
+        #expect(isUnsafe, "no safety violation in seeds \(seeds) without \(rule)")
     }
 }
 

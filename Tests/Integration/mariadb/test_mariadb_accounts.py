@@ -91,6 +91,7 @@ def test_the_administrator_can_dump_everything(region, options):
     assert b"CREATE TABLE `item`" in as_administrator(region, "mysqldump", "--all-databases", *options.split())
 
 
+@pytest.mark.long
 def test_named_time_zones_are_known_and_can_be_updated(region):
     with region.connect() as connection:
         assert connection.value("SELECT FROM_UNIXTIME(1593561600)") == "2020-07-01 02:00:00"

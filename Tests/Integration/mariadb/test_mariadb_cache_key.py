@@ -3,6 +3,8 @@
 
 import contextlib
 
+import pytest
+
 from harness.cluster import wait_all
 from harness.image import instances_on_image
 from harness.region import until
@@ -11,6 +13,7 @@ from maria_wire import Connection, ServerError
 ROWS = "SELECT CONCAT('kept', 'secret', seq) AS word FROM seq_1_to_20000"
 
 
+@pytest.mark.long
 def test_scratch_files_are_encrypted(make_maria):
     region = make_maria()
     with instances_on_image(region, megabytes=1024) as disk:

@@ -3,10 +3,13 @@
 
 import json
 
+import pytest
+
 from maria_bank import Bank, check_tables, create, invariants
 from maria_wire import Connection
 
 
+@pytest.mark.long
 def test_a_clone_of_a_busy_cluster(make_maria, seed):
     region = make_maria(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

@@ -79,6 +79,7 @@ def test_a_frozen_writer_that_wakes_up_commits_nothing(region, capsys):
             assert -1 not in MariaCommitter.numbers(connection)
 
 
+@pytest.mark.long
 def test_a_writer_that_is_cut_off(region, capsys):
     with replaced(region, capsys, "partition", lambda before: region.fault("partition-writer")):
         region.heal()

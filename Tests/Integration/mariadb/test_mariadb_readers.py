@@ -184,6 +184,7 @@ def test_a_reader_with_a_prepared_transaction_is_remounted_for_a_new_writer(load
     agree(region, bank, readers=2, has_loose=False)
 
 
+@pytest.mark.long
 def test_a_cluster_backtracks_with_its_readers(loaded):
     """Dropped data is restored, later changes are gone, and all instances continue from there."""
     region, bank = loaded

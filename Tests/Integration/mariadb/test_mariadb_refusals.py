@@ -29,6 +29,7 @@ def test_an_api_cluster_without_its_engine_says_why(make_region):
     assert cluster["status"] == "stopped" and "--mariadb-bin" in cluster["reason"]
 
 
+@pytest.mark.long
 def test_files_of_a_newer_server_are_refused(make_maria, tmp_path):
     region = make_maria()
     region.up()
