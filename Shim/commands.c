@@ -11,11 +11,15 @@
 static const char separators[] = " \t\n\"'`=;&|<>()";
 
 static int fetch_named_files(const char *command) {
-    for (size_t length; *(command += strspn(command, separators)); command += length) {
+    for (size_t length; *command; command += length) {
         char word[BX_PATH_MAX];
         struct bx_place place;
+        const size_t gap = strspn(command, separators);
+        // A log that the command appends to may be larger than the cache.
+        const bool is_output = memchr(command, '>', gap);
+        command += gap;
         length = strcspn(command, separators);
-        if (length >= sizeof word) continue;
+        if (is_output || length >= sizeof word) continue;
         *(char *)mempcpy(word, command, length) = 0;
         if (access(word, R_OK) != 0) continue;
         if (bx_place_following(AT_FDCWD, word, &place) != 0) return -1;

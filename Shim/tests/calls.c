@@ -329,6 +329,14 @@ static void check_regrowth(void) {
     for (size_t i = 0; i < 1 << 20; i++) MUST(other[i] == (i < 5000 ? mapped_at(i) : 0));
 }
 
+// A file that a command names is fetched, unless the command only writes to it.
+static void check_commands(void) {
+    struct stat st;
+    MUST(system(NULL) != 0 && system(": missing . /dev/stderr >> 'mapped'") == 0);
+    MUST(stat("mapped", &st) == 0 && st.st_blocks == 0);
+    MUST(system("LD_PRELOAD= dd status=none if=\"mapped\" of=left.tmp") == 0);
+}
+
 int main(int count, char **arguments) {
     if (count > 1 && !strcmp(arguments[1], "--mapped")) {
         check_mapping(true);
@@ -338,7 +346,7 @@ int main(int count, char **arguments) {
         const char *option;
         void (*check)(void);
     } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth},
-                 {"--deserted", check_deserters}};
+                 {"--deserted", check_deserters}, {"--commands", check_commands}};
     for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
         if (strcmp(arguments[1], alone[i].option)) continue;
         alone[i].check();

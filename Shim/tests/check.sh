@@ -144,6 +144,7 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     for copy in ln mv; do
         on_holes -- $copy copied left.tmp && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
     done
+    on_holes -- "$out/calls" --commands && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
     on_holes --local-mode -- "$out/calls" --regrown || return 1
     on_holes --no-compare -- "$out/calls" --deserted || return 1
     on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero || return 1
