@@ -112,8 +112,8 @@ class Pgbench(Workload):
         """Runs a checkpoint. With `--full-pages settled`, then locks one row in each page of pgbench_accounts.
 
         Stock PostgreSQL logs a full page image at a page's first change after a checkpoint. With checkpoints five
-        minutes apart, that cost soon fades, but it would dominate a short slice. The locks incur it beforehand, so
-        stock is measured at its best, as if late in a checkpoint interval.
+        minutes apart, that cost soon fades, but it would dominate a short slice. The locks incur it beforehand for
+        the table, but not for its index.
         """
         with server.connector()() as connection:
             connection.rows("CHECKPOINT")
