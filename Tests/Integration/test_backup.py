@@ -20,7 +20,7 @@ from moto.server import ThreadedMotoServer
 
 from harness.cluster import remove
 from harness.commits import TABLE, Committer
-from harness.region import Failed, amcheck, children, free_port, is_alive, kill, timestamp, title, until
+from harness.region import Failed, amcheck, children, free_port, is_alive, kill, run_in_engine, timestamp, title, until
 
 
 def restore(region, name, *arguments):
@@ -67,9 +67,9 @@ class TestPostgres:
     def test_odd_files_do_not_prevent_a_restore(self, region):
         """A read-only directory, a link that has come to point out of the volume, and an unreadable last file."""
         with region.connect() as connection:
-            connection.execute(
-                "COPY (SELECT) TO PROGRAM 'mkdir -p a/b closed && echo kept >closed/file && chmod 500 closed"
-                " && ln -s ../../../x a/b/link && mv a/b b && touch ../zzz && chmod 0 ../zzz'")
+            run_in_engine(
+                connection, "mkdir -p a/b closed && echo kept >closed/file && chmod 500 closed"
+                " && ln -s ../../../x a/b/link && mv a/b b && touch ../zzz && chmod 0 ../zzz")
             connection.execute("CHECKPOINT")
         region.command("backup", "create", "odd", "--cluster", "demo")
         assert query(restore(region, "odd", "--snapshot", "odd"), "SELECT pg_read_file('closed/file')") == ("kept\n",)

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from harness.cluster import instances, wait_all
-from harness.region import free_port, is_alive, kill, until
+from harness.region import free_port, is_alive, kill, run_in_engine, until
 
 # What Docker gives by default.
 CAPABILITIES = "chown dac_override fowner fsetid kill setgid setuid setpcap net_bind_service net_raw sys_chroot mknod audit_write setfcap"
@@ -41,7 +41,7 @@ def test_root_with_few_capabilities(make_region):
     with psycopg.connect(before["url"], autocommit=True) as connection:
         connection.execute("CREATE TABLE kept AS SELECT 1")
         # Each file takes a slot in the ring's file table.
-        connection.execute("COPY (SELECT) TO PROGRAM 'mkdir many && cd many && seq 20000 | xargs touch'")
+        run_in_engine(connection, "mkdir many && cd many && seq 20000 | xargs touch")
         # A session that misses its postmaster's death would write into the next postmaster's cache.
         session = connection.info.backend_pid
         kill(session, signal.SIGSTOP)

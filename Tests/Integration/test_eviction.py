@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness.region import until
+from harness.region import run_in_engine, until
 
 CAP = 32 << 20
 PAGES_PER_MIB = 128
@@ -93,12 +93,12 @@ def test_a_fetched_file_is_read_unchecked_until_it_is_evicted(region):
 
 def test_wal_from_before_a_cold_attach_is_archived_intact(region):
     with region.connect() as connection:
-        connection.execute("COPY (SELECT) TO PROGRAM 'touch stalled'")
+        run_in_engine(connection, "touch stalled")
         path = f"pg_wal/{fill_wal_file(connection, 2)}"
         [digest] = connection.execute("SELECT md5(pg_read_binary_file(%s))", [path]).fetchone()
     region.command("volume", "detach-cache")
     with region.connect() as connection:
-        connection.execute("COPY (SELECT) TO PROGRAM 'rm stalled'")
+        run_in_engine(connection, "rm stalled")
         fill_wal_file(connection, 0)
 
     def archived():
@@ -114,14 +114,14 @@ def test_retained_wal_is_evicted_once_it_is_archived(region):
             return [connection.execute("SELECT md5(pg_read_binary_file(%s))", [path]).fetchone() for path in paths]
 
         connection.execute("SELECT pg_create_physical_replication_slot('forgotten', true)")
-        connection.execute("COPY (SELECT) TO PROGRAM 'touch stalled'")
+        run_in_engine(connection, "touch stalled")
         paths = [f"pg_wal/{fill_wal_file(connection, 10)}" for _ in range(5)]
         before, cold = digests(), pattern(connection, "cold")
         assert count(connection, "cold", "ctid < '(100,0)'") > 0
         until("a sweep has taken all that it may", lambda: region.cached_bytes(cold) == 0)
         assert all(region.cached_bytes(f"*/{path}") >= 10 << 20 for path in paths)
 
-        connection.execute("COPY (SELECT) TO PROGRAM 'rm stalled'")
+        run_in_engine(connection, "rm stalled")
         # Wakes the archiver.
         fill_wal_file(connection, 0)
         await_sweep(region)

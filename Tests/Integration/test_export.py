@@ -9,7 +9,7 @@ import tarfile
 import pytest
 
 from harness.commits import TABLE, Committer
-from harness.region import BOREALIS, PG_BIN
+from harness.region import BOREALIS, PG_BIN, run_in_engine
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +64,7 @@ def test_an_export_has_all_commits_while_a_zone_is_down(region):
 
 def test_an_administrator_cannot_plant_files_for_root_to_unpack(region):
     with region.connect() as connection:
-        connection.execute("COPY (SELECT) TO PROGRAM 'touch ../pgdata.sh planted && chmod 6755 planted'")
+        run_in_engine(connection, "touch ../pgdata.sh planted && chmod 6755 planted")
         connection.execute("CHECKPOINT")
     archive = region.directory.parent / "planted.tar"
     region.command("volume", "export", archive)

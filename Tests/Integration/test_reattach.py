@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness.bank import SETTINGS, create
-from harness.region import PG_BIN, amcheck, is_alive, kill, until
+from harness.region import PG_BIN, amcheck, is_alive, kill, run_in_engine, until
 
 TABLES = {
     "wide": "SELECT i AS id, repeat(md5(i::text), 20) AS body FROM generate_series(1, 20000) i",
@@ -82,11 +82,11 @@ def test_detach_cache(region):
 
 def test_a_read_only_file_is_fetched(region):
     with region.connect() as connection:
-        connection.execute("COPY (SELECT) TO PROGRAM 'echo kept >closed && chmod 400 closed'")
+        run_in_engine(connection, "echo kept >closed && chmod 400 closed")
     detach_cache(region)
     with region.connect() as connection:
         assert connection.execute("SELECT pg_read_file('closed')").fetchone() == ("kept\n",)
-        connection.execute("COPY (SELECT) TO PROGRAM 'test $(stat -c %a closed) = 400 && rm -f closed'")
+        run_in_engine(connection, "test $(stat -c %a closed) = 400 && rm -f closed")
 
 
 def test_a_cold_cache_is_sparse(region):

@@ -17,7 +17,7 @@ import urllib.parse
 import psycopg
 import pytest
 
-from harness.region import BOREALIS, DEADLINE, Region, check_tuning, free_port, is_alive, kill, until
+from harness.region import BOREALIS, DEADLINE, Region, check_tuning, free_port, is_alive, kill, run_in_engine, until
 
 
 @pytest.fixture(scope="module")
@@ -489,7 +489,7 @@ def test_an_engine_that_truncates_its_ring_crashes_only_itself(region):
     engine, storage = region.writer_pid(), region.process("storage")
     [ring] = [file for file in region.shared_memory() if file.name.startswith("borealis-")]
     with contextlib.suppress(psycopg.Error), region.connect() as connection:
-        connection.execute(f"COPY (SELECT 1) TO PROGRAM 'truncate --size 0 {ring}'")
+        run_in_engine(connection, f"truncate --size 0 {ring}")
     region.wait_engine(other_than=engine)
     assert region.process("storage") == storage
     with region.connect() as connection:
@@ -501,7 +501,7 @@ def test_a_program_killed_during_a_write_blocks_nothing(region):
     engine = region.writer_pid()
     with pytest.raises(psycopg.OperationalError), region.connect() as connection:
         for _ in range(200):
-            connection.execute("COPY (SELECT WHERE false) TO PROGRAM 'timeout -s KILL 0.02 dd if=/dev/zero of=dump bs=8k; true'")
+            run_in_engine(connection, "timeout -s KILL 0.02 dd if=/dev/zero of=dump bs=8k; true")
             connection.execute("UPDATE tour SET id = id WHERE ctid = (SELECT min(ctid) FROM tour)")
     region.wait_engine(other_than=engine)
     with region.connect() as connection:
@@ -581,7 +581,7 @@ def test_foreground(make_region, end):
         [BOREALIS, "up", "--json", "--data", str(region.directory), "--port", str(region.port)], stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL, text=True, preexec_fn=lambda: signal.signal(end, signal.SIG_DFL))
     try:
-        from harness.region import _read_json
+        from harness.region import _read_json, run_in_engine
         status = json.loads(_read_json(process, 200) or "{}")
         with psycopg.connect(status["clusters"][0]["writer"]["url"], connect_timeout=10) as connection:
             assert connection.execute("SELECT 1").fetchone() == (1,)

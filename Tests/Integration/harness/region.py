@@ -81,6 +81,12 @@ def is_alive(pid):
         return False
 
 
+def run_in_engine(connection, command):
+    """Runs a shell command as a child of a PostgreSQL session, in its data directory."""
+    # Send no row: writing one fails with EPIPE if the command has exited already.
+    connection.execute(f"COPY (SELECT WHERE false) TO PROGRAM $sh${command}$sh$")
+
+
 def check_tuning(engine):
     """Checks that an engine does not preempt running processes, and uses huge pages where available."""
     assert os.sched_getscheduler(engine) == os.SCHED_BATCH
