@@ -109,19 +109,19 @@ class Pgbench(Workload):
         self.committed[server.name] = 0
 
     def settle(self, server, options):
-        """Runs a checkpoint. With `--full-pages settled`, then locks one row in each page of pgbench_accounts.
+        """Runs a checkpoint. With `--full-pages settled`, then updates one row in each page of pgbench_accounts.
 
         Stock PostgreSQL logs a full page image at a page's first change after a checkpoint. With checkpoints five
-        minutes apart, that cost soon fades, but it would dominate a short slice. The locks incur it beforehand for
-        the table, but not for its index.
+        minutes apart, that cost soon fades, but it would dominate a short slice. The updates incur it beforehand, for
+        the table and its index. They also leave room in each page, so later updates are HOT, as in a long run.
         """
         with server.connector()() as connection:
             connection.rows("CHECKPOINT")
             if options.full_pages == "settled":
                 # pgbench loads 61 rows per page, and later pages are packed similarly.
-                connection.rows("SELECT count(*) FROM (SELECT FROM pgbench_accounts WHERE aid % 61 = 0 FOR UPDATE) AS locked")
+                connection.rows("UPDATE pgbench_accounts SET abalance = abalance WHERE aid % 61 = 0")
                 if connection.value("SHOW full_page_writes") == "off":
-                    # No full pages are logged here. Flush the locked pages so they do not count towards the load.
+                    # No full pages are logged here. Flush the updated pages so they do not count towards the load.
                     connection.rows("CHECKPOINT")
 
     def checkpoint(self, server):

@@ -54,7 +54,7 @@ class PostgresFleet(Fleet):
         add("--attach-gb", type=float, metavar="GB",
             help="grow the volume of `compact` to this size before attaching it (default: leave it as is)")
         add("--full-pages", choices=("settled", "fresh"), default="settled",
-            help="settled: touch each heap page after the checkpoint before `main`, so that stock has already logged "
+            help="settled: change each page after the checkpoint before `main`, so that stock has already logged "
                  "its full page images (default); fresh: skip this step")
         add("--threads", type=count, default=2, help="pgbench threads (2)")
 
