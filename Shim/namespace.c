@@ -53,11 +53,11 @@ static int cross(const char *what, const char *path) {
     return -1;
 }
 
-// Fetches all of a file that is about to get a name outside the volume, where a hole would be read as zeros. If the
+// Fetches all of a file that is about to move out of the volume, where a hole would be read as zeros. If the
 // cache cannot hold it, EXDEV makes programs such as mv copy it instead.
 static int make_whole(const char *path) {
     const int status = bx_make_whole(path);
-    return status != 0 && errno == EAGAIN ? cross("rename or link", path) : status;
+    return status != 0 && errno == EAGAIN ? cross("rename", path) : status;
 }
 
 // ---- Rename.
@@ -165,10 +165,9 @@ static int link_any(int from_dir, const char *from, int to_dir, const char *to, 
     if ((flags & AT_SYMLINK_FOLLOW ? bx_place_following : bx_place_exactly)(from_dir, from, &a) != 0 ||
         bx_place_exactly(to_dir, to, &b) != 0)
         return -1;
-    // A second name outside is an alias; writes through it are still recognised by their inode.
-    if (a.where == BX_VOLUME && b.where != BX_VOLUME && make_whole(a.path) != 0) return -1;
-    if (b.where != BX_VOLUME) return bx_real.linkat(from_dir, from, to_dir, to, flags);
-    if (a.where != BX_VOLUME) return cross("link", b.path);
+    if (a.where != BX_VOLUME && b.where != BX_VOLUME) return bx_real.linkat(from_dir, from, to_dir, to, flags);
+    // Under a name outside the volume, evicted blocks would turn into zeros.
+    if (a.where != b.where) return cross("link", from);
     struct named source;
     bx_entry *entry = NULL;
     bx_lock_names();

@@ -329,10 +329,12 @@ static void check_regrowth(void) {
     for (size_t i = 0; i < 1 << 20; i++) MUST(other[i] == (i < 5000 ? mapped_at(i) : 0));
 }
 
-// A file that a command names is fetched, unless the command only writes to it.
+// A command's file is fetched only if it is named and is a log file.
 static void check_commands(void) {
     struct stat st;
-    MUST(system(NULL) != 0 && system(": missing . /dev/stderr >> 'mapped'") == 0);
+    MUST(system(NULL) != 0 && system(": mapped") == 0);
+    MUST(setenv("BOREALIS_ARCHIVED", "missing/*", 1) == 0 && system(": mapped") == 0);
+    MUST(setenv("BOREALIS_ARCHIVED", "map*", 1) == 0 && system(": other") == 0);
     MUST(stat("mapped", &st) == 0 && st.st_blocks == 0);
     MUST(system("LD_PRELOAD= dd status=none if=\"mapped\" of=left.tmp") == 0);
 }
@@ -621,6 +623,7 @@ int main(int count, char **arguments) {
     if (rename("imported", "out.tmp") == 0) MUST(rename("out.tmp", "back") == 0);
     else MUST(errno == EXDEV && getenv("IS_EVICTING") && rename("imported", "back") == 0);
     FAILS(link("local2.tmp", "y") < 0, EXDEV);
+    FAILS(link("back", "alias.tmp") < 0, EXDEV);
     fd = open("local2.tmp", O_WRONLY | O_CREAT, 0600);
     MUST(write(fd, page, 10) == 10);
     close(fd);

@@ -140,10 +140,8 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     for copy in "cp mapped copied" "$out/calls --streams <mapped >copied" "$out/calls --streams copied <mapped"; do
         on_holes -- sh -c "rm -f copied; $copy" && cmp "$tree/mapped" "$tree/copied" || return 1
     done
-    # Absent blocks are fetched before a file is linked or moved out of the volume.
-    for copy in ln mv; do
-        on_holes -- $copy copied left.tmp && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
-    done
+    # Absent blocks are fetched before a file is moved out of the volume.
+    on_holes -- mv copied left.tmp && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
     on_holes -- "$out/calls" --commands && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
     on_holes --local-mode -- "$out/calls" --regrown || return 1
     on_holes --no-compare -- "$out/calls" --deserted || return 1

@@ -12,8 +12,12 @@ CAP = 32 << 20
 PAGES_PER_MIB = 128
 ROWS_PER_MIB = 8 * PAGES_PER_MIB
 SOUND = "body = repeat(md5(id::text), 30)"
-# An archiver that logs a digest and bypasses the shim, as a Go program does. It fails while a file `stalled` exists.
-ARCHIVING = ["--set", "archive_mode=on", "--set", 'archive_command=test ! -e stalled && LD_PRELOAD= md5sum "%p" >&2']
+# It sorts before all segments, so no archive command fetches it again.
+HISTORY = "00000000.history"
+# Like WAL-G, this archiver bypasses the shim and also reads the files that follow its own. It logs their digests, and
+# fails while a file `stalled` exists.
+ARCHIVER = "test ! -e stalled && cd pg_wal && LD_PRELOAD= md5sum $(ls 0* | grep -A1 %f) >&2"
+ARCHIVING = ["--set", "archive_mode=on", "--set", f"archive_command={ARCHIVER}"]
 
 
 @pytest.fixture(scope="module")
@@ -30,6 +34,8 @@ def region(make_region):
         # The two newest WAL files stay in the cache, so keep them small.
         for _ in range(2):
             fill_wal_file(connection, 0)
+        waiting = "SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"
+        until("the WAL is archived", lambda: connection.execute(waiting).rowcount == 0)
         connection.execute("CHECKPOINT")
     return region
 
@@ -91,39 +97,44 @@ def test_a_fetched_file_is_read_unchecked_until_it_is_evicted(region):
         assert count(connection, "hot") == 6 * ROWS_PER_MIB
 
 
+def digests(connection, names):
+    return [connection.execute("SELECT md5(pg_read_binary_file(%s))", [f"pg_wal/{name}"]).fetchone()[0] for name in names]
+
+
 def test_wal_from_before_a_cold_attach_is_archived_intact(region):
     with region.connect() as connection:
         run_in_engine(connection, "touch stalled")
-        path = f"pg_wal/{fill_wal_file(connection, 2)}"
-        [digest] = connection.execute("SELECT md5(pg_read_binary_file(%s))", [path]).fetchone()
+        # An earlier command may have read the first before it was complete.
+        names = [fill_wal_file(connection, 1) for _ in range(3)][1:]
+        expected = digests(connection, names)
     region.command("volume", "detach-cache")
     with region.connect() as connection:
         run_in_engine(connection, "rm stalled")
         fill_wal_file(connection, 0)
 
-    def archived():
+    def archived(name):
         logs = region.directory.glob("instances/*/engine/*.log")
-        return re.findall(rf"(\w{{32}})  {path}", "".join(log.read_text() for log in logs))
+        return set(re.findall(rf"(\w{{32}})  {name}", "".join(log.read_text() for log in logs)))
 
-    assert until("the file is archived", archived) == [digest]
+    until("the files are archived", lambda: archived(names[-1]))
+    assert [archived(name) for name in names] == [{digest} for digest in expected]
 
 
 def test_retained_wal_is_evicted_once_it_is_archived(region):
     with region.connect() as connection:
-        def digests():
-            return [connection.execute("SELECT md5(pg_read_binary_file(%s))", [path]).fetchone() for path in paths]
-
         connection.execute("SELECT pg_create_physical_replication_slot('forgotten', true)")
         run_in_engine(connection, "touch stalled")
-        paths = [f"pg_wal/{fill_wal_file(connection, 10)}" for _ in range(5)]
-        before, cold = digests(), pattern(connection, "cold")
+        names = [fill_wal_file(connection, 10) for _ in range(5)]
+        run_in_engine(connection, f"echo kept >pg_wal/{HISTORY}")
+        before, cold = digests(connection, names), pattern(connection, "cold")
         assert count(connection, "cold", "ctid < '(100,0)'") > 0
         until("a sweep has taken all that it may", lambda: region.cached_bytes(cold) == 0)
-        assert all(region.cached_bytes(f"*/{path}") >= 10 << 20 for path in paths)
+        assert all(region.cached_bytes(f"*/pg_wal/{name}") >= 10 << 20 for name in names)
+        assert region.cached_bytes(f"*/pg_wal/{HISTORY}") > 0
 
         run_in_engine(connection, "rm stalled")
         # Wakes the archiver.
         fill_wal_file(connection, 0)
         await_sweep(region)
-        assert digests() == before
+        assert digests(connection, names) == before
         connection.execute("SELECT pg_drop_replication_slot('forgotten')")

@@ -288,6 +288,8 @@ package struct PostgresEngine: EngineAdapter {
         environment["PATH"] = "\(settings.binaries):/usr/local/bin:/usr/bin:/bin"
         environment["LANG"] = "C.UTF-8"
         environment["HOME"] = settings.directory
+        // The files that `archive_command` may read, relative to the data directory: see Shim/archive.c.
+        environment["BOREALIS_ARCHIVED"] = "pg_wal/[0-9]*"
         // Ignore the machine's ldap.conf.
         environment["LDAPNOINIT"] = "1"
         if let zone = getenv("TZ") { environment["TZ"] = String(cString: zone) }

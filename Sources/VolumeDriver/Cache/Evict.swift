@@ -68,8 +68,10 @@ extension VolumeDriver {
         func matching(_ patterns: [String]) -> [CachedFile] {
             files.filter { file in patterns.contains { fnmatch($0, file.path, Self.extendedMatch) == 0 } }
         }
-        let keptLogs = matching(configuration.logHolds).isEmpty ? Self.currentLogFiles : .max
-        let kept = Set(matching(configuration.logs).suffix(keptLogs).map(\.id))
+        let isHeld = !matching(configuration.logHolds).isEmpty
+        // A hold also covers the logs' companions, such as PostgreSQL's `.partial` and `.history` files.
+        let logs = matching(configuration.logs.map { isHeld ? $0 + "?(.*)" : $0 })
+        let kept = Set(logs.suffix(isHeld ? .max : Self.currentLogFiles).map(\.id))
         return (configuration.replayed.map(matching) ?? files).filter { $0.bytes > 0 && !kept.contains($0.id) }
     }
 
@@ -82,38 +84,36 @@ extension VolumeDriver {
         // If the hand starts in the middle of a file, that file's beginning comes last.
         for file in files[first...] + files[..<(hand.offset > 0 ? first + 1 : first)] {
             if hand.file != file.id { hand = ClockSweep.Place(file: file.id, offset: 0) }
-            repeat {
+            while hand.file == file.id {
                 guard sweep.remaining > 0 else { return true }
-                guard !keeper.isStopping, let (bytes, next) = try? evict(file, from: hand.offset, &sweep, ring) else {
-                    return false
-                }
-                hand.offset = next
+                guard !keeper.isStopping, let bytes = try? evict(file, at: &hand, &sweep, ring) else { return false }
                 sweep.freed += bytes
                 grantRoom(ring) { _ in bytes / 2 }
-            } while hand.offset > 0
-            // Otherwise the next lap would begin by aging this file again.
-            hand.file = FileID(file.id.value &+ 1)
+            }
         }
         return true
     }
 
-    /// Punches some extents out of one file.
-    /// - Returns: bytes freed, and the offset to continue at, which is zero when the file is done
+    /// Punches some extents out of one file. The hand passes them even if that fails, so that extents which no node
+    /// can serve do not hold up the others.
+    /// - Returns: bytes freed
     /// - Throws: if the storage nodes do not answer in time
     private func evict(
-        _ file: CachedFile, from start: UInt64, _ sweep: inout ClockSweep, _ ring: Ring
-    ) throws -> (freed: UInt64, next: UInt64) {
+        _ file: CachedFile, at hand: inout ClockSweep.Place, _ sweep: inout ClockSweep, _ ring: Ring
+    ) throws -> UInt64 {
+        let start = exchange(&hand, with: .init(file: FileID(file.id.value &+ 1), offset: 0)).offset
         let isMount = configuration.mode != .writer
         guard try !isMount || findCounterpart(of: file), let (fd, inode, size) = openCached(file.path, file.id, ring)
-        else { return (0, 0) }
+        else { return 0 }
         defer { close(fd) }
         // These holes are local zeros that the volume does not have. They must not turn into absent blocks.
-        if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return (0, 0) }
+        if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return 0 }
         let chunkBytes = UInt64(BX_FETCH_BYTES)
         let count = min(Self.chunksAtOnce, Int(sweep.remaining / chunkBytes) + 1)
         let (chunks, next) = Self.presentChunks(fd, from: start, count: count) { extent in
             sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: inode, offset: extent))
         }
+        if let next { hand = .init(file: file.id, offset: next) }
         let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
         var freed: UInt64 = 0
         let isQuiet = withQuietChunks(chunks, inode: inode, after: \.tail, ring) { locked in
@@ -127,20 +127,20 @@ extension VolumeDriver {
         }
         guard isQuiet else { throw DriverError("the log is not durable yet") }
         core.withLock { $0.counters.evictedBytes += freed }
-        return (freed, next)
+        return freed
     }
 
     /// The offsets of about `count` chunks that are at least partly present, from the next extents that are chosen.
-    /// `next` lies past those extents, or is zero at the end of the file.
+    /// `next` lies past those extents, or is nil at the end of the file.
     private static func presentChunks(
         _ fd: Int32, from start: UInt64, count: Int, isChosen: (_ extent: UInt64) -> Bool
-    ) -> (chunks: [UInt64], next: UInt64) {
+    ) -> (chunks: [UInt64], next: UInt64?) {
         func nextPresent(_ unit: UInt32, from start: UInt64) -> UInt64? {
             UInt64(exactly: bx_next_data(fd, Int64(start))).map { $0 - $0 % UInt64(unit) }
         }
         var (chunks, offset) = ([UInt64](), start)
         for _ in 0..<extentsAtOnce where chunks.count < count {
-            guard var at = nextPresent(BX_EXTENT_BYTES, from: offset) else { return (chunks, 0) }
+            guard var at = nextPresent(BX_EXTENT_BYTES, from: offset) else { return (chunks, nil) }
             offset = at + UInt64(BX_EXTENT_BYTES)
             guard isChosen(at) else { continue }
             while let chunk = nextPresent(BX_FETCH_BYTES, from: at), chunk < offset {
