@@ -42,7 +42,8 @@ package final class VolumeDriver: Sendable {
         /// Whether this driver held the volume and found another writer's claim when it tried to reclaim it.
         var isOutbid = false
         var failure: String?
-        var namespace: Namespace?
+        /// A mount's namespace, as of its read point or an earlier one.
+        var view: (lsn: LSN, namespace: Namespace)?
         var counters = Counters()
         var isGroupPending = false
         /// The `Counters.intake` above which fetches yield to eviction: by the free space, and by the limit during a

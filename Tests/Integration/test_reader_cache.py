@@ -76,6 +76,19 @@ def test_replayed_pages_are_evicted_once_the_volume_has_them(pair):
 
 
 @pytest.mark.long
+def test_eviction_keeps_the_all_visible_flag(pair):
+    """Replay sets it without a new page LSN. A base backup that lacks it would break index-only scans."""
+    pair.write(f"CREATE EXTENSION pg_visibility; CREATE TABLE vacuumed AS {ROWS}")
+    until("the volume has the table", lambda: pair.agree() or pair.is_evicted("vacuumed"), pause=1)
+    pair.write("VACUUM vacuumed")
+    lacking = "SELECT count(*) FROM pg_visibility('vacuumed') WHERE all_visible AND NOT pd_all_visible"
+    for _ in range(10):
+        # Its scans cause evictions.
+        pair.agree()
+        assert pair.reader.execute(lacking).fetchone() == (0,)
+
+
+@pytest.mark.long
 def test_eviction_goes_on_after_a_failover(pair):
     """The reader keeps its mount, and follows a writer that has been through crash recovery."""
     pair.region.command("instance", "add", "--tier", "0")

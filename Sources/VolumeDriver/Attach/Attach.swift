@@ -111,7 +111,10 @@ extension VolumeDriver {
             while !done.wait(.seconds(1)) { renewPin() }
         }
         let namespace = try readNamespace(at: at, required: required, recovered: nil)
-        core.withLock { $0.namespace = namespace }
+        core.withLock { core in
+            core.view = (at, namespace)
+            core.counterparts = Counterparts(lastMounted: namespace.maximumFileID)
+        }
         let attachment = try mount(namespace, mode: UInt32(BX_MODE_LOCAL))
         core.withLock { $0.phase = .attached }
         startServing()

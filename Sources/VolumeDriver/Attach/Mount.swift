@@ -179,7 +179,6 @@ extension VolumeDriver {
         return core.withLock { core in
             core.ring = ring
             core.consumed = 0
-            core.counterparts = Counterparts()
             return Attachment(
                 root: root, ringPath: ring.path, vdl: core.vdl, epoch: core.epoch, isEmpty: isEmpty)
         }

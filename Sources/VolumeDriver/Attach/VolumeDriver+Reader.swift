@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import Locks
 internal import Logging
+internal import NamespaceCore
 internal import QuorumCore
 internal import StorageNode
 internal import StorageWire
@@ -24,7 +25,7 @@ extension VolumeDriver {
         ended.signal()
     }
 
-    /// How many storage nodes respond within the timeout.
+    /// How many storage nodes are online and respond within the timeout.
     package func countAnsweringNodes(milliseconds: Int) -> Int {
         let nodes = transport.nodes
         // The cheapest request for a node: releasing a lease that does not exist.
@@ -42,8 +43,7 @@ extension VolumeDriver {
     /// absent block since it was mounted or evicted, so no change up to that point affected it. The volume's copy has
     /// no later change either, because an engine writes a block only after logging its changes.
     ///
-    /// The namespace stays as it was at mount time. A chunk moves to another group only after a truncation has removed
-    /// it, and the regrown range is empty until replay writes it.
+    /// The namespace can be large, so it is read again only on demand (`refreshView`).
     ///
     /// - Parameter createdBelow: a `nextFileID` that the writer had caught up with by that point
     package func moveReadPoint(to lsn: LSN, createdBelow: FileID) throws {
@@ -59,6 +59,16 @@ extension VolumeDriver {
             core.vdl = lsn
         }
         logger.debug("read point moved", metadata: ["lsn": "\(lsn)"])
+    }
+
+    /// Brings a mount's namespace up to its read point. Asks a storage node if that has moved.
+    @discardableResult
+    func refreshView() throws -> Namespace {
+        let (lsn, required, view) = core.withLock { ($0.vdl, $0.required, $0.view) }
+        if let view, view.lsn == lsn { return view.namespace }
+        let namespace = try readNamespace(at: lsn, required: required, recovered: nil)
+        core.withLock { if lsn > $0.view?.lsn ?? .zero { $0.view = (lsn, namespace) } }
+        return namespace
     }
 
     /// Above the id of every file that the engine has created so far.

@@ -20,15 +20,21 @@ internal import VolumeModel
 ///
 /// A file that replay has created has an id of the mount's own. Its counterpart is the volume's file at the same path.
 struct Counterparts {
-    /// By the mount's id. Files without an entry are read under their own id, through the namespace that was mounted.
+    /// The highest id at mount time. Files up to it have the same id in the volume.
+    var lastMounted = FileID.none
+    /// The counterparts of later files, by the mount's id.
     var ids: [FileID: FileID] = [:]
-    /// Maps the counterparts' chunks to groups. It is as of a read point, and no older than any eviction.
-    var view: (lsn: LSN, namespace: Namespace)?
     /// The writer had created all of the mount's files below this id by the read point.
     var createdBelow = FileID.none
+
+    /// The volume's id for one of the mount's files.
+    subscript(file: FileID) -> FileID? { file <= lastMounted ? file : ids[file] }
 }
 
 extension VolumeDriver {
+    /// The bits at the start of a page that identify its version: the LSN, and `PD_ALL_VISIBLE`, which replay sets
+    /// without a new LSN (postgresql.org/docs/15/storage-page-layout.html).
+    private static let versionMask: [UInt8] = Array(repeating: 0xff, count: pageLSNBytes) + [0, 0, 0x04]
     private static let pageLSNBytes = 8
 
     /// Whether the volume has a mount's file. If so, its blocks are read from there from now on. May ask a storage
@@ -37,20 +43,16 @@ extension VolumeDriver {
     /// To be called before the file is opened: if it still exists then, the writer had not replaced it by the read
     /// point.
     func findCounterpart(of file: CachedFile) throws -> Bool {
-        let wasMounted = core.withLock { file.id <= $0.namespace?.maximumFileID ?? .none }
-        guard configuration.replayed != nil else { return wasMounted }
-        let (lsn, required, view, createdBelow) = core.withLock {
-            ($0.vdl, $0.required, $0.counterparts.view, $0.counterparts.createdBelow)
+        let (wasMounted, createdBelow) = core.withLock {
+            (file.id <= $0.counterparts.lastMounted, $0.counterparts.createdBelow)
         }
-        guard wasMounted || file.id < createdBelow else { return false }
-        let namespace =
-            if let view, view.lsn == lsn { view.namespace } else {
-                try readNamespace(at: lsn, required: required, recovered: nil)
-            }
+        guard configuration.replayed != nil else { return wasMounted }
+        guard wasMounted || file.id < createdBelow, let id = try refreshView().fileID(at: file.path) else {
+            return false
+        }
+        guard !wasMounted else { return id == file.id }
         return core.withLock { core in
-            core.counterparts.view = (lsn, namespace)
-            let expected = wasMounted ? file.id : core.counterparts.ids[file.id]
-            guard let id = namespace.fileID(at: file.path), id == expected ?? id else { return false }
+            guard id == core.counterparts.ids[file.id] ?? id else { return false }
             core.counterparts.ids[file.id] = id
             return true
         }
@@ -71,14 +73,21 @@ extension VolumeDriver {
     func blocks(of fd: Int32, at offset: UInt64, matching copy: [UInt8]) -> [Range<UInt64>] {
         let blockBytes = Int(BX_BLOCK)
         let isByLSN = configuration.replayed != nil
-        var local = [UInt8](repeating: 0, count: isByLSN ? Self.pageLSNBytes : blockBytes)
+        var local = [UInt8](repeating: 0, count: isByLSN ? Self.versionMask.count : blockBytes)
         return stride(from: 0, to: copy.count, by: blockBytes).compactMap { at in
             let block = offset + UInt64(at)..<offset + UInt64(at + blockBytes)
             if bx_next_data(fd, Int64(block.lowerBound)) >= block.upperBound { return block }
-            guard pread(fd, &local, local.count, off_t(block.lowerBound)) == local.count,
-                !isByLSN || local.contains(where: { $0 != 0 })
-            else { return nil }
-            return copy.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) } == 0 ? block : nil
+            guard pread(fd, &local, local.count, off_t(block.lowerBound)) == local.count else { return nil }
+            let matches =
+                isByLSN
+                ? Self.isSameVersion(local, copy[at...])
+                : copy.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) } == 0
+            return matches ? block : nil
         }
+    }
+
+    private static func isSameVersion(_ page: [UInt8], _ other: ArraySlice<UInt8>) -> Bool {
+        page.prefix(pageLSNBytes).contains { $0 != 0 }
+            && zip(zip(page, other), versionMask).allSatisfy { bytes, mask in (bytes.0 ^ bytes.1) & mask == 0 }
     }
 }

@@ -68,18 +68,27 @@ extension VolumeDriver {
         patience: Int64 = VolumeDriver.patience
     ) throws {
         memset(buffer.baseAddress!, 0, buffer.count)
+        // The holes of a file that only a mount has are zeros.
+        guard let file = configuration.mode == .writer ? file : core.withLock({ $0.counterparts[file] }) else { return }
+        let deadline = bx_monotonic_ns() + patience
         var at = offset
         let end = offset + UInt64(buffer.count)
         while at < end {
             let chunk = at / configuration.chunkBytes
             let until = min(end, (chunk + 1) * configuration.chunkBytes)
-            let source = core.withLock { core in self.source(of: file, chunk: chunk, &core) }
             let part = UnsafeMutableRawBufferPointer(rebasing: buffer[Int(at - offset)..<Int(until - offset)])
+            let source = core.withLock { self.source(of: file, chunk: chunk, &$0) }
             try fill(part, from: source, offset: at, patience: patience)
-            at = until
+            // Only zeros remain if the file was removed, or truncated and regrown in another group. A reader may not
+            // have replayed that: the writer's crash recovery repeats truncations.
+            if source.isFromOldView, part.allSatisfy({ $0 == 0 }) {
+                do { try refreshView() } catch _ where bx_monotonic_ns() < deadline { usleep(100_000) }
+            } else {
+                at = until
+            }
         }
         // Storage drops a removed file's content even if the file is still open. Zeros would be mistaken for its data.
-        guard core.withLock({ $0.builder.map { $0.namespace.size(of: file) != nil } ?? true }) else {
+        guard core.withLock({ $0.namespace.map { $0.size(of: file) != nil } ?? true }) else {
             throw DriverError("the file has been removed")
         }
     }
@@ -88,6 +97,8 @@ extension VolumeDriver {
     private struct Source {
         var file: FileID
         var group: GroupID
+        /// Whether the group was looked up in a namespace older than `lsn`.
+        var isFromOldView: Bool
         var lsn: LSN
         /// The SCL that a node needs to answer as of `lsn`.
         var complete: LSN
@@ -97,18 +108,12 @@ extension VolumeDriver {
     }
 
     private func source(of file: FileID, chunk: UInt64, _ core: inout Core) -> Source {
-        let counterpart = core.counterparts.ids[file]
-        let mapped =
-            if let counterpart {
-                core.counterparts.view?.namespace.group(of: counterpart, chunk: chunk)
-            } else {
-                core.builder?.namespace.group(of: file, chunk: chunk) ?? core.namespace?.group(of: file, chunk: chunk)
-            }
-        let group = mapped ?? .namespace
+        let group = core.namespace?.group(of: file, chunk: chunk) ?? .namespace
         let complete = max(core.writer?.pgcl(of: group) ?? .zero, core.required[group] ?? .zero)
         let nodes = core.writer?.membership(of: group)?.nodes ?? transport.nodes
         return Source(
-            file: counterpart ?? file, group: group, lsn: core.vdl, complete: complete, nodes: nodes,
+            file: file, group: group, isFromOldView: core.view?.lsn ?? core.vdl < core.vdl, lsn: core.vdl,
+            complete: complete, nodes: nodes,
             behind: nodes.filter { core.writer?.scl(of: group, on: $0) ?? complete < complete })
     }
 
@@ -151,4 +156,8 @@ extension VolumeDriver {
         } while bx_monotonic_ns() < deadline && core.withLock({ $0.failure == nil })
         throw DriverError("no node has the blocks: \(failures.joined(separator: "; "))")
     }
+}
+
+extension VolumeDriver.Core {
+    fileprivate var namespace: Namespace? { builder?.namespace ?? view?.namespace }
 }

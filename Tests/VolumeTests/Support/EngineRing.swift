@@ -79,14 +79,28 @@ struct EngineRing {
         write(text, to: file)
     }
 
-    /// Says that a file's first chunk will be read. Each file has a fetch slot of its own.
-    func hint(at file: UInt64) {
+    /// Says that a file's first chunk will be read.
+    func hint(at file: UInt64) { _ = post(Int(BX_FETCH_HINTED), for: file) }
+
+    /// A file's first bytes; nil if the fetch fails.
+    func fetch(_ count: Int, from file: UInt64) throws -> String? {
+        let slot = post(Int(BX_FETCH_ASKED), for: file)
+        try until { [UInt32(BX_FETCH_DONE), UInt32(BX_FETCH_ERROR)].contains(bx_load32(&slot.pointee.state)) }
+        guard slot.pointee.error == 0 else { return nil }
+        let offset = map.assumingMemoryBound(to: bx_ring.self).pointee.fetch_data_offset + file * UInt64(BX_FETCH_BYTES)
+        return String(decoding: UnsafeRawBufferPointer(start: map + Int(offset), count: count), as: UTF8.self)
+    }
+
+    /// Each file has a fetch slot of its own.
+    private func post(_ state: Int, for file: UInt64) -> UnsafeMutablePointer<bx_fetch> {
         let ring = map.assumingMemoryBound(to: bx_ring.self)
         let slot = (map + Int(ring.pointee.fetch_offset)).assumingMemoryBound(to: bx_fetch.self) + Int(file)
         slot.pointee.file = file
-        bx_store32(&slot.pointee.state, UInt32(BX_FETCH_HINTED))
+        slot.pointee.length = BX_BLOCK
+        bx_store32(&slot.pointee.state, UInt32(state))
         _ = bx_add32(&ring.pointee.fetch_seq, 1)
         bx_futex_wake(&ring.pointee.fetch_seq, 1)
+        return slot
     }
 
     /// Writes text to a file without changing its size.
