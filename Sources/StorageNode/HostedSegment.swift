@@ -20,6 +20,9 @@ final class HostedSegment: @unchecked Sendable {
     /// The segment is too far behind and is queued for a copy, which may take hours. It skips parts beyond its hole:
     /// they would count toward no commit and fill the journal, and the copied layers will contain them.
     var awaitsCopy = false
+    /// Its node came back with much log beyond a hole, as after a copy that filled its disk. It skips such parts until
+    /// a copy succeeds or the hole closes. Otherwise each failing attempt would add to the journal.
+    var isBacklogged = false
     /// The end of the last part skipped.
     var passedOver = LSN.zero
     /// The host has dropped this segment, and may have replaced it with another instance.
@@ -45,6 +48,23 @@ final class HostedSegment: @unchecked Sendable {
         self.machine = machine
         self.layers = layers
         self.tail = tail
+    }
+
+    /// Payload bytes of the parts above the SCL.
+    var backlogBytes: Int {
+        let scl = machine.scl
+        return machine.retained.reduce(0) { $0 + ($1.end > scl ? Int($1.payloadBytes) : 0) }
+    }
+
+    /// Decides whether to skip a part from the writer, and remembers it if so.
+    func passesOver(_ part: BatchHeader) -> Bool {
+        if isBacklogged, !machine.hasHoles { isBacklogged = false }
+        // Perhaps only the writer can close a backlog's hole.
+        guard isBacklogged && part.previous > machine.scl || isCopying && awaitsCopy && machine.hasHoles else {
+            return false
+        }
+        passedOver = part.end
+        return true
     }
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Foundation
 internal import LayerStore
 internal import Locks
@@ -30,6 +31,7 @@ extension StorageHost {
         logger.info("journal replayed", metadata: ["entries": "\(report.entries)"])
         let server = try StorageServer(self)
         self.server.withLock { $0 = server }
+        state.withLock { $0.listeningSince = bx_monotonic_ns() }
         links.start()
         startWork("lineage") { [self] in runLineage() }
         startWork("gossip") { [self] in runTicks() }

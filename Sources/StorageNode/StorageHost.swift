@@ -73,12 +73,16 @@ package final class StorageHost: Sendable {
         var deviceFailure: StorageFailure?
         var damaged: [NodeID: Int] = [:]
         var repaired: [NodeID: Int] = [:]
+        /// Segments whose damaged layers have not been replaced yet.
+        var unrepaired: Set<SegmentID> = []
         /// Segments to copy from peers.
         var copies = CopyQueue()
         /// Segments that peers are copying, and the time of the last request in monotonic nanoseconds.
         var exports: [UInt64: (id: SegmentID, layers: LayerStore, content: SegmentExport, used: Int64)] = [:]
         /// Where mounts read.
         var pins = ReadPins()
+        /// Since when mounts can connect and renew their pins, in monotonic nanoseconds.
+        var listeningSince: Int64?
         /// Volumes that are gone for good.
         var removed: Set<VolumeID> = []
         var scratch: [SegmentAction] = []
@@ -132,17 +136,15 @@ package final class StorageHost: Sendable {
     let keys: any VolumeKeySource
     let logger: Logger
     let state = UnfairMutex(State())
-    /// Monotonic nanoseconds.
-    let created = bx_monotonic_ns()
     let device: Mutex<Device>
     /// Held while creating a segment for a driver, and while marking a volume or node as removed. The deletion that
     /// follows therefore finds all their files, and none are added.
     let creating = Mutex<Void>(())
     /// Held while a node reads its journal again: one at a time.
     let rejoining = Mutex<Void>(())
-    /// Held while journal files are recycled. Maps each absentee to the first file that it needs; its earlier entries
-    /// have been copied forward.
-    let recycling = Mutex<[Absentee: UInt64]>([:])
+    /// Held while journal files are recycled. Maps each absentee to the files that its entries were last copied to; it
+    /// needs no earlier ones.
+    let recycling = Mutex<[Absentee: ClosedRange<UInt64>]>([:])
     /// Held during each merge step, so that other threads can wait for the step to end.
     let mergeStep = Mutex<Void>(())
     /// As on disk. Held while it is written, and taken before the state lock.
@@ -275,10 +277,7 @@ package final class StorageHost: Sendable {
                         state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.noSegment)))
                         continue
                     }
-                    if segment.isCopying, segment.awaitsCopy, segment.machine.hasHoles {
-                        segment.passedOver = part.header.end
-                        continue
-                    }
+                    if segment.passesOver(part.header) { continue }
                     if !isHeld { state.keep(part.payload, of: part.header, in: segment.tail) }
                     isHeld = true
                     withMachine(segment, payload: part.payload, in: &state) { machine, actions in

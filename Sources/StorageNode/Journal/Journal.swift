@@ -28,7 +28,8 @@ package final class Journal {
 
     private let directory: String
     private var current: JournalFile?
-    private var sequence: UInt64 = 0
+    /// The number of the newest file.
+    private(set) var sequence: UInt64 = 0
     private var offset = 0
     private let fileBytes: Int
     private var front = ByteBuffer()
@@ -127,10 +128,11 @@ package final class Journal {
                     return true
                 }
                 if case .batch(let header, _) = entry.record {
-                    ends[entry.segment] = max(ends[entry.segment] ?? .zero, header.end)
+                    ends[entry.segment, default: .zero].raise(to: header.end)
                 }
                 body(entry)
             case .damaged(let segment, let header, let append, _):
+                ends[segment, default: .zero].raise(to: header.end)
                 report.torn.append(
                     DamagedEntry(segment: segment, header: header, append: append, path: file.path, offset: at))
             case .nothing: break
@@ -325,13 +327,20 @@ package final class Journal {
 
     /// Reads a file from the disk and hands every sound entry to `body`; none if the file has been recycled meanwhile.
     /// Needs no lock.
-    /// - Parameter skipsUnreadable: false throws if there are blocks that the disk cannot read
+    /// - Parameters:
+    ///   - skipsUnreadable: false throws if there are blocks that the disk cannot read
+    ///   - includesDamaged: also hands over damaged parts, without a payload
     package static func read(
-        _ extent: Extent, skipsUnreadable: Bool = true, _ body: (JournalEntry) -> Void
+        _ extent: Extent, skipsUnreadable: Bool = true, includesDamaged: Bool = false, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
         guard let content = try readFresh(extent.path, count: extent.bytes, isPatched: skipsUnreadable) else { return }
         walk(content, sequence: extent.sequence) { parsed, _ in
-            if case .entry(let entry, _, _) = parsed { body(entry) }
+            switch parsed {
+            case .entry(let entry, _, _): body(entry)
+            case .damaged(let segment, let header, _, _):
+                if includesDamaged { body(JournalEntry(segment: segment, record: .batch(header, vdl: .zero))) }
+            case .nothing: break
+            }
         }
     }
 

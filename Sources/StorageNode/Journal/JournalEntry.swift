@@ -45,6 +45,9 @@ package struct JournalEntry: Sendable {
         self.payload = payload
     }
 
+    /// Whether this stands for a part whose payload was unreadable. Once written, it is parsed as damaged again.
+    var isDamaged: Bool { if case .batch = record { payload == nil } else { false } }
+
     /// A copy that owns its payload. A parsed payload is a slice, which keeps the whole file in memory.
     var detached: JournalEntry {
         var entry = self

@@ -36,33 +36,40 @@ extension StorageHost {
                     )
                 }
                 guard let released else { return }
-                device.journal.recycle(before: out.map { carried[$0] ?? 0 }.min() ?? .max) { released[$0] }
+                device.journal.recycle(before: out.map { carried[$0]?.lowerBound ?? 0 }.min() ?? .max) { released[$0] }
             }
         }
     }
 
     // MARK: - Nodes that are out
 
-    private func carryOver(_ carried: inout [Absentee: UInt64]) throws(StorageFailure) {
+    private func carryOver(_ carried: inout [Absentee: ClosedRange<UInt64>]) throws(StorageFailure) {
         let most = configuration.journalFilesMax
         let extents = device.withLock { $0.journal.files > most ? $0.journal.extents.dropLast() : [] }
         guard let last = extents.last?.sequence else { return }
-        let due = state.withLock { $0.absentees }.filter { (carried[$0] ?? 0) + UInt64(most) <= last + 1 }
+        let due = state.withLock { $0.absentees }.filter { absentee in
+            // Copying must free about as many files as it fills.
+            let files = carried[absentee] ?? 0...0
+            return files.lowerBound + UInt64(max(most, 2 * (files.count - 1))) <= last + 1
+        }
         guard !due.isEmpty else { return }
-        let first = due.map { carried[$0] ?? 0 }.min() ?? 0
+        let first = due.map { carried[$0]?.lowerBound ?? 0 }.min() ?? 0
         var remains: [SegmentID: Remains] = [:]
         for extent in extents where extent.sequence >= first {
             // The file is recycled afterwards, and holds the only record of the node's promises. A read error may be
             // transient, but a permanently lost block must not pin files until the disk is full.
-            try Journal.read(extent, skipsUnreadable: extents.count > 4 * most) { entry in
+            try Journal.read(extent, skipsUnreadable: extents.count > 4 * most, includesDamaged: true) { entry in
                 guard due.contains(.node(entry.segment.node)) || due.contains(.volume(entry.segment.volume)) else {
                     return
                 }
                 remains[entry.segment, default: Remains()].note(entry)
             }
         }
-        guard repeatAtEnd(remains.filter { !isRemoved($0.key.volume) }.flatMap(\.value.entries)) else { return }
-        for absentee in due { carried[absentee] = last + 1 }
+        let entries = remains.filter { !isRemoved($0.key.volume) }.flatMap(\.value.entries)
+        // A takeover must learn of damaged parts. They go first, because damage in the last append counts as torn.
+        guard repeatAtEnd(entries.filter(\.isDamaged)), repeatAtEnd(entries.filter { !$0.isDamaged }) else { return }
+        let files = (last + 1)...device.withLock { $0.journal.sequence }
+        for absentee in due { carried[absentee] = files }
         logger.notice(
             "copied journal entries of offline nodes or locked volumes forward", metadata: ["of": "\(due)"])
     }
@@ -101,7 +108,9 @@ extension StorageHost {
                 guard !state.queue.contains(where: \.record.isVital) else { return idle }
                 for id in ids where state.isReady(id.node) {
                     // The entry of a part that is known to be damaged stays in place.
-                    if let segment = state.segments[id], segment.machine.lost.isEmpty { idle.note(segment) }
+                    guard let segment = state.segments[id], segment.machine.lost.isEmpty else { continue }
+                    // So does a backlog, which may be gigabytes and is obsolete after the copy.
+                    if !(segment.isBacklogged && segment.isCopying) { idle.note(segment) }
                 }
                 return idle
             }
@@ -171,7 +180,7 @@ private struct Remains {
 
     mutating func note(_ entry: JournalEntry) {
         switch entry.record {
-        case .batch(let header, _): parts[header] = entry.detached
+        case .batch(let header, _): if parts[header]?.isDamaged != false { parts[header] = entry.detached }
         case .floor(let found): if found.lsn >= floor?.lsn ?? .zero { floor = (entry, found.lsn) }
         case .epoch, .tenure: if !states.contains(where: { $0.record == entry.record }) { states.append(entry) }
         }

@@ -23,6 +23,8 @@ extension StorageHost {
         let segments = try state.withLock { state throws(CallFailure) -> [(id: SegmentID, layers: LayerStore)] in
             guard seconds > 0 else {
                 state.pins.release(volume, by: holder)
+                // Drivers count these answers to learn whether they reach a write quorum.
+                guard state.hears(node) else { throw CallFailure("\(node) is down") }
                 return []
             }
             // The lease is host-wide. Even if this node cannot serve the LSN, other nodes or its other groups may.
@@ -45,7 +47,8 @@ extension StorageHost {
     package func readPoints(of id: SegmentID) -> (horizon: LSN, pins: [LSN]) {
         let now = bx_monotonic_ns()
         return state.withLock { state in
-            guard now - created >= Self.graceNanoseconds || configuration.startsWithoutPins else { return (.zero, []) }
+            let listened = now - (state.listeningSince ?? now)
+            guard listened >= Self.graceNanoseconds || configuration.startsWithoutPins else { return (.zero, []) }
             // An idle group's history must age too. Group 0 has a part of every batch.
             let floors = [id, SegmentID(volume: id.volume, group: .namespace, node: id.node)]
             let floor = floors.compactMap { state.segments[$0]?.machine.floor.lsn }.max() ?? .zero

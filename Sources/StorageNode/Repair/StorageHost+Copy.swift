@@ -92,9 +92,11 @@ extension StorageHost {
         }
         try importer.finish()
         state.withLock { state in
+            state.unrepaired.remove(id)
             // A node that has been restarted meanwhile has seen the layers that were exchanged.
             guard state.segments[id] === segment else { return }
             state.repaired[id.node, default: 0] += 1
+            segment.isBacklogged = false
             withMachine(id, in: &state) { machine, actions in
                 if floor.lsn > machine.complete {
                     _ = machine.installSnapshot(floor, into: &actions)

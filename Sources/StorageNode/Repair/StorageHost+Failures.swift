@@ -14,31 +14,6 @@ internal import VolumeModel
 /// meanwhile. The node is retried periodically, replays its journal, and catches up by gossip or by copying a peer's
 /// layers.
 extension StorageHost {
-    private static let firstRetryNanoseconds: Int64 = 1_000_000_000
-    private static let longestRetryNanoseconds: Int64 = 60_000_000_000
-
-    /// The retry schedule of nodes that were taken out.
-    private struct Retries {
-        private var due: [NodeID: (at: Int64, pause: Int64)] = [:]
-
-        /// Whether to retry the node now. Backs off exponentially.
-        mutating func isDue(_ node: NodeID, now: Int64) -> Bool {
-            guard let (at, pause) = due[node] else {
-                due[node] = (now + StorageHost.firstRetryNanoseconds, StorageHost.firstRetryNanoseconds)
-                return false
-            }
-            guard now >= at else { return false }
-            let next = min(pause * 2, StorageHost.longestRetryNanoseconds)
-            due[node] = (now + next, next)
-            return true
-        }
-
-        /// Forgets nodes that have been healthy for the longest pause.
-        mutating func forget(except out: Set<NodeID>, now: Int64) {
-            due = due.filter { out.contains($0.key) || now < $0.value.at + StorageHost.longestRetryNanoseconds }
-        }
-    }
-
     /// Handles an error from a segment's layers: damage is repaired, a failing disk takes its node out.
     func noteTrouble(_ id: SegmentID, _ layers: LayerStore, _ error: any Error) {
         // Missing files are expected if the node was restarted or the volume removed during the operation.
@@ -54,6 +29,8 @@ extension StorageHost {
         guard failure.path == directory || failure.path.hasPrefix(directory + "/") else { return }
         let isNew = state.withLock { state in
             guard isMeant(state), !state.isOut(id.node) else { return false }
+            // Repeating a repair that does not fit would take the node out every minute. The next scrub asks again.
+            state.unrepaired.remove(id)
             let path = segmentDirectory(id, directory)
             takeOut(id.node, failure.isLoss ? .lostLayers(of: id, in: path) : failure, in: &state)
             return true
@@ -67,31 +44,28 @@ extension StorageHost {
         logger.critical("disk failed; the node is offline", metadata: ["node": "\(node)", "error": "\(failure)"])
     }
 
-    /// Brings back nodes whose disks work again. Runs on its own thread, because such a disk may hang and a node must
-    /// first replay its journal.
+    /// Brings back nodes whose disks work again, and repeats failed repairs. Runs on its own thread, because such a
+    /// disk may hang and a node must first replay its journal.
     func runRetries() {
-        var retries = Retries()
+        var (nodes, repairs) = (RetrySchedule<NodeID>(), RetrySchedule<SegmentID>())
         while !isStopping.load(ordering: .acquiring) {
-            retryFailedNodes(&retries)
+            let (failed, unrepaired) = state.withLock { (Set($0.failed.keys), $0.unrepaired) }
+            for node in nodes.due(among: failed, now: bx_monotonic_ns()) { bringBack(node) }
+            for id in repairs.due(among: unrepaired, now: bx_monotonic_ns()) { repair(id) }
             rest(milliseconds: 250)
         }
     }
 
-    private func retryFailedNodes(_ retries: inout Retries) {
-        let now = bx_monotonic_ns()
-        let out = state.withLock { Set($0.failed.keys) }
-        retries.forget(except: out, now: now)
-        for node in out.sorted() where retries.isDue(node, now: now) {
-            watchDisk(of: node)
-            guard isUsable(node) else { continue }
-            do {
-                try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
-                // Its segments may have failed to open.
-                guard state.withLock({ $0.isReady(node) }) else { continue }
-                logger.notice("the node's disk has recovered", metadata: ["node": "\(node)"])
-            } catch {
-                logger.error("cannot bring the node back online", metadata: ["node": "\(node)", "error": "\(error)"])
-            }
+    private func bringBack(_ node: NodeID) {
+        watchDisk(of: node)
+        guard isUsable(node) else { return }
+        do {
+            try rejoin(node) { state in state.failed.removeValue(forKey: node) != nil }
+            // Its segments may have failed to open.
+            guard state.withLock({ $0.isReady(node) }) else { return }
+            logger.notice("the node's disk has recovered", metadata: ["node": "\(node)"])
+        } catch {
+            logger.error("cannot bring the node back online", metadata: ["node": "\(node)", "error": "\(error)"])
         }
     }
 
@@ -131,11 +105,24 @@ extension StorageHost {
     func noteDamage(_ id: SegmentID, _ error: LayerStoreError) {
         guard case .damaged = error else { return }
         logger.error("damaged layer; repairing from a peer", metadata: ["segment": "\(id)", "error": "\(error)"])
+        state.withLock { state in
+            // During a copy or a replay, the error may concern the previous layers.
+            guard state.isReady(id.node), state.segments[id]?.isCopying == false else { return }
+            if state.unrepaired.insert(id).inserted { state.damaged[id.node, default: 0] += 1 }
+        }
+        repair(id)
+    }
+
+    /// Queues a copy of a segment that is still damaged, unless one is queued or running.
+    private func repair(_ id: SegmentID) {
         let peer = state.withLock { state -> NodeID? in
-            // A segment already queued for a copy keeps its place. For a replaying node, the error may concern its
-            // previous layers.
-            guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return nil }
-            state.damaged[id.node, default: 0] += 1
+            guard state.isReady(id.node), state.unrepaired.contains(id) else { return nil }
+            guard let segment = state.segments[id] else {
+                // Its volume or node has been removed.
+                state.unrepaired.remove(id)
+                return nil
+            }
+            guard !segment.isCopying else { return nil }
             let peer = copyPeer(of: id, in: state)
             segment.isCopying = peer != nil
             return peer

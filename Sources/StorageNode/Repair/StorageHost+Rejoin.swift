@@ -28,6 +28,9 @@ extension StorageHost {
             checkLayers()
             let behind = state.withLock { state in
                 state.starting.remove(node)
+                for segment in state.segments.values where segment.id.node == node {
+                    segment.isBacklogged = segment.backlogBytes > configuration.layerBytes
+                }
                 return state.withdrawSegmentsLackingPayloads(of: [node])
             }
             settle()

@@ -173,6 +173,23 @@ import VolumeModel
         }
     }
 
+    @Test func `a file is kept for a damaged part that its segment still needs`() throws {
+        try Self.withDirectory { directory in
+            let first = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            for number: UInt8 in 1...2 {
+                try first.rotate(checkpoint: [])
+                try first.append([Self.entry(number)])
+            }
+            try Self.damage(1, in: directory)
+            for _ in 0..<2 {
+                let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+                #expect(try Self.read(journal).lost == [LSN(200)])
+                try journal.rotate(checkpoint: [])
+                journal.recycle { _ in LSN(199) }
+            }
+        }
+    }
+
     @Test func `every file starts with a short checkpoint`() throws {
         try Self.withDirectory { directory in
             let journal = try Journal(directory: directory, fileBytes: 64 << 10)

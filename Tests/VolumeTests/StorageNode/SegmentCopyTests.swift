@@ -214,6 +214,59 @@ private typealias F = HostFixture
         }
     }
 
+    /// a2: | copies, and journals parts | its disk is full | rejoins | copies again, and skips parts | is complete
+    @Test func `a copy that is repeated after filling the disk does not add to the journal`() throws {
+        let attempts = Atomic(0)
+        let path = Mutex("")
+        let (mayFail, maySucceed) = (Latch(), Latch())
+        @Sendable func failOnce(_ step: StoreStep) throws {
+            guard step == .layerCreated, F.isOnThread("copy") else { return }
+            let isFirst = attempts.add(1, ordering: .relaxed).oldValue == 0
+            _ = (isFirst ? mayFail : maySucceed).wait(.seconds(60))
+            if isFirst { throw StorageFailure("write", path: path.withLock { $0 }, errno: ENOSPC) }
+        }
+        try F.run(onLayerStep: failOnce) { fixture in
+            defer { for latch in [mayFail, maySucceed] { latch.open() } }
+            path.withLock { $0 = fixture.layers(of: F.a2) }
+            var end = LSN.zero
+            /// Returns the flushes that a2 needed.
+            func append(_ count: Int) throws -> UInt64 {
+                let start = end
+                end = try fixture.append(count, after: start, to: [F.a1])
+                try fixture.wait { fixture.segment(of: F.a1)?.layered == end.value }
+                let before = fixture.host.journalStatistics().flushes
+                _ = try fixture.append(count, after: start, to: [F.a2])
+                return fixture.host.journalStatistics().flushes - before
+            }
+            fixture.install(F.both, on: F.a1)
+            _ = try append(2)
+            fixture.install(F.both, on: F.a2)
+            try fixture.wait { attempts.load(ordering: .relaxed) == 1 }
+            #expect(try append(20) >= 20)
+            mayFail.open()
+            try fixture.wait { attempts.load(ordering: .relaxed) == 2 }
+            #expect(try append(20) < 10)
+            maySucceed.open()
+            #expect(try content(of: F.a1, at: end, in: fixture) == content(of: F.a2, at: end, in: fixture))
+        }
+    }
+
+    @Test func `a repair that fails is repeated without another read of the damage`() throws {
+        let hasFailed = Atomic(false)
+        @Sendable func failOnce(_ step: StoreStep) throws {
+            guard step == .layerCreated, F.isOnThread("copy") else { return }
+            if !hasFailed.exchange(true, ordering: .relaxed) { throw CancellationError() }
+        }
+        try F.run(onLayerStep: failOnce) { fixture in
+            for node in F.both { fixture.install(F.both, on: node) }
+            let end = try fixture.append(1, after: .zero, to: F.both)
+            try fixture.wait { F.both.allSatisfy { fixture.segment(of: $0)?.layered == end.value } }
+            try fixture.damageLayer(of: F.a2)
+            _ = try fixture.host.answer(.scrub(volume: F.volume, group: fixture.group, node: F.a2, layer: 0, chunk: 0))
+            try fixture.wait { fixture.host.status()[1].repaired == 1 }
+        }
+    }
+
     @Test func `a segment that has left its group holds no parts in memory`() throws {
         try F.run { fixture in
             for node in F.both { fixture.install(F.both, on: node) }

@@ -542,6 +542,55 @@ import VolumeModel
         }
     }
 
+    /// Stops a1, and has a2 fill six journal files with another volume's log.
+    private static func loadWithoutFirstNode(_ host: StorageHost) throws -> Load {
+        try host.addNode(a2, directory: nil)
+        make(a2, of: other, on: host)
+        try host.inject(.killNode(a1))
+        var load = Load(host: host, nodes: [a2], volume: other, connection: host.connect { _ in })
+        try load.append(1500)
+        return load
+    }
+
+    @Test func `a long backlog of a node that is down is not rewritten after every layer`() throws {
+        try Self.withHost(layerBytes: 1 << 10) { host, _ in
+            // Three files' worth of parts beyond a hole.
+            let (payload, connection) = (ByteBuffer(repeating: 1, count: 64 << 10), host.connect { _ in })
+            for start in (1...48).map({ LSN($0 << 16) }) {
+                let header = BatchHeader(
+                    volume: Self.volume, group: .namespace, epoch: .none, membershipEpoch: MembershipEpoch(1),
+                    start: start, end: start.advanced(by: 1 << 16), previous: start, participants: [.namespace],
+                    payloadBytes: UInt32(payload.readableBytes), payloadCRC: payload.checksum)
+                host.append(
+                    [.init(header: header, payload: payload, membership: MembershipEpoch(1), nodes: [Self.a1])],
+                    vdl: .zero, connection: connection)
+            }
+            _ = try Self.loadWithoutFirstNode(host)
+            try until { host.status()[1].segments.allSatisfy { $0.layered + 2048 > $0.scl } }
+            #expect(host.journalStatistics().bytes < 32 << 20)
+        }
+    }
+
+    @Test func `a part that was damaged while its node was down is reported to a takeover`() throws {
+        try Self.withHost(layerBytes: 1 << 10) { host, directory in
+            let end = try Self.append(after: .zero, on: host, host.connect { _ in })
+            try Self.damageNewestEntry(in: directory)
+            var load = try Self.loadWithoutFirstNode(host)
+            try load.append(pause: 2000) { host.journalStatistics().files <= 4 }
+            try host.inject(.startNode(Self.a1))
+
+            let lost = Mutex<[LSN]?>(nil)
+            let connection = host.connect { answers in
+                for case .report(let report) in answers.map(\.reply) { lost.withLock { $0 = report.lost.map(\.end) } }
+            }
+            host.deliver(
+                .claim(VolumeEpoch(7), claimant: 1), to: Self.id(Self.a1), from: .driver(connection), payload: nil,
+                create: false)
+            try until { lost.withLock { $0 != nil } }
+            #expect(lost.withLock { $0 } == [end])
+        }
+    }
+
     /// journal: | volume 1: a part, which a takeover annuls | volume 2: parts ........... |
     @Test func `an annulled part in an idle group does not make the journal grow`() throws {
         try Self.withHost(layerBytes: 1 << 10) { host, _ in

@@ -56,6 +56,13 @@ import VolumeModel
         }
     }
 
+    @Test func `an offline node does not count as answering, although its process does`() throws {
+        try withDriver { driver, host in
+            try host.inject(.killNode(Self.nodes[0]))
+            #expect(driver.countAnsweringNodes(milliseconds: 30_000) == 5)
+        }
+    }
+
     @Test func `the segments of a takeover share their flushes`() throws {
         try withDriver { driver, host in
             #expect(try driver.createVolume())
