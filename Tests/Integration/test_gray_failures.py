@@ -135,6 +135,17 @@ def test_a_host_cannot_reach_the_writer(start):
     until("the reader gets clients again", lambda: reads_from() == ADDRESSES["c"])
 
 
+def test_an_offline_node_does_not_count_towards_the_writers_quorum(start):
+    """The writer still reaches the processes of four nodes, but only the reader in zone a reaches a quorum."""
+    machines = start(writer="b")
+    region = machines.region
+    old = region.cluster()["writer"]["id"]
+    region.command("instance", "remove", instance_in(region, "c")["id"])
+    region.fault("kill-node", "a1")
+    with commits_through(machines, "a"), broken_link("b", "c"):
+        wait_writer_other_than(region, old)
+
+
 def test_only_the_supervisor_cannot_reach_a_lone_writer(start):
     machines = start(writer="b")
     region = machines.region

@@ -215,6 +215,12 @@ import Testing
         #expect(Self.loss(.seen(Self.status(.writer), agoMilliseconds: limit + 1)) != nil)
     }
 
+    @Test func `a writer is not replaced by a reader that has only just seen the nodes return`() {
+        let writer = Self.status(.writer, silent: 30_000, answering: 3)
+        #expect(Self.loss(.seen(writer, agoMilliseconds: 100), [Self.reader("r", answeringFor: 500)]) == nil)
+        #expect(Self.loss(.seen(writer, agoMilliseconds: 100), [Self.reader("r")]) != nil)
+    }
+
     @Test func `a writer whose log advances is not considered frozen or cut off`() {
         func loss(silent: Int, still: Int, answering: Int = 6) -> String? {
             Self.loss(

@@ -106,8 +106,10 @@ package struct FailoverPolicy {
         let isStill = status.watch.stillMilliseconds.map { $0 + processSilent > Self.silenceLimitMilliseconds } ?? true
         guard isStill || silent > Self.busyLimitMilliseconds else { return nil }
         if status.watch.commitsWait || answering < Self.quorum {
-            // If no instance reaches a quorum, or the nodes are slow, another writer would stall too.
-            guard answering < Self.quorum, ranked.contains(where: { reaches($0) == true }) else { return nil }
+            // If no instance reaches a quorum, or the nodes are slow, another writer would stall too. When nodes
+            // return, a reader may merely be the first to notice.
+            let othersReach = ranked.contains { reaches($0, forMilliseconds: Self.silenceLimitMilliseconds) == true }
+            guard answering < Self.quorum, othersReach else { return nil }
             return "it reaches \(answering) of 6 storage nodes, others reach more"
         }
         return "its engine has committed nothing for \(silent) ms"
