@@ -31,6 +31,8 @@ public struct CompactionLimits: Hashable, Sendable {
 /// deltas up to the target are dropped. Between rounds, small deltas are merged so that a read has few to look through.
 /// A round is due when deltas have become numerous or large, or delete much data, as when a table is dropped. An
 /// interrupted round resumes automatically, based on the images' `through`.
+///
+/// No delta touches a dropped file's images again, so they are *tidied* when nothing else is due.
 public struct CompactionPlan: Sendable {
     public enum Step: Hashable, Sendable {
         case none
@@ -42,6 +44,9 @@ public struct CompactionPlan: Sendable {
         /// Merge these neighbouring deltas.
         case merge([LayerDescriptor], points: [LSN])
     }
+
+    /// The most images that one step of tidying joins.
+    private static let joinedMax = 32
 
     public var step: Step
     /// Images that reach the round's target without being rewritten.
@@ -56,10 +61,12 @@ public struct CompactionPlan: Sendable {
     ///   - isWriterBusy: leave alone what can wait
     ///   - goneBytes: about how many bytes of the layers are of files that deltas up to an LSN remove or cut off
     ///   - isTouched: whether deltas hold anything for an image's keys in (after, through]
+    ///   - isMostlyOld: whether most of an image is versions that only its `points` need
     public static func next(
         layers: [LayerDescriptor], horizon: LSN, pins: [LSN], limits: CompactionLimits, force: Bool = false,
         isWriterBusy: Bool = false, goneBytes: (_ through: LSN) throws -> UInt64,
-        isTouched: (LayerDescriptor, _ after: LSN, _ through: LSN) throws -> Bool
+        isTouched: (LayerDescriptor, _ after: LSN, _ through: LSN) throws -> Bool,
+        isMostlyOld: (LayerDescriptor) throws -> Bool
     ) rethrows -> CompactionPlan {
         let deltas = layers.filter { $0.kind == .delta }.sorted { $0.end < $1.end }
         if isWriterBusy, deltas.count <= limits.deltasWhileBusy { return CompactionPlan(step: .none) }
@@ -67,7 +74,9 @@ public struct CompactionPlan: Sendable {
         if images.isEmpty { images = [.nothing] }
         let due = try roundTarget(images, deltas, horizon, limits, force) { isWriterBusy ? 0 : try goneBytes($0) }
         guard let target = due else {
-            return CompactionPlan(step: merge(deltas, horizon, pins, limits))
+            let step = merge(deltas, horizon, pins, limits)
+            guard step == .none, !isWriterBusy else { return CompactionPlan(step: step) }
+            return CompactionPlan(step: try tidy(images, horizon, pins, limits, isMostlyOld))
         }
         let points = readPoints(pins, below: target) + [target]
         var behind: [LayerDescriptor] = []
@@ -118,6 +127,22 @@ public struct CompactionPlan: Sendable {
         let gone = try goneBytes(target)
         return gone > max(limits.roundBytes / 2, imageBytes / 4) || gone > (imageBytes + deltaBytes) / 8 * 7
             ? target : nil
+    }
+
+    /// Rewrites an image that is mostly kept for a pin that has ended, or else joins nearly empty neighbours.
+    private static func tidy(
+        _ images: [LayerDescriptor], _ horizon: LSN, _ pins: [LSN], _ limits: CompactionLimits,
+        _ isMostlyOld: (LayerDescriptor) throws -> Bool
+    ) rethrows -> Step {
+        let through = images[0].through
+        guard through <= horizon, images.allSatisfy({ $0.through == through }) else { return .none }
+        let points = readPoints(pins, below: through) + [through]
+        if let image = try images.first(where: { try !$0.points.allSatisfy(pins.contains) && isMostlyOld($0) }) {
+            return .image(run: [image], points: points)
+        }
+        // A run fills half an image at most, so the result is one file.
+        let small = images.split { $0.bytes > limits.imageBytes / UInt64(2 * joinedMax) }.first { $0.count > 1 }
+        return small.map { .image(run: Array($0.prefix(joinedMax)), points: points) } ?? .none
     }
 
     /// The run of neighbouring deltas to merge, if there are too many.

@@ -82,10 +82,8 @@ extension LayerMap {
     }
 
     /// A `retire` step: drops the deltas up to an LSN that every image reaches.
-    public mutating func retire(through target: LSN, keeping points: [LSN]) {
+    public mutating func retire(through target: LSN) {
         deltas.removeAll { $0.layer.end <= target }
         retiredLSN = max(retiredLSN, target)
-        // Pins that are gone; the entries kept for them go when the image is next rewritten.
-        for index in images.indices { images[index].layer.points.removeAll { !points.contains($0) } }
     }
 }

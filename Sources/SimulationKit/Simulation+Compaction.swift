@@ -32,7 +32,7 @@ extension Simulation {
                 try layers.deltas.contains {
                     try $0.layer.end > after && $0.layer.start < through && $0.file.touches(image)
                 }
-            })
+            }, isMostlyOld: { $0.number.isMultiple(of: 2) })
         segment.compaction = plan.step == .none ? .idle : .written(plan, try write(plan.step, of: segment))
     }
 
@@ -77,9 +77,9 @@ extension Simulation {
         switch plan.step {
         case .none: return
         case .merge(let run, _), .image(let run, _): new.replace(Set(run.map(\.number)), with: made)
-        case .retire(let target, let points):
+        case .retire(let target, _):
             new.namespaces = made
-            new.retire(through: target, keeping: points)
+            new.retire(through: target)
         }
         new.note(advanced: Set(plan.advanced), through: plan.target)
         let pins = options.layerRules.discardOvertakenSteps ? readPoints(of: segment, at: node).pins : []

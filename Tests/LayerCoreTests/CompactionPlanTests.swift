@@ -27,7 +27,7 @@ import VolumeModel
         return CompactionPlan.next(
             layers: layers, horizon: LSN(horizon), pins: pins.map(LSN.init), limits: limits, force: force,
             isWriterBusy: isWriterBusy, goneBytes: { _ in gone },
-            isTouched: { image, _, _ in touched.contains(image.number) })
+            isTouched: { image, _, _ in touched.contains(image.number) }, isMostlyOld: { $0.number == 2 })
     }
 
     @Test func `a small number of deltas is not compacted`() {
@@ -124,7 +124,7 @@ import VolumeModel
             while true {
                 let step = CompactionPlan.next(
                     layers: layers, horizon: horizon, pins: [], limits: limits, goneBytes: { _ in 0 },
-                    isTouched: { _, _, _ in true }
+                    isTouched: { _, _, _ in true }, isMostlyOld: { _ in false }
                 ).step
                 guard case .merge(let run, _) = step, let head = run.first, let tail = run.last else {
                     // A round of images would drop what is older.
@@ -158,5 +158,22 @@ import VolumeModel
             image(1, 20, 0...9), image(4, 0, through: 20, 10...(.max)), delta(10, 20, 1000), delta(11, 30, 1),
         ]
         #expect(plan(layers, pins: [3, 25]).step == .retire(target: LSN(20), points: [LSN(3), LSN(20)]))
+    }
+
+    @Test func `an image that is mostly old versions is rewritten once their pin has ended`() {
+        var layers = [image(1, 20, 0...9, bytes: 1 << 27), image(2, 20, 10...(.max), bytes: 1 << 27)]
+        for index in layers.indices { layers[index].points = [LSN(3), LSN(5)] }
+        #expect(plan(layers, pins: [3, 5]).step == .none)
+        #expect(plan(layers, pins: [5, 25]).step == .image(run: [layers[1]], points: [LSN(5), LSN(20)]))
+        #expect(plan(layers, horizon: 0).step == .none)
+    }
+
+    @Test func `nearly empty neighbouring images are joined`() {
+        let layers = [
+            image(1, 20, 0...9), image(2, 20, 10...19, bytes: 1 << 27), image(3, 10, through: 20, 20...29),
+            image(4, 20, 30...(.max)),
+        ]
+        #expect(plan(layers, pins: [15]).step == .image(run: [layers[2], layers[3]], points: [LSN(15), LSN(20)]))
+        #expect(plan(Array(layers.dropLast())).step == .none)
     }
 }

@@ -68,7 +68,9 @@ package struct ArchivedSegment: Sendable {
             var archived = layer
             // A backup does not need other readers' pins.
             archived.points.removeAll { $0 != lsn && (layer.kind != .delta || $0 != layer.points.last) }
-            if let known = manifest.layers.first(where: { $0.covers(archived) }) {
+            // A much larger image holds dropped data that the nodes have since collected.
+            let fits = { (known: LayerDescriptor) in layer.kind != .image || known.bytes / 2 <= layer.bytes }
+            if let known = manifest.layers.first(where: { $0.covers(archived) && fits($0) }) {
                 (archived.number, archived.bytes) = (known.number, known.bytes)
             } else {
                 // Never reused, even if the copy fails: the object store may still complete an unanswered request.

@@ -59,7 +59,8 @@ extension LayerStore {
             layers: set.all(through: end).map(\.layer), horizon: min(horizon, end), pins: pins(), limits: limits,
             force: force || times > limits.recordBytes, isWriterBusy: isWriterBusy,
             goneBytes: { try goneBytes(of: set, through: $0) },
-            isTouched: { try isTouched($0, by: set.deltas, after: $1, through: $2) })
+            isTouched: { try isTouched($0, by: set.deltas, after: $1, through: $2) },
+            isMostlyOld: { try set.listed([$0]).allSatisfy(isMostlyOld) })
         do {
             switch plan.step {
             case .none: return try snapshotIfDue(set, twins, through: end)
@@ -123,6 +124,19 @@ extension LayerStore {
         return false
     }
 
+    /// Whether superseded versions fill most of an image, judging by two of its chunks.
+    private func isMostlyOld(_ image: LiveLayer) throws -> Bool {
+        let keys = BlockKey.lowest...BlockKey.highest
+        let chunks = image.file.entryChunks(keys)
+        guard !chunks.isEmpty else { return false }
+        return try [1, 3].allSatisfy { quarter in
+            let sample = try chunk(image.file, chunks.lowerBound + (chunks.count - 1) * quarter / 4)
+            var newest: [BlockKey: Int] = [:]
+            try BlockEntry.scan(sample, keys) { newest[$0.key] = $0.bytes.readableBytes }
+            return newest.values.reduce(0, +) < sample.readableBytes / 3
+        }
+    }
+
     private func makeImages(
         _ set: LayerSet, _ twins: LayerTwins, _ run: [LayerDescriptor], _ points: [LSN], advanced: [UInt32]
     ) throws -> CompactionWork {
@@ -179,7 +193,7 @@ extension LayerStore {
         try twins.commit(made) { set, made, own in
             set.replace(own(old), with: made)
             set.note(advanced: own(advanced), through: target)
-            set.retire(through: target, keeping: points)
+            set.retire(through: target)
             set.timelineBase = base
         }
         return .retire

@@ -299,7 +299,9 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
 
     /// group 1: | a table | dropped | at rest ............ |
     /// group 0: |                   | goes on | ... | ... |
-    @Test func `data dropped in an idle group disappears from storage and later restore points`() throws {
+    /// - Parameter isPinned: a mount needs the data until it is in an image, and in a backup of that image
+    @Test(arguments: [false, true])
+    func `data dropped in an idle group disappears from storage and later restore points`(isPinned: Bool) throws {
         let history: UInt64 = 4096
         func configure(_ settings: inout StorageHostConfiguration) {
             (settings.layerBytes, settings.historyBytes) = (1, history)
@@ -322,16 +324,20 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 return names.group(of: FileID(table), chunk: 0) == GroupID(1)
             }
             ring.write((0..<3000).map { _ in UUID().uuidString }.joined(), to: table)
+            try Self.settle(fixture, ring)
+            let held = LSN(fixture.driver.status().vdl)
             ring.enter(Int(BX_OP_UNLINK), file: table, body: Array("\(table)\0".utf8))
             try Self.settle(fixture, ring)
-            func backedUp() throws -> UInt64 { try #require(try fixture.take().groups.first { $0.group == 1 }).bytes }
-            #expect(try backedUp() > 50_000)
-
-            try until {
-                ring.write("\(UUID())\(UUID())\(UUID())", to: 1)
+            func backedUp() throws -> RestorePoint.Group {
+                ring.write((0..<6).map { _ in UUID().uuidString }.joined(), to: 1)
                 try Self.settle(fixture, ring)
-                return try backedUp() < 1000
+                return try #require(try fixture.take().groups.first { $0.group == 1 })
             }
+            try fixture.reader.holding(held) {
+                if isPinned { try until(within: .seconds(120)) { try backedUp().from > held.value } }
+                #expect(try backedUp().bytes > 50_000)
+            }
+            try until(within: .seconds(120)) { try backedUp().bytes < 1000 }
             let files = try fixture.restore(fixture.take())
             #expect(files["1"] != nil && files["\(table)"] == nil)
         }
