@@ -20,7 +20,7 @@ from moto.server import ThreadedMotoServer
 
 from harness.cluster import remove
 from harness.commits import TABLE, Committer
-from harness.region import Failed, amcheck, children, free_port, is_alive, kill, run_in_engine, timestamp, title, until
+from harness.region import Failed, amcheck, children, free_port, is_alive, kill, moment, run_in_engine, timestamp, title, until
 
 
 def restore(region, name, *arguments):
@@ -108,12 +108,12 @@ class TestPostgres:
             time.sleep(3)
             connection.execute("DROP TABLE beat")
         moments = [(f"moment-{i}", rng.uniform(beats[0][1] + 1, beats[-1][0])) for i in range(2)]
-        for name, moment in [*moments, ("rest", rest)]:
-            url = restore(region, name, "--cluster", "demo", "--time", timestamp(moment))
+        for name, target in [*moments, ("rest", rest)]:
+            url = restore(region, name, "--cluster", "demo", "--time", timestamp(target))
             (last,) = query(url, "SELECT max(id) FROM beat")
-            assert beats[last][0] <= moment + 0.001
-            missing = [began for began, ended in beats[last + 1:] if ended < moment]
-            assert not missing or name != "rest" and moment - missing[0] < 1.1
+            assert beats[last][0] <= target + 0.001
+            missing = [began for began, ended in beats[last + 1:] if ended < target]
+            assert not missing or name != "rest" and target - missing[0] < 1.1
             region.command("instance", "remove", f"{name}-1", check=False)
 
     def test_password(self, region):
@@ -219,6 +219,11 @@ def test_another_region(make_region, tmp_path, monkeypatch):
             # The new cluster has its administrator all the same.
             cursor.execute(f"DROP USER '{urllib.parse.urlsplit(maria).username}'@'%'")
         lost.command("backup", "create", "pg", "--cluster", "demo-pg")
+        early = moment()
+        lost.command("backup", "create", "before", "--cluster", "demo-pg")
+        # The cluster gets a new volume, whose backups do not reach back that far.
+        lost.command("backtrack", "--cluster", "demo-pg", "--to", moment())
+        lost.command("backup", "create", "later", "--cluster", "demo-pg")
         lost.command("backup", "create", "my", "--cluster", "demo-my")
         keyring = tmp_path / "keyring.json"
         shutil.copy(lost.directory / "keys/keyring.json", keyring)
@@ -228,6 +233,7 @@ def test_another_region(make_region, tmp_path, monkeypatch):
         region = make_region(arguments=["--no-api", "--no-demo", "--backups", address])
         region.up("--keyring", keyring)
         assert query(restore(region, "pg", "--snapshot", "pg"), "SELECT count(*) FROM kept") == (100000,)
+        assert query(restore(region, "early", "--cluster", "demo-pg", "--time", early), "SELECT count(*) FROM kept") == (100000,)
         # Restore the latest state, by the cluster's former name.
         with connect(restore(region, "my", "--cluster", "demo-my")) as connection, connection.cursor() as cursor:
             cursor.execute("CHECKSUM TABLE shop.kept")

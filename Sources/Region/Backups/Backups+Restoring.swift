@@ -26,11 +26,11 @@ extension Backups {
         }
         let source = request.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
-        guard let volume = try live?.volume ?? lostVolume(source),
+        let time = try request.time.map(Self.pastMoment)
+        guard let volume = try live?.volume ?? lostVolume(source, at: time),
             // For a live cluster, the stored note would be as stale as the newest backup.
             let note = try live.map(note(of:)) ?? catalog.note(of: volume)
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
-        let time = try request.time.map(Self.pastMoment)
         // A cluster that has since been backtracked had a different volume at that time.
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),
             then.volume != volume
@@ -70,11 +70,15 @@ extension Backups {
         return Origin(source: source, note: note)
     }
 
-    /// The most recently backed-up volume of a deleted cluster.
-    private func lostVolume(_ source: String) throws -> VolumeID? {
+    /// The most recently backed-up volume of a deleted cluster, preferring those that can restore the time. A cluster
+    /// gets a new volume at each backtrack and upgrade.
+    private func lostVolume(_ source: String, at time: UInt64?) throws -> VolumeID? {
         if let volume = VolumeID(text: source) { return volume }
-        let found = try catalog.volumes().filter { try catalog.note(of: $0)?.cluster == source }
-        return try found.max { try catalog.points(of: $0).last?.time ?? 0 < catalog.points(of: $1).last?.time ?? 0 }
+        let named = try catalog.volumes().filter { try catalog.note(of: $0)?.cluster == source }
+            .map { (volume: $0, points: try catalog.points(of: $0)) }
+            .sorted { $0.points.last?.time ?? 0 < $1.points.last?.time ?? 0 }
+        let holding = time.flatMap { time in named.last { $0.points.contains { $0.holds(time: time) } } }
+        return (holding ?? named.last)?.volume
     }
 
     private static func text(_ from: UInt64?, _ to: UInt64?) -> String {
