@@ -4,7 +4,6 @@ internal import ArgumentParser
 internal import ControlPlane
 internal import Engines
 internal import Foundation
-internal import Glibc
 internal import Region
 
 struct Instance: ParsableCommand {
@@ -125,12 +124,13 @@ extension Instance {
             }
             // Removal takes several steps. Repeat the command until the last one is done.
             let end = ContinuousClock.now + .seconds(max(target.timeout, 1))
+            let pacer = StatusPacer()
             repeat {
                 _ = try target.send(ClusterCommand(.removeInstance, instance: id))
                 if try !target.region.status().clusters.contains(where: hasIt) {
                     return target.json ? try ["removed": id].printJSON() : print("\(id) was removed")
                 }
-                usleep(100_000)
+                pacer.pause()
             } while ContinuousClock.now < end
             throw RegionError("\(id) is still stopping", remedy: "run the command again")
         }

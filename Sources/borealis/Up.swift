@@ -109,7 +109,7 @@ struct Up: ParsableCommand {
         var last = ""
         while true {
             let report = supervisor.status()
-            if report.isAvailable && report.nodes.contains(where: { $0.state == .up }) { return report }
+            if report.hasStarted { return report }
             if report.progressText != last && !quiet { Terminal.note(report.progressText) }
             last = report.progressText
             pacer.pause()

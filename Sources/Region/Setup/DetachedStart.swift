@@ -66,8 +66,7 @@ package enum DetachedStart {
             if let exit = supervisor.poll() { throw failure(log: log, from: logged, exit: exit) }
             let client = AdminClient(path: directory.regionSocket)
             if let report = try? client.send(AdminRequest(.status), timeoutSeconds: 10).region {
-                let isDone = isHost || report.host != nil
-                if isDone || report.isAvailable && report.nodes.contains(where: { $0.state == .up }) { return report }
+                if isHost || report.host != nil || report.hasStarted { return report }
                 let now = report.progressText
                 if now != last { progress(now) }
                 last = now
@@ -94,6 +93,9 @@ package enum DetachedStart {
 }
 
 extension StatusReport {
+    /// Whether `borealis up` may stop waiting. A region without clusters waits for its storage.
+    package var hasStarted: Bool { isAvailable && nodes.contains { $0.state == .up } }
+
     /// What the region is doing, in a few words.
     package var progressText: String {
         let clusters = clusters.map { "\($0.id): \($0.status.rawValue)\($0.reason.map { ", \($0)" } ?? "")" }
