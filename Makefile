@@ -47,9 +47,10 @@ shim:
 build-tests: shim
 	nice -n 19 bash -e Tests/Integration/environment & $(BUILD) --build-tests && wait $$!
 
-## All tests.
+## All tests. The simulator runs alone, because it keeps two cores busy.
 test: setup build-tests
 	scripts/check-purity
+	scripts/test-unit --filter SimulationKitTests
 	scripts/test Tests/*/run-* scripts/test-unit scripts/test-shim
 
 ## The full suites with real engines, including the tests that CI skips and longer randomized runs.
@@ -63,7 +64,7 @@ test-long: setup build
 test-upstream: setup build
 	Tests/Upstream/run $(ARGS)
 
-## Only the unit tests and a short simulator run: make unit ARGS="--filter SnapshotTests"
+## Only the unit tests: make unit ARGS="--filter SnapshotTests"
 unit: build-tests
 	scripts/test-unit $(ARGS)
 

@@ -242,13 +242,14 @@ def test_a_reader_finishes_its_statements_before_deletion(api, trio):
     api.wait("db_instance_available", DBInstanceIdentifier=f"{trio}-4")
     host, reader = address(api, f"{trio}-4"), api.cluster(trio)["ReaderEndpoint"]
     with contextlib.closing(connect(host)) as connection, ThreadPoolExecutor() as pool:
-        slow = pool.submit(lambda: connection.execute("SELECT 7 FROM pg_sleep(6)").fetchone()[0])
-        until("the query is running", lambda: ask(
-            host, "SELECT count(*) > 0 FROM pg_stat_activity WHERE query LIKE '%pg_sleep(6)' AND state = 'active'"), 10)
-        api.rds.delete_db_instance(DBInstanceIdentifier=f"{trio}-4")
-        until("new connections go elsewhere", lambda: host not in {
-            ask(reader, "SELECT host(inet_server_addr())") for _ in range(6)}, 5)
-        assert api.instance(f"{trio}-4")["DBInstanceStatus"] == "deleting"
+        with contextlib.closing(connect(host)) as blocker:
+            blocker.execute("SELECT pg_advisory_lock(1)")
+            slow = pool.submit(lambda: connection.execute("SELECT 7 FROM pg_advisory_lock(1)").fetchone()[0])
+            until("the query is running", lambda: ask(host, "SELECT count(*) > 0 FROM pg_locks WHERE NOT granted"))
+            api.rds.delete_db_instance(DBInstanceIdentifier=f"{trio}-4")
+            until("new connections go elsewhere", lambda: host not in {
+                ask(reader, "SELECT host(inet_server_addr())") for _ in range(12)}, 60)
+            assert api.instance(f"{trio}-4")["DBInstanceStatus"] == "deleting"
         assert slow.result(30) == 7
     api.wait("db_instance_deleted", DBInstanceIdentifier=f"{trio}-4")
 
