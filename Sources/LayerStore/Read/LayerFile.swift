@@ -28,6 +28,7 @@ final class LayerFile: Sendable {
     /// The sealer for this layer's key.
     private let sealer: Sealer?
     private let trouble: Mutex<String?>
+    private let sampledAsOld = Mutex<Bool?>(nil)
 
     /// A layer just written.
     init(
@@ -168,6 +169,20 @@ final class LayerFile: Sendable {
             if let errno = error.shortage { throw .shortage(errno: errno) }
             throw .damaged(layer: number, chunk: nil, what: "\(error)")
         }
+    }
+
+    /// Whether superseded versions fill most of an image, judging by two of its chunks. Only the first call reads them.
+    func isMostlyOld() throws -> Bool {
+        guard entryCount > 0 else { return false }
+        if let known = sampledAsOld.withLock({ $0 }) { return known }
+        let isOld = try [1, 3].allSatisfy { quarter in
+            let sample = try chunk((entryCount - 1) * quarter / 4)
+            var newest: [BlockKey: Int] = [:]
+            try BlockEntry.scan(sample, BlockKey.lowest...BlockKey.highest) { newest[$0.key] = $0.bytes.readableBytes }
+            return newest.values.reduce(0, +) < sample.readableBytes / 3
+        }
+        sampledAsOld.withLock { $0 = isOld }
+        return isOld
     }
 
     // MARK: - The sparse index

@@ -60,7 +60,7 @@ extension LayerStore {
             force: force || times > limits.recordBytes, isWriterBusy: isWriterBusy,
             goneBytes: { try goneBytes(of: set, through: $0) },
             isTouched: { try isTouched($0, by: set.deltas, after: $1, through: $2) },
-            isMostlyOld: { try set.listed([$0]).allSatisfy(isMostlyOld) })
+            isMostlyOld: { try set.listed([$0]).allSatisfy { try $0.file.isMostlyOld() } })
         do {
             switch plan.step {
             case .none: return try snapshotIfDue(set, twins, through: end)
@@ -122,19 +122,6 @@ extension LayerStore {
             }
         }
         return false
-    }
-
-    /// Whether superseded versions fill most of an image, judging by two of its chunks.
-    private func isMostlyOld(_ image: LiveLayer) throws -> Bool {
-        let keys = BlockKey.lowest...BlockKey.highest
-        let chunks = image.file.entryChunks(keys)
-        guard !chunks.isEmpty else { return false }
-        return try [1, 3].allSatisfy { quarter in
-            let sample = try chunk(image.file, chunks.lowerBound + (chunks.count - 1) * quarter / 4)
-            var newest: [BlockKey: Int] = [:]
-            try BlockEntry.scan(sample, keys) { newest[$0.key] = $0.bytes.readableBytes }
-            return newest.values.reduce(0, +) < sample.readableBytes / 3
-        }
     }
 
     private func makeImages(
