@@ -28,8 +28,21 @@ BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
 DEADLINE = float(os.environ.get("BOREALIS_TEST_DEADLINE", "240"))
 PG_BIN = os.environ.get("BOREALIS_PG_BIN", "/usr/lib/postgresql/15/bin")
 
-FIRST_PORT = 16000 + (os.getpid() * 37) % 3000
-_ports = itertools.cycle(range(FIRST_PORT, FIRST_PORT + 900))
+PORT_BLOCKS = range(16000, 20000, 500)
+# Bound to an abstract name, which Linux releases when the process exits.
+_port_lock = socket.socket(socket.AF_UNIX)
+
+
+def _own_ports():
+    """Cycles through a block that no other suite uses, so that none takes the port of a region that is down."""
+    for first in PORT_BLOCKS:
+        with contextlib.suppress(OSError):
+            _port_lock.bind(f"\0borealis-test-ports-{first}")
+            return itertools.cycle(range(first, first + PORT_BLOCKS.step))
+    raise RuntimeError(f"{len(PORT_BLOCKS)} test suites are running already; wait for one to end")
+
+
+_ports = _own_ports()
 
 
 def free_port():
