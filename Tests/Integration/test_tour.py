@@ -581,7 +581,7 @@ def test_foreground(make_region, end):
         [BOREALIS, "up", "--json", "--data", str(region.directory), "--port", str(region.port)], stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL, text=True, preexec_fn=lambda: signal.signal(end, signal.SIG_DFL))
     try:
-        from harness.region import _read_json, run_in_engine
+        from harness.region import _read_json
         status = json.loads(_read_json(process, 200) or "{}")
         with psycopg.connect(status["clusters"][0]["writer"]["url"], connect_timeout=10) as connection:
             assert connection.execute("SELECT 1").fetchone() == (1,)
