@@ -43,3 +43,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Backups of {{ $labels.DBClusterIdentifier }} are failing."}
+      - alert: BorealisBackupDamaged
+        expr: BackupDamaged == 1
+        labels: {severity: warning}
+        annotations: {summary: "Backups of {{ $labels.DBClusterIdentifier }} have lost objects."}

@@ -44,7 +44,8 @@ package struct BackupCatalog: Sendable {
     // MARK: - Snapshots
 
     package func snapshots() throws -> [Snapshot] {
-        try store.list("snapshots/").compactMap { try read($0) }
+        // Some S3 clients leave an empty object to mark a folder.
+        try store.list("snapshots/").filter { $0.hasSuffix(".json") }.compactMap { try read($0) }
     }
 
     package func snapshot(_ name: String) throws -> Snapshot? { try read("snapshots/\(name).json") }
@@ -106,6 +107,14 @@ package struct BackupCatalog: Sendable {
         return try ArchivedSegment(volume, group, decoding: ByteBuffer(data: data))
     }
 
+    /// Nil if the manifest is missing or damaged.
+    /// - Throws: if the store fails
+    func segmentIfReadable(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) throws -> ArchivedSegment? {
+        try store.get(Self.name(volume, group, manifest: manifest)).flatMap {
+            try? ArchivedSegment(volume, group, decoding: ByteBuffer(data: $0))
+        }
+    }
+
     func save(_ segment: ArchivedSegment, _ volume: VolumeID, _ group: GroupID, manifest: UInt64) throws {
         try store.put(Self.name(volume, group, manifest: manifest), Data(buffer: segment.encoded))
     }
@@ -116,40 +125,54 @@ package struct BackupCatalog: Sendable {
     ///   - points: all restore points, ascending; on return, those to keep, even if removing the others fails
     ///   - unfinished: its objects are kept too
     ///   - choose: given all restore points, returns the LSNs of those to keep
+    /// - Returns: as `removeAll`
+    @discardableResult
     package func expire(
         _ points: inout [RestorePoint], sparing unfinished: UnfinishedBackup = UnfinishedBackup(), of volume: VolumeID,
         keeping choose: ([RestorePoint]) throws -> Set<UInt64>
-    ) throws {
+    ) throws -> [String] {
         let kept = try choose(points)
         points.removeAll { !kept.contains($0.lsn) }
-        try removeAll(but: points, and: unfinished, of: volume)
+        return try removeAll(but: points, and: unfinished, of: volume)
     }
 
     /// Removes all restore points except `points`, and every object that neither these nor the next backup needs. No
     /// backup of the volume may run concurrently.
     ///
     /// - Parameter points: if empty, and there is no unfinished backup, nothing is left of the volume
+    /// - Returns: the names of needed objects that are missing and of damaged manifests, ascending
+    @discardableResult
     package func removeAll(
         but points: [RestorePoint], and unfinished: UnfinishedBackup = UnfinishedBackup(), of volume: VolumeID
-    ) throws {
+    ) throws -> [String] {
         let kept = Set(points.map(\.lsn))
         for lsn in try lsns(of: volume) where !kept.contains(lsn) {
             try store.remove("\(volume)/points/\(Self.digits(lsn)).json")
         }
         var needed: Set<String> = []
+        var unreadable: Set<String> = []
         func need(_ segment: ArchivedSegment, of group: GroupID) {
             for layer in segment.layers { needed.insert(Self.name(volume, group, layer: layer.number)) }
         }
         for (group, segment) in unfinished.segments { need(segment, of: group) }
         for entry in points.flatMap(\.groups) + unfinished.groups.values {
             let group = GroupID(entry.group)
+            let manifest = Self.name(volume, group, manifest: entry.manifest)
             // An idle group shares one manifest across many restore points.
-            guard needed.insert(Self.name(volume, group, manifest: entry.manifest)).inserted else { continue }
-            need(try segment(volume, group, manifest: entry.manifest), of: group)
+            guard needed.insert(manifest).inserted else { continue }
+            if let segment = try segmentIfReadable(volume, group, manifest: entry.manifest) {
+                need(segment, of: group)
+            } else {
+                // The operator may still recover the manifest, and it may name any of the group's layers.
+                unreadable.insert(manifest)
+                needed.formUnion(try store.list("\(volume)/\(group)/layer-"))
+            }
         }
+        let present = try store.list("\(volume)/g")
         // Manifests before layers.
-        for name in try store.list("\(volume)/g").reversed() where !needed.contains(name) { try store.remove(name) }
+        for name in present.reversed() where !needed.contains(name) { try store.remove(name) }
         // The note goes last: `volumes` lists the notes, so the remains of an interrupted removal can still be found.
         if needed.isEmpty { try store.remove(Self.name(volume)) }
+        return needed.subtracting(present).union(unreadable).sorted()
     }
 }

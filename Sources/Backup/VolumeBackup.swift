@@ -15,8 +15,15 @@ package struct UnfinishedBackup: Sendable {
     var groups: [GroupID: RestorePoint.Group] = [:]
     /// Groups that were partly copied.
     var segments: [GroupID: ArchivedSegment] = [:]
+    /// Groups that have lost objects since the last restore point. They are archived again even if they are idle.
+    var broken: Set<GroupID> = []
 
     package init() {}
+
+    /// The newest archived state of each group.
+    func groups(after last: RestorePoint?) -> [GroupID: RestorePoint.Group] {
+        Dictionary(uniqueKeysWithValues: (last?.groups ?? []).map { (GroupID($0.group), $0) }).merging(groups) { $1 }
+    }
 }
 
 /// Backs a volume up incrementally: each backup uploads the layers that the object store lacks.
@@ -61,13 +68,14 @@ package final class VolumeBackup: Sendable {
     ///
     /// - Parameters:
     ///   - lsn: an LSN known to be durable, which the restore point must include
+    ///   - checkingIdleGroups: whether to replace lost objects of unchanged groups too, at two requests a group
     ///   - claim: called before anything is written; throws if another region backs the volume up
     ///   - progress: called with the number of bytes uploaded so far
     /// - Returns: all restore points, ascending
     /// - Throws: on failure; a retry skips what was already uploaded
     package func take(
-        _ reader: VolumeReader, atLeast lsn: LSN = .zero, claim: () throws -> Void = {},
-        progress: (UInt64) -> Void = { _ in }
+        _ reader: VolumeReader, atLeast lsn: LSN = .zero, checkingIdleGroups: Bool = false,
+        claim: () throws -> Void = {}, progress: (UInt64) -> Void = { _ in }
     ) throws -> [RestorePoint] {
         try state.withLock { state in
             try? FileManager.default.removeItem(atPath: staging)
@@ -75,6 +83,11 @@ package final class VolumeBackup: Sendable {
                 atPath: staging, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
             defer { try? FileManager.default.removeItem(atPath: staging) }
             var points = try points(&state)
+            if checkingIdleGroups {
+                for (group, entry) in state.unfinished.groups(after: points.last) {
+                    if try !catalog.salvage(entry, of: volume).isWhole { state.unfinished.broken.insert(group) }
+                }
+            }
             let point = try take(reader, atLeast: lsn, after: points.last, claim, &state, progress)
             points.removeAll { $0.lsn == point.lsn }
             points.append(point)
@@ -86,15 +99,17 @@ package final class VolumeBackup: Sendable {
     /// Removes restore points and the objects that only they needed.
     ///
     /// - Parameter choose: given all restore points, ascending, returns the LSNs of those to keep
-    /// - Returns: the remaining restore points, ascending
-    package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws -> [RestorePoint] {
+    /// - Returns: the remaining restore points, ascending, and the names of their objects that are lost
+    package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
+        -> (points: [RestorePoint], lost: [String])
+    {
         try state.withLock { state in
             var points = try points(&state)
             // Even on failure: if the cache differs from the store, `points` reloads it and forgets the unfinished
             // backup.
             defer { state.points = points }
-            try catalog.expire(&points, sparing: state.unfinished, of: volume, keeping: choose)
-            return points
+            let lost = try catalog.expire(&points, sparing: state.unfinished, of: volume, keeping: choose)
+            return (points, lost)
         }
     }
 
@@ -120,7 +135,7 @@ package final class VolumeBackup: Sendable {
         let tail = try Self.tail(reader, atLeast: max(lsn, LSN(last?.lsn ?? 0)))
         try claim()
         state.owner = try catalog.owner(of: volume)
-        if var last, last.lsn == tail.lsn.value {
+        if var last, last.lsn == tail.lsn.value, state.unfinished.broken.isEmpty {
             // No writes since the last restore point. The clock may have been set back.
             last.time = max(time, last.fromTime)
             try catalog.save(last, of: volume)
@@ -156,22 +171,22 @@ package final class VolumeBackup: Sendable {
         _ tail: VolumeTail, after last: RestorePoint?, _ reader: VolumeReader, _ unfinished: inout UnfinishedBackup,
         _ progress: (UInt64) -> Void
     ) throws -> [RestorePoint.Group] {
-        let known = Dictionary(uniqueKeysWithValues: (last?.groups ?? []).map { (GroupID($0.group), $0) })
-            .merging(unfinished.groups) { $1 }
+        let known = unfinished.groups(after: last)
         var sent: UInt64 = 0
         var groups: [RestorePoint.Group] = []
         for (group, end) in tail.ends.sorted(by: { $0.key < $1.key }) {
             let before = known[group]
             if let before, before.end == end.value, before.manifest <= tail.lsn.value,
-                !isLookedAtAgain(before, at: tail.lsn)
+                !isLookedAtAgain(before, at: tail.lsn), !unfinished.broken.contains(group)
             {
                 groups.append(before)
                 continue
             }
+            try unfinished.segments[group]?.keepLayers(catalog.layers(volume, group))
             // Only segments without a manifest stay in memory: a volume may have thousands of groups.
             var segment =
                 try unfinished.segments.removeValue(forKey: group)
-                ?? before.map { try catalog.segment(volume, group, manifest: $0.manifest) }
+                ?? before.map { try catalog.salvage($0, of: volume).segment }
                 ?? ArchivedSegment(volume, group)
             do {
                 try copy(group, upTo: end, keeping: tail.lsn, reader, &segment) {

@@ -12,15 +12,15 @@ struct S3Refusal: Error, CustomStringConvertible {
 
     /// Whether the error is transient, so that a retry may succeed.
     var isPassing: Bool { status >= 500 || status == 429 || status == 408 || code == "RequestTimeout" }
-    /// Whether there is no such object.
-    var isAbsence: Bool { status == 404 && code != "NoSuchBucket" }
+    /// Whether there is no such object. A bare 404 may come from a gateway that has lost its route to the store.
+    var isAbsence: Bool { status == 404 && code == "NoSuchKey" }
 
     var description: String { "the object store returned \(status) \(code) for \(request) (\(remedy))" }
 
     private var remedy: String {
         if let region { return "the bucket is in another region: set region=\(region) in its address" }
         return switch status {
-        case 404: "create the bucket, or correct its name"
+        case _ where code == "NoSuchBucket": "create the bucket, or correct its name"
         case _ where code == "RequestTimeTooSkewed": "correct this machine's clock"
         case 400..<404: "check the credentials, which have to allow listing, reading, writing and deleting"
         default: "check the server, and try again"

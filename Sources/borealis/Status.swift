@@ -52,6 +52,7 @@ struct Status: ParsableCommand {
                 warn("  \(cluster.id): \(copies) of \(Membership.copies) copies are up")
             }
             if let trouble = cluster.backupTrouble { warn("  \(cluster.id) is not backed up: \(trouble)") }
+            if let damage = cluster.backupDamage { warn("  backups of \(cluster.id) are \(damage)") }
             // Users who supply their own key expect all their data to be encrypted under it.
             for instance in cluster.members where cluster.masterKey != nil && instance.isCacheEncrypted == false {
                 warn("  \(instance.id): its file system cannot encrypt its local cache (ext4: `tune2fs -O encrypt`)")

@@ -195,9 +195,12 @@ def test_another_region(make_region, tmp_path, monkeypatch):
     try:
         host, port = server.get_host_and_port()
         import boto3
-        boto3.client(
+        s3 = boto3.client(
             "s3", endpoint_url=f"http://{host}:{port}", region_name="us-east-1", aws_access_key_id="key",
-            aws_secret_access_key="secret").create_bucket(Bucket="backups")
+            aws_secret_access_key="secret")
+        s3.create_bucket(Bucket="backups")
+        # A folder, as the S3 console makes them.
+        s3.put_object(Bucket="backups", Key="borealis/snapshots/", Body=b"")
         address = f"s3://backups/borealis?endpoint=http://{host}:{port}"
         monkeypatch.setenv("BOREALIS_S3_ACCESS_KEY_ID", "key")
         monkeypatch.setenv("BOREALIS_S3_SECRET_ACCESS_KEY", "secret")
@@ -419,3 +422,25 @@ def test_a_snapshot_passes_over_damaged_copies(make_region):
         region.fault("corrupt", node, "--blocks", 5)
     region.command("backup", "create", "sound")
     assert query(restore(region, "again", "--snapshot", "sound"), "SELECT count(*) FROM kept") == (1000,)
+
+
+def test_lost_objects_are_reported_and_uploaded_again(make_region):
+    region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
+    region.up()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE kept AS SELECT generate_series(1, 1000) n")
+    region.command("backup", "create", "damaged")
+    groups = list(region.directory.glob("backups/vol-*/g*"))
+    assert len(groups) > 1
+    for group in groups:
+        min(group.glob("layer-*")).unlink()
+    with region.connect() as connection:
+        connection.execute("INSERT INTO kept VALUES (0)")
+    region.command("backup", "create", "whole")
+    assert query(restore(region, "whole", "--snapshot", "whole"), "SELECT count(*) FROM kept") == (1001,)
+
+    # Each deletion starts a cleanup.
+    region.command("backup", "delete", "whole")
+    until("the loss is reported", lambda: "/layer-" in (region.cluster().get("backupDamage") or ""), 60)
+    region.command("backup", "delete", "damaged")
+    until("nothing that is left is damaged", lambda: not region.cluster().get("backupDamage"), 60)

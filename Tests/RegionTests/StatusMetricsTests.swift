@@ -12,7 +12,7 @@ import Testing
                 {"id": "demo-3", "pid": null, "url": "", "state": "recovering"},
                 {"id": "demo-4", "pid": null, "url": "", "state": "available", "restarts": 0, "lagMs": 3}],
             "failover": {"number": 3, "from": "demo-2", "to": "demo-1", "reason": "r", "isPlanned": true, "isComplete": true,
-                "milliseconds": 900}, "backupTrouble": "the disk is full"}],
+                "milliseconds": 900}, "backupTrouble": "the disk is full", "backupDamage": "missing"}],
          "nodes": [{"id": "a1", "az": "a", "pid": null, "state": "up", "scl": null,
                 "detail": \(detail("a1", scls: [4096, 100]))},
             {"id": "a2", "az": "a", "pid": null, "state": "up", "scl": null,
@@ -61,6 +61,7 @@ import Testing
             #"EngineRestarts{DBClusterIdentifier="demo",DBInstanceIdentifier="demo-1",Role="WRITER"} 2"#,
             #"Failovers{DBClusterIdentifier="demo"} 3"#, #"FailoverMilliseconds{DBClusterIdentifier="demo"} 900"#,
             #"VolumeDurableLSN{DBClusterIdentifier="demo"} 4096"#, #"BackupFailed{DBClusterIdentifier="demo"} 1"#,
+            #"BackupDamaged{DBClusterIdentifier="demo"} 1"#,
             #"StorageNodeUp{StorageNode="a1",AvailabilityZone="a"} 1"#,
             #"StorageNodeUp{StorageNode="b2",AvailabilityZone="b"} 0"#,
         ] { #expect(lines.contains(line), "\(line)") }

@@ -23,8 +23,11 @@ package struct ArchivedSegment: Sendable {
     private let identity: SegmentID
     private var manifest = Manifest()
 
-    /// An empty archive for a group that has not been archived yet.
-    package init(_ volume: VolumeID, _ group: GroupID) { identity = Self.identity(volume, group) }
+    /// An empty archive, whose layers will get numbers above `last`.
+    package init(_ volume: VolumeID, _ group: GroupID, numberingAfter last: UInt32 = 0) {
+        identity = Self.identity(volume, group)
+        manifest.numbersBelow = last + 1
+    }
 
     /// - Throws: `badManifest`
     package init(_ volume: VolumeID, _ group: GroupID, decoding bytes: ByteBuffer) throws(LayerStoreError) {
@@ -51,6 +54,11 @@ package struct ArchivedSegment: Sendable {
     /// Whether it can be read at an LSN, which may also be an older one that was kept for the backup.
     package func isReadable(at lsn: LSN) -> Bool {
         manifest.layers.answer(lsn, in: identity.group, retired: manifest.retiredLSN)
+    }
+
+    /// Forgets the layers with other numbers. The archive is incomplete until `advance` has copied them again.
+    package mutating func keepLayers(_ numbers: Set<UInt32>) {
+        manifest.layers.removeAll { !numbers.contains($0.number) }
     }
 
     /// Advances the archive to a later state of the segment. After a failure, finished layers need not be copied again.

@@ -36,6 +36,7 @@ extension StatusReport {
             text.add(.counter, "Failovers", labels, cluster.failover?.number ?? 0)
             if let last = cluster.failover?.milliseconds { text.add(.gauge, "FailoverMilliseconds", labels, last) }
             text.add(.gauge, "BackupFailed", labels, cluster.backupTrouble == nil ? 0 : 1)
+            text.add(.gauge, "BackupDamaged", labels, cluster.backupDamage == nil ? 0 : 1)
             if let vdl = cluster.vdl { text.add(.counter, "VolumeDurableLSN", labels, Int(vdl)) }
             if let bytes = volumeBytes(of: cluster) { text.add(.gauge, "VolumeBytesUsed", labels, Int(bytes)) }
             text.add(.gauge, "WriteQuorumLost", labels, cluster.status == .waiting ? 1 : 0)

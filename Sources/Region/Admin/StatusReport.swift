@@ -68,6 +68,8 @@ package struct StatusReport: Codable, Sendable {
         package var isFilled: Bool?
         /// The error of the latest backup; omitted unless it failed.
         package var backupTrouble: String?
+        /// Which objects of its backups the store has lost.
+        package var backupDamage: String?
         /// The master key that seals the volume's data key; omitted for the region's own key.
         package var masterKey: String?
         /// The `DbClusterResourceId` by which its activity stream is named; nil: it has none.

@@ -50,7 +50,9 @@ extension Backups {
                 for cluster in try setup.metadata.clusters() where cluster.state == .available {
                     attempt { try tidy(cluster, onlyNewest: onlyNewest) }
                 }
-                for former in try setup.metadata.formerVolumes() { attempt { try tidy(former) } }
+                for former in try setup.metadata.formerVolumes() {
+                    attempt { try tidy(former, onlyNewest: onlyNewest) }
+                }
             }
         }
         let isNews = state.withLock { state in
@@ -92,11 +94,11 @@ extension Backups {
         }
     }
 
-    private func tidy(_ former: FormerVolume) throws {
+    private func tidy(_ former: FormerVolume, onlyNewest: Bool) throws {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
-        let since = former.keptUntil > Self.now ? Self.moment(daysAgo: former.backupDays) : nil
-        guard try expire(former.id, nil, since: since).isEmpty else { return }
+        let since = onlyNewest ? .max : Self.moment(daysAgo: former.backupDays)
+        guard try expire(former.id, nil, since: former.keptUntil > Self.now ? since : nil).isEmpty else { return }
         try setup.metadata.forget(former)
         state.withLock { $0.volumes[former.id] = nil }
     }
@@ -130,9 +132,18 @@ extension Backups {
             }
         }
         defer { state.withLock { $0.volumes[volume]?.doomed = [] } }
-        if let backup { return try backup.expire(keeping: choose) }
-        var points = try catalog.points(of: volume)
-        try catalog.expire(&points, of: volume, keeping: choose)
+        var points: [RestorePoint]
+        let lost: [String]
+        if let backup {
+            (points, lost) = try backup.expire(keeping: choose)
+        } else {
+            points = try catalog.points(of: volume)
+            lost = try catalog.expire(&points, of: volume, keeping: choose)
+        }
+        let known = state.withLock { exchange(&$0.volumes[volume, default: Volume()].lost, with: lost) }
+        if known != lost, let damage = damage(of: volume) {
+            logger.error("backups have lost objects", metadata: ["error": "\(damage)"])
+        }
         return points
     }
 

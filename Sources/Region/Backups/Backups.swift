@@ -41,6 +41,8 @@ final class Backups: Sendable {
         var sentBytes: UInt64 = 0
         /// Why the latest backup failed.
         var trouble: String?
+        /// The objects that restore points need and the store has lost, as of the last `tidy`.
+        var lost: [String] = []
         var next = ContinuousClock.now + Backups.firstAfter
         /// When the latest successful backup began.
         var began: ContinuousClock.Instant?
@@ -115,6 +117,15 @@ final class Backups: Sendable {
     /// Why a volume's latest backup failed; nil if it did not.
     func trouble(of volume: VolumeID) -> String? { state.withLock { $0.volumes[volume]?.trouble } }
 
+    /// Which objects of a volume's backups are lost; nil if none is known to be.
+    func damage(of volume: VolumeID) -> String? {
+        let lost = state.withLock { $0.volumes[volume]?.lost ?? [] }
+        return lost.first.map { name in
+            "missing or damaged: \(store.address)/\(name)\(lost.count > 1 ? " and \(lost.count - 1) more" : "") "
+                + "(older snapshots and restore points may be unusable; check what deletes from the store)"
+        }
+    }
+
     // MARK: - Making restore points
 
     /// Begins the backups that are due.
@@ -153,7 +164,10 @@ final class Backups: Sendable {
         let began = ContinuousClock.now
         defer { state.withLock { $0.volumes[id]?.running -= 1 } }
         do {
-            let points = try send(id, atLeast: lsn)
+            // Snapshots and final backups cannot count on a later backup to replace lost objects.
+            let known = state.withLock { $0.volumes[id] } ?? Volume()
+            let isChecked = isPromised || known.lastWrite != nil || !known.lost.isEmpty
+            let points = try send(id, atLeast: lsn, checkingIdleGroups: isChecked)
             guard let newest = points.last else {
                 throw RegionError("there is no restore point of \(cluster.id)", remedy: "try again")
             }
@@ -182,7 +196,7 @@ final class Backups: Sendable {
 
     /// Sends what the object store lacks of a volume.
     /// - Returns: its restore points, ascending
-    private func send(_ id: VolumeID, atLeast lsn: LSN) throws -> [RestorePoint] {
+    private func send(_ id: VolumeID, atLeast lsn: LSN, checkingIdleGroups: Bool) throws -> [RestorePoint] {
         // Either the cleanup of a deleted cluster sees this backup running, or this check sees that the cluster is
         // gone.
         guard let cluster = try setup.metadata.clusters().first(where: { $0.volume == id }) else {
@@ -190,7 +204,8 @@ final class Backups: Sendable {
         }
         try listing.withLock { _ in
             try recogniseStore()
-            if state.withLock({ $0.snapshots == nil }) { try listSnapshots() }
+            // A damaged snapshot must not stop new backups. `tidy` reports it.
+            if state.withLock({ $0.snapshots == nil }) { _ = try? listSnapshots() }
         }
         let note = try note(of: cluster)
         let reader = try setup.reader(of: id)
@@ -202,7 +217,8 @@ final class Backups: Sendable {
             try claim(id, note)
         }
         let end = try durableEnd(of: id, told: lsn)
-        return try backup(of: id, note).take(reader, atLeast: end, claim: begin) { sent in
+        let backup = try backup(of: id, note)
+        return try backup.take(reader, atLeast: end, checkingIdleGroups: checkingIdleGroups, claim: begin) { sent in
             state.withLock { $0.volumes[id]?.sentBytes = sent }
         }
     }

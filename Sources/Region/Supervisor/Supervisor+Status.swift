@@ -108,6 +108,7 @@ extension Supervisor {
                 pauseSeconds: record.pauseSeconds > 0 ? record.pauseSeconds : nil,
                 isFilled: record.state == .available,
                 backupTrouble: record.backupDays > 0 ? backups.trouble(of: record.volume) : nil,
+                backupDamage: backups.damage(of: record.volume),
                 masterKey: volumes.first { $0.id == record.volume }?.dataKey.customerKey,
                 activityStream: own.compactMap { $0.settings[ActivityIdentity.setting] }.first
                     .flatMap { ActivityIdentity($0)?.cluster },

@@ -62,9 +62,9 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         let driver: VolumeDriver
         let note: ClusterNote
 
-        func take() throws -> RestorePoint {
+        func take(checkingIdleGroups: Bool = false) throws -> RestorePoint {
             let end = LSN(driver.status().end)
-            return try #require(try backup.take(reader, atLeast: end).last)
+            return try #require(try backup.take(reader, atLeast: end, checkingIdleGroups: checkingIdleGroups).last)
         }
 
         /// What a restored directory holds: the text of each file, and where links lead.
@@ -160,7 +160,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 points.append(try fixture.take())
             }
             let left = try fixture.backup.expire { RestorePoint.needed($0, since: .max).union([points[0].lsn]) }
-            #expect(left.map(\.lsn) == [points[0].lsn, points[11].lsn])
+            #expect(left.points.map(\.lsn) == [points[0].lsn, points[11].lsn])
+            #expect(left.lost == [])
             #expect(try fixture.restore(points[0]) == ["a": "a"])
             #expect(throws: ObjectStoreError.self) { try fixture.restore(points[1]) }
 
@@ -226,7 +227,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             }
             fixture.store.filesLeft = 1
             #expect(throws: ObjectStoreError.self) { try fixture.take() }
-            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) } == [])
+            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) }.points == [])
             fixture.store.filesLeft = .max
             #expect(try fixture.restore(fixture.take()) == ["a": "3"])
             let layers = try fixture.catalog.store.list("\(Self.volume)/").filter { $0.contains("/layer-") }
@@ -260,6 +261,37 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             ring.write("2", to: 1, at: 1)
             try Self.settle(fixture, ring)
             #expect(try fixture.restore(fixture.take()) == ["a": "12"])
+        }
+    }
+
+    enum Loss: CaseIterable { case layer, manifest, manifestContent }
+
+    @Test(arguments: Loss.allCases, [false, true])
+    func `a lost object is reported, and the next backup does not depend on it`(loss: Loss, isIdle: Bool) throws {
+        try run { fixture, ring in
+            ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
+            ring.enter(Int(BX_OP_SIZE), file: 1, offset: 3)
+            func write(_ text: String, at offset: UInt64) throws {
+                ring.write(text, to: 1, at: offset)
+                try Self.settle(fixture, ring)
+            }
+            try write("1--", at: 0)
+            let first = try fixture.take()
+            try write("2", at: 1)
+            let second = try fixture.take()
+            let store = fixture.store
+            let name = try #require(try store.list("\(Self.volume)/g0/\(loss == .layer ? "layer" : "manifest")").last)
+            let content = try #require(try store.get(name))
+            if loss == .manifestContent { try store.put(name, content.dropLast()) } else { try store.remove(name) }
+            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) }.lost == [name])
+
+            if !isIdle { try write("3", at: 2) }
+            #expect(try fixture.restore(fixture.take(checkingIdleGroups: isIdle)) == ["a": isIdle ? "12-" : "123"])
+            #expect(try fixture.restore(first) == ["a": "1--"])
+            // Neither the cleanup nor the backup has touched what the damaged restore point needs.
+            try store.put(name, content)
+            #expect(try fixture.restore(second) == ["a": "12-"])
+            #expect(try fixture.backup.expire { Set($0.map(\.lsn)) }.lost == [])
         }
     }
 
