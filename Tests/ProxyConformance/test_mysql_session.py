@@ -474,6 +474,16 @@ def test_a_renamed_temporary_table_keeps_its_pin(maria):
         assert one(a, "SELECT COUNT(*) FROM new") == 0 and maria.pins()
 
 
+@pytest.mark.parametrize("other", ["Orders", "archive.orders"])
+def test_dropping_a_namesake_keeps_the_pin_of_a_temporary_table(maria, other):
+    with maria.connect() as a:
+        run(a, "CREATE TEMPORARY TABLE orders (n INT)", f"DROP TEMPORARY TABLE IF EXISTS {other}")
+        churn(maria)
+        assert one(a, "SELECT COUNT(*) FROM orders") == 0 and maria.pins()
+        run(a, f"DROP TABLE {one(a, 'SELECT DATABASE()')}.orders")
+        assert maria.no_pins()
+
+
 @mariadb_only
 def test_a_routine_returns_rows_while_its_cursor_is_open(maria):
     with maria.connect(read_timeout=20) as c, c.cursor() as cursor:

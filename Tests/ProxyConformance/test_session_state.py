@@ -302,6 +302,9 @@ def seen_by_others(cluster, name):
     ("request.jwt.claims", ["SET request.jwt.claims = '42'", "SET request.jwt.role = 'x'"]),
     ("app.nested", ["BEGIN", "SET app.nested = '42'", "SAVEPOINT s", "SELECT 1 / 0", "ROLLBACK TO s", "COMMIT"]),
     ("app.prepared", ["PREPARE t (text) AS SELECT set_config('app.prepared', $1, false)", "EXECUTE t ('42')"]),
+    ("app.restored", ["SET app.restored = '42'", "BEGIN", "SAVEPOINT s", "RESET app.restored", "ROLLBACK TO s", "COMMIT"]),
+    ("app.every", ["BEGIN", "SET app.every = '42'", "SAVEPOINT s", "RESET ALL", "ROLLBACK TO s", "COMMIT"]),
+    ("app.long", [f"SELECT length('{'x' * 2**20}'); SET app.long = '42'"]),
 ])
 def test_a_tenant_setting_does_not_leak_to_other_clients(cluster, name, statements):
     with cluster.connect() as c:

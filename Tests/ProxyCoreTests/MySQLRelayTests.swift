@@ -39,6 +39,16 @@ import Testing
         #expect(relay.releases == 0 && relay.toClient.readableBytes == 0)
     }
 
+    @Test func `input that never ends at a packet boundary does not pile up`() throws {
+        let relay = MySQLRelay()
+        relay.client.append(ByteBuffer(bytes: [1]))
+        for _ in 0..<1000 {
+            relay.client.append(ByteBuffer(bytes: [0, 0, 0, MySQLCommand.ping.rawValue, 1]))
+            try relay.drive()
+        }
+        #expect(try #require(relay.client.pending).writerIndex < 100)
+    }
+
     @Test func `multiple results are relayed as one response`() throws {
         let relay = MySQLRelay()
         try relay.say(.query, "SELECT 1; DO 1")

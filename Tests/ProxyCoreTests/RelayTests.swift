@@ -469,6 +469,70 @@ import Testing
         #expect(harness.types(out.take() ?? ByteBuffer()) == "CZ")
     }
 
+    @Test(arguments: ["SET ROLE limited", "SELECT set_config('app.tenant', 'b', false)"], [false, true])
+    func `a session does not outlive an acknowledged setting`(text: String, isPipelined: Bool) throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var out = RelayOutput()
+        client.append(query(text))
+        if isPipelined { client.append(query("SELECT pg_sleep(10)")) }
+        _ = client.link(backend)
+        try harness.pump(client)
+        _ = client.advance(try harness.answer(backend, result("SET")), toClient: &out)
+        let loss = client.backendLost(ServerError(code: "08006", message: "gone"), toClient: &out)
+        #expect(loss == .fatal || client.settings != .none)
+    }
+
+    @Test(arguments: [7, 500, 70_000])
+    func `the audit asks for the custom parameters of a long query, however it is split`(chunk: Int) throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        let filler = "SELECT '\(String(repeating: "set sail. Then reset_config(x) ", count: 10_000))';"
+        var bytes = query(
+            "SET a.first = 1; \(filler) SELECT \"set_config\"('a.middle', '', false); \(filler) set session a.last TO 1"
+        )
+        _ = client.link(backend)
+        while bytes.readableBytes > 0, let piece = bytes.readSlice(length: min(chunk, bytes.readableBytes)) {
+            client.append(piece)
+            try harness.pump(client)
+        }
+        var out = RelayOutput()
+        guard case .sendInternal(let sent) = client.advance(try harness.answer(backend, result("SET")), toClient: &out)
+        else {
+            Issue.record("there is no audit")
+            return
+        }
+        #expect(sent == query(Audit.script + Audit.addition(guessedNames: ["a.first", "a.middle", "a.last"])))
+        #expect(!client.isPinned)
+    }
+
+    @Test func `a flood of Close behind a slow query goes to the server, and each is answered once`() throws {
+        let harness = Harness()
+        let (client, backend) = (harness.client(), harness.backend())
+        var bytes = query("SELECT pg_sleep(600)")
+        for _ in 0..<3000 { bytes.writePostgresMessage(FrontendMessage.close) { $0.writePostgresString("Sname") } }
+        client.append(bytes)
+        _ = client.link(backend)
+        try harness.pump(client)
+        let forwarded = harness.types(harness.backendSaw).count { $0 == "C" }
+        #expect(forwarded > 1500)
+        var answer = result("SELECT 1")
+        for _ in 0..<forwarded { answer.writePostgresEmpty(BackendMessage.closeComplete) }
+        _ = try harness.answer(backend, answer)
+        #expect(harness.types(harness.clientSaw) == "TDCZ" + String(repeating: "3", count: 3000))
+    }
+
+    @Test func `input that never ends at a message boundary does not pile up`() throws {
+        let client = Harness().client()
+        var out = RelayOutput()
+        client.append(ByteBuffer(bytes: [FrontendMessage.flush]))
+        for _ in 0..<1000 {
+            client.append(ByteBuffer(bytes: [0, 0, 0, 4, FrontendMessage.flush]))
+            #expect(try client.need(&out) == .bytes)
+        }
+        #expect(try #require(client.pending).writerIndex < 100)
+    }
+
     @Test func `losing a backend fails the pending request but keeps the client connected`() throws {
         let harness = Harness()
         let client = harness.client()

@@ -50,7 +50,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         backend.resumeReads()
         // Quiet, idle and not pinned would mean a batch without its Sync: too rare to be worth saving the backend.
         let inTransaction = state.status != .idle
-        if state.isQuiet, session.isLinked, inTransaction || session.isPinned, !state.isMidBatch {
+        if state.isQuiet, session.isLinked, session.canBeReset, inTransaction || session.isPinned, !state.isMidBatch {
             state.detach(settings: session.settings)
             pool.releaseAfterReset(backend, rollBack: inTransaction, discard: session.leavesState)
         } else {

@@ -212,22 +212,22 @@ public struct MySQLClassifier: Sendable {
         }
     }
 
-    /// The table name after IF [NOT] EXISTS, without its database.
-    private func objectName(_ scanner: inout MySQLScanner) -> String? {
+    /// The table name after IF [NOT] EXISTS.
+    private func objectName(_ scanner: inout MySQLScanner) -> MySQLEffects.Table? {
         var token = scanner.next()
         while token == .word, scanner.isWord("if") || scanner.isWord("not") || scanner.isWord("exists") {
             token = scanner.next()
         }
         guard token == .word || token == .quotedName else { return nil }
-        var name = scanner.name(scanner.token)
+        var table = MySQLEffects.Table(scanner.exactName(scanner.token))
         var probe = scanner
         if probe.next() == .symbol(UInt8(ascii: ".")) {
             let next = probe.next()
             guard next == .word || next == .quotedName else { return nil }
-            name = probe.name(probe.token)
+            table = MySQLEffects.Table(probe.exactName(probe.token), in: table.name)
             scanner = probe
         }
-        return name
+        return table
     }
 
     private func drop(_ scanner: inout MySQLScanner, _ effects: inout MySQLEffects) {

@@ -14,7 +14,9 @@ extension MySQLClientSession {
         if effects.flags.contains(.setsSystemVariable), !backend.tracks { pin(.unknownSetting) }
         if effects.flags.contains(.truncated), report.track.stateChanged { pin(.largeStatement) }
         if effects.flags.contains(.definition) { registry.forgetAll() }
-        if effects.flags.contains(.renames), pins.contains(.temporaryObject) { unknownTemporary = true }
+        // If a script changes the current database, it is not known which tables its names refer to.
+        let blursNames = effects.flags.contains(.renames) || effects.isScript && report.track.schema != nil
+        if blursNames, pins.contains(.temporaryObject) { unknownTemporary = true }
         if effects.flags.contains(.dropsDatabase) { droppedDatabase = true }
         if effects.flags.contains(.oneShot), succeeded || effects.isScript { oneShot = true }
         if effects.flags.contains(.setsTransaction), succeeded || effects.isScript { pin(.nextTransaction) }
@@ -107,11 +109,11 @@ extension MySQLClientSession {
             lockNames = []
             unknownLock = false
             pins.remove(.advisoryLock)
-        case .createTemporary(let name):
-            temporaryTables.insert(name)
+        case .createTemporary(let table):
+            temporaryTables.insert(qualified(table))
             pin(.temporaryObject)
-        case .drop(let name):
-            temporaryTables.remove(name)
+        case .drop(let table):
+            temporaryTables.remove(qualified(table))
             if temporaryTables.isEmpty, !unknownTemporary { pins.remove(.temporaryObject) }
         case .unreported(let name):
             unreported.insert(name)
@@ -119,6 +121,10 @@ extension MySQLClientSession {
         case .forget(let name): unreported.remove(name)
         case .names, .userVariable, .prepare, .deallocate: break
         }
+    }
+
+    private func qualified(_ table: MySQLEffects.Table) -> MySQLEffects.Table {
+        MySQLEffects.Table(table.name, in: table.database ?? settings.content.database)
     }
 
     /// Locks and temporary tables whose names the text does not show end only with the session.

@@ -115,7 +115,7 @@ public final class MySQLClientSession {
     var openCursors: Set<UInt32> = []
     var longData: Set<UInt32> = []
     var lockNames: Set<String> = []
-    var temporaryTables: Set<String> = []
+    var temporaryTables: Set<MySQLEffects.Table> = []
     /// There may be more locks or temporary tables, whose names did not appear in any statement text.
     var unknownLock = false
     var unknownTemporary = false
@@ -200,6 +200,8 @@ public final class MySQLClientSession {
         } else if pending == nil {
             pending = bytes
         } else {
+            // The buffer may never drain completely.
+            if pending!.readerIndex > pending!.readableBytes { pending!.discardReadBytes() }
             pending!.writeImmutableBuffer(bytes)
         }
     }
@@ -338,7 +340,7 @@ public final class MySQLClientSession {
         endDetour(&nothing)
         let owed = backend.queue.contains { !$0.swallowed }
         // A client does not rely on the variables of a statement that failed, as one does when its server shuts down.
-        let losesVariables = needsAudit && backend.report.error == nil
+        let losesVariables = (needsAudit || phase == .auditing) && backend.report.error == nil
         let fatal = isPinned || backend.isInTransaction || hasPassingState || losesVariables
         let cut = owed && !backend.isAtPacketBoundary
         if owed || backend.isInTransaction { isMarked = false }

@@ -18,8 +18,8 @@ public struct MySQLEffects: Sendable, Equatable {
         /// `GET_LOCK` with a constant, quotes included.
         case lock(String)
         case unlockAll
-        case createTemporary(String)
-        case drop(String)
+        case createTemporary(Table)
+        case drop(Table)
 
         /// Whether the session's record would stay wrong if it were unknown whether this happened.
         var needsCertainty: Bool {
@@ -27,6 +27,18 @@ public struct MySQLEffects: Sendable, Equatable {
             case .names, .forget, .unreported, .prepare, .deallocate: true
             case .userVariable, .lock, .unlockAll, .createTemporary, .drop: false
             }
+        }
+    }
+
+    /// A table's name in its original case, which matters on most servers.
+    public struct Table: Hashable, Sendable {
+        public var name: String
+        /// Nil for the current database.
+        public var database: String?
+
+        public init(_ name: String, in database: String? = nil) {
+            self.name = name
+            self.database = database
         }
     }
 

@@ -153,14 +153,17 @@ public struct MySQLScanner: ScannedText {
         }
     }
 
-    /// An identifier without its quotes, in lower case: table names are case-sensitive only on some servers.
-    public func name(_ range: Range<Int>) -> String {
+    /// An identifier without its quotes, in lower case.
+    public func name(_ range: Range<Int>) -> String { exactName(range).lowercased() }
+
+    /// An identifier without its quotes.
+    func exactName(_ range: Range<Int>) -> String {
         let raw = string(range)
         guard let quote = raw.utf8.first, quote == UInt8(ascii: "`") || quote == UInt8(ascii: "\"") else {
-            return raw.lowercased()
+            return raw
         }
         let mark = quote == UInt8(ascii: "`") ? "`" : "\""
-        return raw.dropFirst().dropLast().lowercased().split(separator: mark + mark, omittingEmptySubsequences: false)
+        return raw.dropFirst().dropLast().split(separator: mark + mark, omittingEmptySubsequences: false)
             .joined(separator: mark)
     }
 

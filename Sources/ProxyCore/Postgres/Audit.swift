@@ -30,6 +30,18 @@ public enum Audit {
         }
     }
 
+    /// An addition to `script` for names that may never have been set. It skips listed parameters, which `script`
+    /// covers: their defaults could not always be replayed.
+    public static func addition(guessedNames: some Collection<String>) -> String {
+        guard !guessedNames.isEmpty else { return "" }
+        let names = guessedNames.sorted().map { "(\(SQLText.literal($0)))" }.joined(separator: ", ")
+        return """
+             UNION ALL SELECT 's', name, pg_catalog.current_setting(name, true) FROM (VALUES \(names)) AS guessed (name) \
+            WHERE name NOT IN (SELECT pg_catalog.lower(name) FROM pg_catalog.pg_settings) \
+            AND pg_catalog.current_setting(name, true) IS NOT NULL
+            """
+    }
+
     /// Pins that the audit can see and therefore end.
     public static let visiblePins: PinReasons = [
         .advisoryLock, .listen, .holdCursor, .temporaryObject, .unknownState,

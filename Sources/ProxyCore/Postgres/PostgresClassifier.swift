@@ -150,6 +150,29 @@ public struct PostgresClassifier {
         return copy.withUTF8 { classify(UnsafeRawBufferPointer($0)) }
     }
 
+    /// The effect on custom parameters of a fragment that may begin with `SET` or `set_config`.
+    func setting(at fragment: UnsafeRawBufferPointer) -> StatementEffect {
+        var scanner = PostgresScanner(fragment)
+        var effect = StatementEffect(.plain)
+        guard scanner.next() == .word else { return effect }
+        if Self.isKeyword("set_config", scanner) {
+            // The function's name may be quoted.
+            let arguments = fragment[scanner.index...].drop { $0 == UInt8(ascii: "\"") }
+            setConfig(PostgresScanner(.init(rebasing: arguments)), &effect)
+        } else if Self.isKeyword("set", scanner) {
+            var token = scanner.next()
+            if Self.isKeyword("session", scanner) { token = scanner.next() }
+            guard token == .word || token == .quotedName else { return effect }
+            let name = parameter(&scanner)
+            // Without this test, prose such as "set sail. The" would count.
+            let isAssigned =
+                scanner.next() == .symbol(UInt8(ascii: "=")) || Self.isKeyword("to", scanner)
+                || Self.isKeyword("from", scanner)
+            if isAssigned, name.contains(".") { effect.customNames = [name] }
+        }
+        return effect
+    }
+
     // MARK: One statement
 
     /// Reads up to and including the statement's semicolon.
@@ -259,12 +282,7 @@ public struct PostgresClassifier {
         case 7 where scanner.spells(word, "pg_temp"):
             effect.needsAudit = true
         case 10 where scanner.spells(word, "set_config"):
-            effect.needsAudit = true
-            let name = PostgresClassifier.constant(behind: scanner)
-            if let name, name.contains(".") { effect.customNames.append(name) }
-            // An audit cannot find a custom parameter without its name.
-            if name == nil, PostgresClassifier.mayOutlastTransaction(scanner) { effect.pins.insert(.unknownSetting) }
-            if name.map(SessionSettings.affectsParsing) ?? true { effect.changesParsing = true }
+            setConfig(scanner, &effect)
         case 14... where scanner.begins(word, "dblink_connect"):
             effect.pins.insert(.processState)
         case 16...:
@@ -279,6 +297,16 @@ public struct PostgresClassifier {
     }
 
     // MARK: SET and RESET
+
+    /// The scanner is just before the arguments of `set_config`.
+    private func setConfig(_ scanner: PostgresScanner, _ effect: inout StatementEffect) {
+        effect.needsAudit = true
+        let name = PostgresClassifier.constant(behind: scanner)
+        if let name, name.contains(".") { effect.customNames.append(name) }
+        // An audit cannot find a custom parameter without its name.
+        if name == nil, PostgresClassifier.mayOutlastTransaction(scanner) { effect.pins.insert(.unknownSetting) }
+        if name.map(SessionSettings.affectsParsing) ?? true { effect.changesParsing = true }
+    }
 
     private func set(_ scanner: inout PostgresScanner) -> StatementEffect {
         var token = scanner.next()

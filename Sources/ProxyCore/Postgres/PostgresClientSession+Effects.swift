@@ -19,7 +19,11 @@ extension PostgresClientSession {
             if rolledBack { rollBack() } else { commit() }
         case .rollback: rollBack()
         case .rollbackToSavepoint:
-            if !uncommitted.isEmpty || isPinned { needsAudit = true }
+            guard !uncommitted.isEmpty || isPinned else { break }
+            needsAudit = true
+            // This may undo a RESET, which `applyChanges` will still apply.
+            noteCustomNames(settings.values.keys)
+            noteCustomNames((committed.assignments + uncommitted.assignments).map(\.name))
         case .set(let name, let assignment):
             if assignment.isLossy { pin(.processState, by: "SET \(name)") }
             // The text would be replayed under the previous client's encoding and standard_conforming_strings.
@@ -29,6 +33,7 @@ extension PostgresClientSession {
             uncommitted.assign(name, nil)
             backend.isInitialQueryUndone = true
         case .resetAll:
+            noteCustomNames(uncommitted.assignments.map(\.name))
             uncommitted.resetAll()
             backend.isInitialQueryUndone = true
         case .discardAll:
@@ -58,6 +63,10 @@ extension PostgresClientSession {
         pins.formUnion(reasons)
     }
 
+    private func noteCustomNames(_ names: some Sequence<String>) {
+        customNames.formUnion(names.filter { $0.contains(".") })
+    }
+
     private func commit() {
         if uncommitted.isEmpty { return }
         committed.append(uncommitted)
@@ -75,7 +84,7 @@ extension PostgresClientSession {
         if code != ServerError.cancelled.code { detour?.failed = true }
         if !uncommitted.isEmpty {
             // Settings made before a savepoint may survive the error.
-            customNames.formUnion(uncommitted.assignments.map(\.name).filter { $0.contains(".") })
+            noteCustomNames(uncommitted.assignments.map(\.name))
             uncommitted = SettingChanges()
             needsAudit = true
         }
@@ -93,7 +102,9 @@ extension PostgresClientSession {
     }
 
     func readyForQuery(_ status: TransactionStatus) {
-        if status == .idle { commit() }
+        guard status == .idle else { return }
+        commit()
+        if needsAudit { hasUnreadSettings = true }
     }
 
     // MARK: Settings
@@ -174,7 +185,7 @@ extension PostgresClientSession {
 
     func auditScript() -> String {
         let names = customNames.union(settings.values.keys.filter { $0.contains(".") })
-        return names.isEmpty ? Audit.script : Audit.script(customNames: names)
+        return Audit.script(customNames: names) + Audit.addition(guessedNames: guessedNames)
     }
 
     func finishAudit(_ backend: PostgresBackendSession) {
@@ -185,6 +196,7 @@ extension PostgresClientSession {
             return
         }
         isChangingParsing = false
+        guessedNames = []
         let finding = Audit.read(backend.internalRows)
         var values: [String: SessionSettings.Assignment] = [:]
         let isUTF8 = backend.reported["client_encoding"] == "UTF8"

@@ -7,6 +7,9 @@ public import PostgresWire
 ///
 /// Unmodified messages are forwarded as slices of the read buffer.
 extension PostgresClientSession {
+    /// With this many responses outstanding, the proxy stops queueing its own responses to Close.
+    private static let queuedResponsesMax = 1024
+
     /// State of one turn: bytes in `run ..< index` go out unchanged.
     struct Turn {
         let input: ByteBuffer
@@ -35,6 +38,7 @@ extension PostgresClientSession {
             let count = min(bodyRemaining, turn.end - turn.index)
             bodyRemaining -= count
             turn.index += count
+            if unskimmed != nil { skim(turn, from: turn.index - count) }
             if bodyDropped { turn.run = turn.index }
             if bodyRemaining == 0 { bodyDropped = false }
         }
@@ -167,7 +171,9 @@ extension PostgresClientSession {
             needsAudit = true
             isChangingParsing = true
             backend.expect(Expectation(.query))
+            let start = turn.index + 5
             pass(limit, &turn)
+            skim(turn, from: start)
             return true
         }
         replaceUnnamed()
@@ -319,6 +325,17 @@ extension PostgresClientSession {
         // The statement stays prepared for other clients; the proxy sends CloseComplete in the server's place.
         closeStatement(turn.input, from: turn.index + 6, limit: limit)
         turn.cut(to: limit)
+        guard backend.queue.count < Self.queuedResponsesMax else {
+            // Closing a statement that does not exist has the same response, and is subject to back-pressure.
+            turn.out.write { out in
+                out.writePostgresMessage(FrontendMessage.close) {
+                    $0.writeInteger(UInt8(ascii: "S"))
+                    $0.writePostgresString("borealis proxy: no such statement")
+                }
+            }
+            backend.expect(Expectation(.close))
+            return true
+        }
         let detail = ExpectationDetail()
         var answer = ByteBuffer()
         answer.writePostgresEmpty(BackendMessage.closeComplete)

@@ -120,6 +120,7 @@ extension PostgresClientSession {
             guard header.total > PostgresClientSession.heldTextLimit, start < turn.end else { return false }
             parseLarge(header, isUnnamed: turn.input.getInteger(at: start, as: UInt8.self) == 0, backend)
             pass(limit, &turn)
+            skim(turn, from: start)
             return true
         }
         guard let nameEnd = turn.input.indexOfZero(from: start, limit: limit),

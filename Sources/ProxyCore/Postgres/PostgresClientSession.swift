@@ -76,6 +76,8 @@ public final class PostgresClientSession {
     public var defaults: [String: String]
     /// Parameters that this session may have set and that no catalog lists.
     var customNames: Set<String> = []
+    /// Possible custom parameters in the long statements since the last audit.
+    var guessedNames: Set<String> = []
     let registry: StatementRegistry
     let classifier: PostgresClassifier
     var statements = StatementTable()
@@ -93,6 +95,8 @@ public final class PostgresClientSession {
     public internal(set) var pinnedBy = ""
     /// The session's state must be queried before the backend is released.
     var needsAudit = false
+    /// A finished transaction may have changed settings, and the audit has not begun.
+    var hasUnreadSettings = false
     /// A database whose idle backends would block the latest statement. The driver closes them and clears this.
     public var databaseToVacate: String?
 
@@ -122,6 +126,8 @@ public final class PostgresClientSession {
     var frontEffects: ScriptEffects?
     /// Bytes still to arrive of the message being forwarded.
     var bodyRemaining = 0
+    /// While a long statement is being forwarded, its last bytes so far, which `skim` has yet to search.
+    var unskimmed: [UInt8]?
     /// The server would ignore the rest of the message being received.
     var bodyDropped = false
     /// A COPY failed while the client was in the middle of a data message. The server reads the rest of that message
@@ -171,6 +177,8 @@ public final class PostgresClientSession {
     public var isPinned: Bool { !pins.isEmpty }
     /// Whether the backend may hold state beyond `settings` after a rollback.
     public var leavesState: Bool { isPinned || needsAudit || !committed.isEmpty || !observed.isEmpty }
+    /// False while the backend waits for the rest of a message, and would take a query for a part of it.
+    public var canBeReset: Bool { bodyRemaining == 0 }
     public var isLinked: Bool { backend != nil }
     public var isInTransaction: Bool { backend.map { $0.status != .idle } ?? false }
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
@@ -181,6 +189,8 @@ public final class PostgresClientSession {
         } else if pending == nil {
             pending = bytes
         } else {
+            // The buffer may never drain completely.
+            if pending!.readerIndex > pending!.readableBytes { pending!.discardReadBytes() }
             pending!.writeImmutableBuffer(bytes)
         }
     }
@@ -248,7 +258,7 @@ public final class PostgresClientSession {
         let isInBatch = owed.last.map { !$0.endsBatch } ?? (backend.skipsUntilSync || backend.isBatchOpen)
         var nothing = RelayOutput()
         endDetour(&nothing)
-        let wasPinned = isPinned
+        let losesState = isPinned || hasUnreadSettings || phase == .auditing || !committed.isEmpty
         let wasInTransaction = backend.status != .idle || opensTransaction
         // In reverse order: a statement may have been closed and prepared again.
         for detail in owed.reversed().compactMap(\.detail) { failed(detail) }
@@ -258,11 +268,13 @@ public final class PostgresClientSession {
         observed = [:]
         pins = []
         needsAudit = false
+        hasUnreadSettings = false
+        unskimmed = nil
         isChangingParsing = false
         holdsBehindForget = false
         opensTransaction = false
         if isCut { return .cut }
-        if wasPinned || wasInTransaction { return .fatal }
+        if losesState || wasInTransaction { return .fatal }
         bodyDropped = bodyRemaining > 0
         if owed.isEmpty, !isInBatch { return .unnoticed }
         for expectation in owed where expectation.endsBatch {
@@ -376,6 +388,7 @@ public final class PostgresClientSession {
         // The audit query would destroy a large unnamed statement, which cannot be replayed.
         if needsAudit, !pins.contains(.largeUnnamed) {
             needsAudit = false
+            hasUnreadSettings = false
             phase = .auditing
             return .sendInternal(backend.beginStatement(auditScript()))
         }
