@@ -222,7 +222,7 @@ final class GroupContext {
 
     func update(_ topology: Topology) {
         let membersChanged =
-            topology.writer != self.topology.writer
+            topology.writer != self.topology.writer || topology.targets != self.topology.targets
             || topology.members.map(\.target) != self.topology.members.map(\.target)
         let readers = topology.readers(maximumLag: configuration.pool.maxReplicaLagSeconds)
         let readersChanged = readers != self.readers
@@ -257,10 +257,10 @@ final class GroupContext {
         for pool in pools.values {
             for (target, metrics) in pool.perTarget { snapshot.add(metrics, at: place(target, pool.key.role)) }
         }
-        guard withTopology, topology.known > 0 else { return }
+        guard withTopology, !topology.targets.isEmpty else { return }
         let readers = topology.members.filter { !$0.isWriter }.count
         let available: [(ProxyConfiguration.Role, Int, of: Int)] = [
-            (.readWrite, topology.members.count - readers, of: 1), (.readOnly, readers, of: topology.known - 1),
+            (.readWrite, topology.members.count - readers, of: 1), (.readOnly, readers, of: topology.targets.count - 1),
         ]
         for (role, count, known) in available where known > 0 {
             var metrics = ProxyMetrics()

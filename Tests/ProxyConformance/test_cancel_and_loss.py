@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cancel requests, queueing, lost backends, failover."""
-import asyncio, contextlib, os, signal, socket, struct, subprocess, threading, time
+import asyncio, concurrent.futures, contextlib, os, signal, socket, struct, subprocess, threading, time
 
 import asyncpg
 import psycopg
@@ -155,6 +155,40 @@ def test_failover_to_the_standby(failover_cluster):
     assert clients[0].execute("SELECT count(*) FROM f").fetchone()[0] == 5
 
 
+def test_a_writer_that_was_down_during_the_promotion_stays_deposed(failover_cluster):
+    cluster = failover_cluster
+    cluster.primary.kill()
+    cluster.standby.promote()
+    with cluster.connect() as c:
+        c.execute("CREATE TABLE promoted ()")
+    cluster.standby.kill()
+    assert until(lambda: not cluster.show("targets"), 20)
+    cluster.primary.start()
+    with cluster.primary.connect() as old:
+        def asked():
+            return old.execute(
+                "SELECT max(query_start) FROM pg_stat_activity WHERE query LIKE '%in_recovery%' AND pid <> pg_backend_pid()"
+            ).fetchone()[0]
+        # The proxy has had one answer by the time it asks again.
+        assert until(asked, 20)
+        first = asked()
+        assert until(lambda: asked() != first, 20)
+    assert not cluster.show("targets")
+
+
+def test_a_removed_writer_gets_no_more_requests(failover_cluster):
+    cluster = failover_cluster
+    with cluster.connect() as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        c.execute("SELECT 1")
+        cluster.reconfigure(
+            cluster.config.read_text().replace(f"      - {{host: 127.0.0.1, port: {cluster.primary.port}}}\n", ""))
+        assert until(lambda: len(cluster.show("targets")) == 1, 20)
+        port = pool.submit(c.execute, "SELECT inet_server_port()")
+        assert until(lambda: port.done() or any(row["state"] == "waiting" for row in cluster.show("clients")), 20)
+        cluster.standby.promote()
+        assert port.result().fetchone() == (cluster.standby.port,)
+
+
 def sleeping(c, server):
     """Starts a long statement on `c`. Returns a function that waits for its error code."""
     text, outcome = "SELECT pg_sleep(100)", []
@@ -283,6 +317,15 @@ def test_a_waiting_query_can_be_cancelled(cluster, padding):
         h.rollback()
         h.close()
     assert waiter.execute("SELECT 2").fetchone()[0] == 2
+
+
+def test_a_client_that_leaves_in_mid_message_frees_its_backend(cluster):
+    with cluster.connect() as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:
+        c.execute("BEGIN; SELECT pg_advisory_xact_lock(4711)")
+        raw.sendall(message(b"d", b"x" * 10_000)[:100])
+        c.close()
+    with cluster.connect() as other:
+        assert until(lambda: other.execute("SELECT pg_try_advisory_xact_lock(4711)").fetchone()[0], 20)
 
 
 def test_two_proxies_forward_cancels(peers):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client admission limits, client timeouts, and which server connections are kept."""
-import os, signal, socket, threading, time, urllib.request
+import concurrent.futures, os, signal, socket, threading, time, urllib.request
 
 import psycopg
 import pymysql
@@ -79,6 +79,19 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
     # None of that client's state remains on the connection.
     with cluster.connect() as next_one:
         assert next_one.execute("SELECT count(*) FROM pg_listening_channels()").fetchone()[0] == 0
+
+
+def test_a_backend_that_is_outdated_before_it_is_ready_is_not_used(limited):
+    cluster = limited()
+    waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    with concurrent.futures.ThreadPoolExecutor() as pool, cluster.connect() as c:
+        with cluster.connect(port=cluster.primary.port) as gate:
+            gate.execute("SELECT pg_advisory_lock(815)")
+            limited(pool="init_query: \"SET work_mem = '5MB'; SELECT pg_advisory_xact_lock(815)\", ")
+            shown = pool.submit(c.execute, "SHOW work_mem")
+            assert until(lambda: gate.execute(waiting).fetchone()[0], 20)
+            limited(pool="init_query: \"SET work_mem = '6MB'\", ")
+        assert shown.result().fetchone() == ("6MB",)
 
 
 def flood(raw, message):

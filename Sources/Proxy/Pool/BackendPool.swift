@@ -162,7 +162,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     /// Calls `client.borrowed` or `client.borrowFailed`, either now or later. If connection `last` is idle, the client
     /// gets that one.
     func request(_ client: Backend.Client, settings: Backend.Settings, last: Int? = nil, now: Int64 = Clock.now()) {
-        if key.role == .readOnly, group.topology.known == 1, group.topology.writer != nil {
+        if key.role == .readOnly, group.topology.targets.count == 1, group.topology.writer != nil {
             return client.borrowFailed(.noReader)
         }
         // A client stays with the same reader where possible, so that it does not see an older state than before.
@@ -216,7 +216,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         if connection.mayBeCancelled { return discard(connection) }
         guard connection.isOpen else { return }
-        if !isWanted(connection.target) || connection.openedAt < renewedAt || isOwed(connection) {
+        if isOutdated(connection) || isOwed(connection) {
             machine.lost()
             remove(connection)
             return
@@ -300,11 +300,15 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     // MARK: Opening
 
     private func isWanted(_ target: ProxyConfiguration.Address) -> Bool {
-        if group.topology.silent.contains(target) { return false }
+        guard group.topology.targets.contains(target), !group.topology.silent.contains(target) else { return false }
         switch key.role {
         case .readWrite: return group.topology.writer.map { $0 == target } ?? !group.topology.contains(target)
         case .readOnly: return group.topology.members.isEmpty || group.readers.contains(target)
         }
+    }
+
+    private func isOutdated(_ connection: Backend) -> Bool {
+        !isWanted(connection.target) || connection.openedAt < renewedAt
     }
 
     private func chooseTarget() -> ProxyConfiguration.Address? {
@@ -366,7 +370,11 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
 
     private func prepared(_ connection: Backend, isNew: Bool) {
         preparations[connection.id] = nil
-        if isNew {
+        if isNew, isOutdated(connection) {
+            forgetOpening(connection)
+            retryLater()
+            connection.close()
+        } else if isNew {
             failures = 0
             connection.teach(common)
             perform(machine.opened(connection.id, now: Clock.now()), connection)

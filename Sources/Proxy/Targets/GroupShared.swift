@@ -24,6 +24,8 @@ struct GroupSettings: Sendable {
     static func targetTLS(of configuration: ProxyConfiguration.Group) throws -> NIOSSLContext? {
         guard configuration.targetTLS != .disable else { return nil }
         var tls = TLSConfiguration.makeClientConfiguration()
+        // A frozen server never acknowledges the close, and its clients and pool slots would wait for that.
+        tls.shutdownTimeout = .milliseconds(100)
         if let authority = configuration.targetCA {
             tls.trustRoots = .certificates(try ListenerContext.certificates(authority))
             // Endpoints and instances may move between addresses.

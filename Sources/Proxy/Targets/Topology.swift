@@ -8,8 +8,8 @@ struct Topology: Sendable, Equatable {
         var lagSeconds: Double
     }
 
-    /// How many targets there are, whether or not they answer.
-    var known = 0
+    /// All targets, whether or not they answer.
+    var targets: [ProxyConfiguration.Address] = []
     /// Targets that answered last time, in the configuration's order.
     var members: [Member] = []
     /// Targets that timed out, although there is no proof that they are down.

@@ -249,11 +249,12 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
 
     private func update() {
         var topology = Topology()
-        topology.known = probes.count
+        topology.targets = probes.map(\.target)
         topology.silent = probes.filter(\.wasSilent).map(\.target)
         let writer = newestWriter()
         let epoch = probes.first { $0.id == writer && $0.isEpoch }?.generation ?? 0
-        for index in probes.indices where probes[index].member?.isWriter == true && probes[index].generation < epoch {
+        // This includes a writer that is down now, and may return while its successor is.
+        for index in probes.indices where probes[index].member?.isWriter != false && probes[index].generation < epoch {
             probes[index].successor = writer
         }
         for probe in probes {
