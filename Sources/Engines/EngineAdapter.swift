@@ -40,6 +40,8 @@ package struct EngineSettings: Codable, Hashable, Sendable {
     package var gathersCommits: Bool?
     /// Whether endpoints route clients from other machines to the engine. Nil means false.
     package var isPublic: Bool?
+    /// Whether the engine's changes will be discarded, so that `passiveSettings` must prevail. Nil means false.
+    package var isPassive: Bool?
     /// Who may log in with IAM tokens; nil if token login is off.
     package var logins: TokenLogins?
     /// Verifies tokens for the engine. Set by the instance runner. If nil, all tokens are rejected.
@@ -137,9 +139,9 @@ package protocol EngineAdapter: Sendable {
     /// Patterns of files that exist while a program that may bypass the shim has yet to read a log file. No log is
     /// evicted meanwhile.
     var logHoldPaths: [String] { get }
-    /// Extended fnmatch(3) patterns of the files whose pages are identical on a reader and its writer: 8 KiB each,
-    /// beginning with their LSN. Nil if readers replay rows.
-    var replayedPaths: [String]? { get }
+    /// The files whose 8 KiB pages are identical on a reader and its writer, as extended fnmatch(3) patterns, and the
+    /// bits at the start of a page that identify its version. Pages begin with their LSN. Nil if readers replay rows.
+    var replayedFiles: (paths: [String], versionMask: [UInt8])? { get }
     /// Directories in `settings.directory` that may contain row data, and can be emptied while no engine runs.
     var scratchDirectories: [String] { get }
     /// The logs of the running engine and of the program that fills a volume.

@@ -2,12 +2,17 @@
 
 /// An engine problem that an operator can act on: one line, including the remedy.
 package struct EngineError: Error, CustomStringConvertible, Equatable {
+    /// The failures of an `EngineLink` that callers treat specially.
+    package enum Cause: Sendable { case loginRefused, databaseMissing }
+
     package var problem: String
     package var remedy: String
+    package var cause: Cause?
 
-    package init(_ problem: String, remedy: String) {
+    package init(_ problem: String, remedy: String, cause: Cause? = nil) {
         self.problem = problem
         self.remedy = remedy
+        self.cause = cause
     }
 
     package var description: String { "\(problem) (\(remedy))" }

@@ -32,9 +32,9 @@ package struct DriverConfiguration: Sendable {
     /// fnmatch patterns of files whose existence keeps all `logs` from being evicted.
     package var logHolds: [String] = []
     /// For a mount whose read point moves: fnmatch patterns of the files that its engine changes only by replaying the
-    /// writer's log. Each of their blocks begins with the 8-byte LSN of its last change. No other file is evicted from
-    /// (`Counterparts`).
-    package var replayed: [String]?
+    /// writer's log. Each of their blocks begins with the 8-byte LSN of its last change. The mask selects the leading
+    /// bits that identify a block's version. No other file is evicted from (`Counterparts`).
+    package var replayed: (paths: [String], versionMask: [UInt8])?
     /// Nodes of a new volume's first protection group: six, two in each zone.
     package var nodes: [NodeID] = []
     /// Log area of the ring, bytes, a power of two.

@@ -59,6 +59,67 @@ def test_a_reader_that_is_promoted_by_hand_is_a_reader_again(region):
     assert is_replicated(region, 4)
 
 
+@pytest.fixture
+def own(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    yield region
+    region.down()
+
+
+def connect_as_other_superuser(region):
+    with region.connect() as connection:
+        connection.execute("CREATE ROLE other SUPERUSER LOGIN PASSWORD 'other'")
+        connection.execute("CREATE DATABASE other")
+    return psycopg.connect(region.url, user="other", password="other", dbname="other", autocommit=True)
+
+
+def test_a_default_role_does_not_stop_the_heartbeat(own):
+    with own.connect() as connection:
+        connection.execute("CREATE ROLE limited")
+        connection.execute("ALTER ROLE postgres SET role = limited")
+        connection.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'borealis'")
+    own.command("instance", "add")
+    with reader(own) as connection:
+        beats = set()
+
+        def is_beating():
+            beats.add(connection.execute("SELECT pg_last_xact_replay_timestamp()").fetchone())
+            return len(beats) > 3
+        until("heartbeats arrive", is_beating, 60)
+
+
+def test_the_database_postgres_comes_back(own):
+    with connect_as_other_superuser(own) as connection:
+        connection.execute("DROP DATABASE postgres WITH (FORCE)")
+        connection.execute("CREATE TABLE kept AS SELECT 1 AS n")
+    url = json.loads(own.command("clone", "spare", "--json", timeout=60).stdout)["url"]
+    with psycopg.connect(url, dbname="other") as connection:
+        assert connection.execute("SELECT n FROM kept").fetchone() == (1,)
+    own.command("instance", "add", "--cluster", "demo")
+    reader(own).close()
+
+
+@pytest.mark.long
+def test_a_reader_says_that_the_master_user_is_locked_out(own):
+    with connect_as_other_superuser(own) as connection:
+        connection.execute("ALTER ROLE postgres NOLOGIN")
+        connection.execute("CHECKPOINT")
+        own.perform("ensureInstance", cluster="demo", instance="demo-2")
+        own.wait("the status gives the reason", lambda status: "LOGIN attribute" in json.dumps(status), 60)
+        connection.execute("ALTER ROLE postgres LOGIN")
+    reader(own).close()
+
+
+def test_an_opened_copy_neither_archives_nor_subscribes(region):
+    with region.connect() as connection:
+        connection.execute("ALTER SYSTEM SET archive_mode = on")
+        connection.execute("ALTER SYSTEM SET max_logical_replication_workers = 2")
+    with region.opened() as url, psycopg.connect(url) as connection:
+        assert connection.execute("SHOW archive_mode").fetchone() == ("off",)
+        assert connection.execute("SHOW max_logical_replication_workers").fetchone() == ("0",)
+
+
 def test_a_clone_waits_for_no_standby(region):
     with region.connect() as connection:
         connection.execute("ALTER SYSTEM SET synchronous_standby_names = 'nobody'")

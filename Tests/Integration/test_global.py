@@ -149,6 +149,24 @@ def test_a_reader_of_a_secondary_cluster_moves_its_read_point(regions):
     regions.wait_same()
 
 
+@pytest.mark.long
+def test_a_primary_restarts_although_its_master_user_is_locked_out(regions):
+    home = regions.by_name[HOME]
+    with regions.connect(HOME) as connection:
+        connection.execute("CREATE ROLE other SUPERUSER LOGIN PASSWORD 'other'")
+        connection.execute("ALTER ROLE postgres NOLOGIN")
+    before = home.writer_pid()
+    home.command("fault", "crash-writer")
+
+    def is_serving(status):
+        writer = home.cluster(status)["writer"]
+        return writer and writer["state"] == "available" and writer["pid"] != before
+    home.wait("a writer is available", is_serving, 60)
+    with psycopg.connect(home.url, user="other", password="other") as connection:
+        connection.execute("ALTER ROLE postgres LOGIN")
+    regions.wait_same()
+
+
 def test_a_removed_cluster_continues_standalone(regions):
     regions.rds[AWAY].remove_from_global_cluster(GlobalClusterIdentifier="world", DbClusterIdentifier=regions.arn(AWAY))
 

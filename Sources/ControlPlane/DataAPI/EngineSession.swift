@@ -121,7 +121,7 @@ struct EngineSession: Sendable {
         }
     }
 
-    private static func literal(_ text: String) -> String { "'\(text.replacing("'", with: "''"))'" }
+    private static func literal(_ text: String) -> String { text.quoted(by: "'") }
 }
 
 extension EngineSession {

@@ -108,7 +108,7 @@ struct MariaAccounts {
 
     /// An SQL string literal.
     static func literal(_ text: String) -> String {
-        "'\(text.replacing("\\", with: "\\\\").replacing("'", with: "''"))'"
+        text.quoted(by: "'", doublingBackslashes: true)
     }
 
     /// The format of mysql.global_priv: an asterisk, then the double SHA-1 in uppercase hex.

@@ -20,7 +20,7 @@ package struct MariaEngine: EngineAdapter {
     /// None: InnoDB's log file is permanent, and binlogs are long-lived.
     package let logPaths: [String] = []
     package let logHoldPaths: [String] = []
-    package let replayedPaths: [String]? = nil
+    package let replayedFiles: (paths: [String], versionMask: [UInt8])? = nil
     package var scratchDirectories: [String] { [temporaryDirectory, relayDirectory] }
 
     package var logFile: String { EngineLog.error.path(in: settings.directory) }

@@ -278,7 +278,7 @@ package struct PostgresConfiguration: Sendable {
 
     /// postgresql.org/docs/15/libpq-connect.html#LIBPQ-CONNSTRING
     private static func quotedField(_ value: String) -> String {
-        "'" + value.replacing("\\", with: "\\\\").replacing("'", with: "\\'") + "'"
+        value.quoted(by: "'", escape: "\\", doublingBackslashes: true)
     }
 
     /// - Parameters:
@@ -332,13 +332,13 @@ package struct PostgresConfiguration: Sendable {
         "# MAP  ACCOUNT  USER\n\(map)  \(nameQuoted(account))  \(nameQuoted(superuser))\n"
     }
 
-    private static func nameQuoted(_ name: String) -> String { "\"\(name.replacing("\"", with: "\"\""))\"" }
+    private static func nameQuoted(_ name: String) -> String { name.quoted(by: "\"") }
 
     private static func line(_ name: String, _ value: String, _ reason: String) -> String {
         "\(name) = \(quoted(value))  # \(reason)"
     }
 
     private static func quoted(_ value: String) -> String {
-        "'" + value.replacing("\\", with: "\\\\").replacing("'", with: "''") + "'"
+        value.quoted(by: "'", doublingBackslashes: true)
     }
 }

@@ -21,7 +21,12 @@ package struct PostgresEngine: EngineAdapter {
     /// WAL files that wait for `archive_command`.
     package let logHoldPaths = ["*/pg_wal/archive_status/*.ready"]
     /// The main forks of relations. Free space and visibility maps also change without getting a new LSN.
-    package let replayedPaths: [String]? = ["*/@(base/*|global|pg_tblspc/*)/+([0-9.])"]
+    ///
+    /// A page's version is its LSN and `PD_ALL_VISIBLE`, which replay sets without a new LSN
+    /// (postgresql.org/docs/15/storage-page-layout.html).
+    package let replayedFiles: (paths: [String], versionMask: [UInt8])? = (
+        ["*/@(base/*|global|pg_tblspc/*)/+([0-9.])"], Array(repeating: 0xff, count: 8) + [0, 0, 0x04]
+    )
     /// None: its temporary files are in its data directory.
     package let scratchDirectories: [String] = []
     private static let standbySignal = "standby.signal"
@@ -99,10 +104,21 @@ package struct PostgresEngine: EngineAdapter {
         try writeOwn("", to: "\(root)/\(dataDirectory)/\(Self.standbySignal)")
     }
 
+    /// Recreates the database `postgres` if a user has dropped it. The link cannot stay in `template1` instead, because
+    /// that would block CREATE DATABASE.
     package func openLink(timeoutMilliseconds: Int) throws -> any EngineLink {
-        try PostgresLink(
-            socket: socket, user: settings.superuser, majorVersion: settings.majorVersion,
-            timeoutMilliseconds: timeoutMilliseconds)
+        func open(_ database: String) throws -> PostgresLink {
+            try PostgresLink(
+                socket: socket, user: settings.superuser, database: database, majorVersion: settings.majorVersion,
+                timeoutMilliseconds: timeoutMilliseconds)
+        }
+        do { return try open("postgres") } catch let error as EngineError where error.cause == .databaseMissing {
+            let template = try open("template1")
+            defer { template.close() }
+            guard try template.query("SELECT pg_is_in_recovery()") == ["f"] else { throw error }
+            try template.query("CREATE DATABASE postgres TEMPLATE template0")
+            return try open("postgres")
+        }
     }
 
     /// A server that takes writes can only become a standby by a restart, and limits that a reader needs can only be
@@ -205,7 +221,7 @@ package struct PostgresEngine: EngineAdapter {
 
     /// - Parameters:
     ///   - mode: arguments before all others
-    ///   - statements: a file to run in the database `postgres`, for a server without a network; empty for a normal
+    ///   - statements: a file to run in the database `template1`, for a server without a network; empty for a normal
     ///     server
     ///   - more: settings that nothing in the running server can override
     private func server(
@@ -220,6 +236,7 @@ package struct PostgresEngine: EngineAdapter {
         ]
         // io_uring would bypass the shim. I/O workers would hide scans from it, and send it no hints of what comes next.
         if isAtLeast(18) { own["io_method"] = "sync" }
+        if settings.isPassive == true { own.merge(EngineKind.postgres.passiveSettings) { $1 } }
         let pinned = files.mapValues { "\(settings.directory)/\($0)" }.merging(PostgresConfiguration.pinned) { $1 }
             .merging(own) { $1 }
             .merging(more) { $1 }
@@ -279,7 +296,7 @@ package struct PostgresEngine: EngineAdapter {
             fi
         done
         [ ! -s "$statements" ] || rm -rf "$0"/pg_replslot/*
-        [ -z "$statements" ] || exec "$@" postgres <"$statements"
+        [ -z "$statements" ] || exec "$@" template1 <"$statements"
         exec "$@"
         """
 

@@ -14,7 +14,7 @@ package final class PostgresLink: EngineLink {
     private static let beatPrefix = "borealis"
     /// These override any session defaults that users have set.
     private static let settings: KeyValuePairs = [
-        "application_name": "borealis", "search_path": "pg_catalog", "statement_timeout": "0",
+        "application_name": "borealis", "search_path": "pg_catalog", "statement_timeout": "0", "role": "none",
         // A heartbeat is durable, but does not wait for a user's synchronous standby.
         "synchronous_commit": "local", "default_transaction_read_only": "off",
         // No standby can be serializable.
@@ -36,13 +36,15 @@ package final class PostgresLink: EngineLink {
     }
 
     /// The timeout applies to each call on the socket.
-    package init(socket path: String, user: String, majorVersion: Int?, timeoutMilliseconds: Int) throws {
+    package init(
+        socket path: String, user: String, database: String = "postgres", majorVersion: Int?, timeoutMilliseconds: Int
+    ) throws {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             throw EngineSilence("PostgreSQL is not listening: \(String(cString: strerror(errno)))")
         }
         self.fd = fd
         do {
-            try transmit(Self.startupMessage(user: user, majorVersion: majorVersion))
+            try transmit(Self.startupMessage(user: user, database: database, majorVersion: majorVersion))
             _ = try answer()
         } catch {
             Glibc.close(fd)
@@ -188,12 +190,12 @@ package final class PostgresLink: EngineLink {
         return UInt64(high) << 32 | UInt64(low)
     }
 
-    static func literal(_ text: String) -> String { "'" + text.replacing("'", with: "''") + "'" }
-    static func identifier(_ text: String) -> String { "\"" + text.replacing("\"", with: "\"\"") + "\"" }
+    static func literal(_ text: String) -> String { text.quoted(by: "'") }
+    static func identifier(_ text: String) -> String { text.quoted(by: "\"") }
 
-    static func startupMessage(user: String, majorVersion: Int?) -> [UInt8] {
+    static func startupMessage(user: String, database: String = "postgres", majorVersion: Int?) -> [UInt8] {
         let parameters =
-            ["user", user, "database", "postgres"] + settings.flatMap { [$0.key, $0.value] }
+            ["user", user, "database", database] + settings.flatMap { [$0.key, $0.value] }
             + withoutTriggers(majorVersion)
         return withLength([0, 3, 0, 0] + parameters.flatMap { Array($0.utf8) + [0] } + [0])
     }
@@ -228,12 +230,23 @@ package final class PostgresLink: EngineLink {
                 failure = failure ?? Self.message(in: body)
                 // A fatal error ends the session without ReadyForQuery; so does one during the login.
                 if Self.field(UInt8(ascii: "S"), in: body) != "ERROR" {
-                    throw EngineError("PostgreSQL reported: \(failure ?? "")", remedy: "see its log")
+                    throw Self.fatal(failure ?? "", sqlState: Self.field(UInt8(ascii: "C"), in: body))
                 }
             case UInt8(ascii: "R") where body.prefix(4) != [0, 0, 0, 0]:
                 throw EngineError("PostgreSQL asks for a password", remedy: "restart the instance")
             default: break
             }
+        }
+    }
+
+    /// postgresql.org/docs/15/errcodes-appendix.html
+    private static func fatal(_ message: String, sqlState: String?) -> EngineError {
+        let problem = "PostgreSQL reported: \(message)"
+        return switch sqlState {
+        case "28000":
+            EngineError(problem, remedy: "restore the master user's name and LOGIN attribute", cause: .loginRefused)
+        case "3D000": EngineError(problem, remedy: "create it on the writer", cause: .databaseMissing)
+        default: EngineError(problem, remedy: "see its log")
         }
     }
 

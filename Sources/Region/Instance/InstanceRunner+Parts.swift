@@ -48,7 +48,7 @@ extension InstanceRunner {
         if let bytes = role.prefetchBytes { configuration.prefetchBytes = bytes }
         if let account { configuration.owner = (account.uid, account.gid) }
         (configuration.logs, configuration.logHolds) = (engine.logPaths, engine.logHoldPaths)
-        if role.part == .reader { configuration.replayed = engine.replayedPaths }
+        if role.part == .reader { configuration.replayed = engine.replayedFiles }
         if role.part != .mount { configuration.networkFault = networkFault }
         configuration.nodes = try role.nodes.map(RoleConfiguration.node)
         return configuration

@@ -126,6 +126,7 @@ extension InstanceRunner {
         var link: (any EngineLink)?
         // Stays set until the engine has applied the settings.
         var mustTell = true
+        var lastCause: EngineError.Cause?
         defer {
             link?.close()
             sessions.close(ifUnusedFor: .zero)
@@ -145,11 +146,13 @@ extension InstanceRunner {
                 case .reader: try tendReader(open, process, mustTell: mustTell)
                 case .mount: return
                 }
-                mustTell = false
+                (mustTell, lastCause) = (false, nil)
             } catch {
+                let cause = (error as? EngineError)?.cause
+                let isNews = exchange(&lastCause, with: cause) != cause && cause != nil
                 if !(error is EngineSilence) { state.withLock { $0.tending.answered = .now } }
                 logger.log(
-                    level: isSecondary ? .info : .debug, "cannot monitor the engine",
+                    level: isNews ? .error : isSecondary ? .info : .debug, "cannot monitor the engine",
                     metadata: ["instance": "\(role.id)", "error": "\(error)"])
                 link?.close()
                 link = nil
@@ -392,7 +395,15 @@ extension InstanceRunner {
         guard isPrimary || role.part == .reader && engine.settings.replication != nil,
             state.withLock({ $0.process === process && $0.phase != .available })
         else { return true }
-        guard let link = try? engine.openLink(timeoutMilliseconds: Self.linkMilliseconds) else { return false }
+        let link: any EngineLink
+        do { link = try engine.openLink(timeoutMilliseconds: Self.linkMilliseconds) } catch {
+            guard (error as? EngineError)?.cause != nil else { return false }
+            // Only a client of the writer can mend this. `tend` completes a promotion afterwards.
+            if isPrimary { return true }
+            state.withLock { $0.reason = "cannot monitor the engine: \(error)" }
+            waitUntil(timeout: Self.beatInterval, every: .milliseconds(20)) { process.poll() != nil }
+            return false
+        }
         defer { link.close() }
         // The engine may have exited before it was promoted.
         if isPrimary { return (try? lead(link)) == true }

@@ -73,6 +73,7 @@ extension RegionSetup {
         settings.engine.isPublic = nil
         settings.engine.overrides[ActivityIdentity.setting] = nil
         settings.engine.overrides.merge(settings.engine.engine.passiveSettings) { $1 }
+        settings.engine.isPassive = true
         settings.engine.logins = nil
         settings.engine.port = try command.port ?? Ports.choose(except: [])
         guard Ports.isFree(settings.engine.port) else {

@@ -32,9 +32,6 @@ struct Counterparts {
 }
 
 extension VolumeDriver {
-    /// The bits at the start of a page that identify its version: the LSN, and `PD_ALL_VISIBLE`, which replay sets
-    /// without a new LSN (postgresql.org/docs/15/storage-page-layout.html).
-    private static let versionMask: [UInt8] = Array(repeating: 0xff, count: pageLSNBytes) + [0, 0, 0x04]
     private static let pageLSNBytes = 8
 
     /// Whether the volume has a mount's file. If so, its blocks are read from there from now on. May ask a storage
@@ -72,22 +69,20 @@ extension VolumeDriver {
     /// The blocks of a locked chunk that match the volume's copy or are already absent.
     func blocks(of fd: Int32, at offset: UInt64, matching copy: [UInt8]) -> [Range<UInt64>] {
         let blockBytes = Int(BX_BLOCK)
-        let isByLSN = configuration.replayed != nil
-        var local = [UInt8](repeating: 0, count: isByLSN ? Self.versionMask.count : blockBytes)
-        return stride(from: 0, to: copy.count, by: blockBytes).compactMap { at in
+        let mask = configuration.replayed?.versionMask
+        var local = [UInt8](repeating: 0, count: mask?.count ?? blockBytes)
+        return stride(from: 0, to: copy.count, by: blockBytes).compactMap { at -> Range<UInt64>? in
             let block = offset + UInt64(at)..<offset + UInt64(at + blockBytes)
             if bx_next_data(fd, Int64(block.lowerBound)) >= block.upperBound { return block }
             guard pread(fd, &local, local.count, off_t(block.lowerBound)) == local.count else { return nil }
-            let matches =
-                isByLSN
-                ? Self.isSameVersion(local, copy[at...])
-                : copy.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) } == 0
-            return matches ? block : nil
+            if let mask { return Self.isSameVersion(local, copy[at...], mask: mask) ? block : nil }
+            let difference = copy.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) }
+            return difference == 0 ? block : nil
         }
     }
 
-    private static func isSameVersion(_ page: [UInt8], _ other: ArraySlice<UInt8>) -> Bool {
+    private static func isSameVersion(_ page: [UInt8], _ other: ArraySlice<UInt8>, mask: [UInt8]) -> Bool {
         page.prefix(pageLSNBytes).contains { $0 != 0 }
-            && zip(zip(page, other), versionMask).allSatisfy { bytes, mask in (bytes.0 ^ bytes.1) & mask == 0 }
+            && zip(zip(page, other), mask).allSatisfy { bytes, bits in (bytes.0 ^ bytes.1) & bits == 0 }
     }
 }

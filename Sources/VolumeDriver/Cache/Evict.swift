@@ -72,7 +72,8 @@ extension VolumeDriver {
         // A hold also covers the logs' companions, such as PostgreSQL's `.partial` and `.history` files.
         let logs = matching(configuration.logs.map { isHeld ? $0 + "?(.*)" : $0 })
         let kept = Set(logs.suffix(isHeld ? .max : Self.currentLogFiles).map(\.id))
-        return (configuration.replayed.map(matching) ?? files).filter { $0.bytes > 0 && !kept.contains($0.id) }
+        let candidates = configuration.replayed.map { matching($0.paths) } ?? files
+        return candidates.filter { $0.bytes > 0 && !kept.contains($0.id) }
     }
 
     /// Advances the hand until the sweep has freed enough or the hand has gone full circle.
