@@ -254,6 +254,28 @@ def test_port_in_use(make_region):
         refuse(region, "--detach", "--port", taken.getsockname()[1], says=["in use", "--port"])
 
 
+def test_what_up_remembers(make_region):
+    """Not a port that it has refused, but the options of an API that is off."""
+    region = make_region()
+    region.up("--no-api", "--state", "etcd://127.0.0.1:1")
+    region.down()
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        refuse(region, "--detach", "--port", taken.getsockname()[1], says="in use")
+        refuse(region, "--detach", "--state", "sqlite", says="cannot be changed")
+
+
+@pytest.mark.long
+def test_requested_readers_avoid_the_names_of_other_clusters_instances(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("clone", "twin")
+    region.command("instance", "add", "demo-2", "--cluster", "twin")
+    region.down()
+    region.up("--readers", 1)
+    readers = {c["id"]: [r["id"] for r in c["readers"]] for c in region.status()["clusters"]}
+    assert readers == {"demo": ["demo-3"], "twin": ["demo-2"]}
+
+
 def test_missing_engine(make_region):
     region = make_region()
     refuse(region, "--detach", "--port", free_port(), "--pg-bin", "/nowhere", says="/nowhere")

@@ -131,7 +131,12 @@ extension RegionSetup {
     /// Chooses the API's port and writes the settings of its process.
     /// - Returns: whether the region is to have an API
     func prepareControl() throws -> Bool {
-        guard options.api else { return false }
+        guard options.api else {
+            // Remember these options for a later start with the API.
+            if options.state != nil { _ = try store() }
+            _ = try (storeFiles(), auditedCalls())
+            return false
+        }
         let port = try apiPort()
         let configuration = ControlConfiguration(
             region: try name, host: RegionDefaults.host, port: port, network: try apiNetwork(port: port),

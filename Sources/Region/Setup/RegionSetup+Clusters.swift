@@ -92,7 +92,7 @@ extension RegionSetup {
             while members.count <= wanted {
                 let id = "\(cluster.id)-\(number)"
                 number += 1
-                guard !members.contains(id) else { continue }
+                guard try !metadata.instances().contains(where: { $0.id == id }) else { continue }
                 var record = InstanceRecord(id: id, cluster: cluster.id)
                 try completeNewInstance(&record)
                 try metadata.save(record)

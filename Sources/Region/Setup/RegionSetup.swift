@@ -88,6 +88,7 @@ struct RegionSetup {
         servesAtMachines = try Self.servesAtMachines(hosts, metadata)
         try writeInvitations()
         try chooseNodes()
+        let former = try metadata.clusters()
         for kind in kinds { try prepareCluster(kind, settings[kind] ?? [], isAlone: kinds.count == 1) }
         try completeInstances()
         try addReaders(to: kinds)
@@ -99,7 +100,11 @@ struct RegionSetup {
         try metadata.set(MachineRole.argumentsSetting, to: try MetadataStore.text(options.lastingArguments))
         if let bytes = options.prefetchBytes { try metadata.set("prefetchBytes", to: "\(bytes)") }
         if let bytes = options.cacheBytes { try metadata.set("cacheBytes", to: "\(bytes)") }
-        try checkPorts()
+        do { try checkPorts() } catch {
+            // A refused port must not stop the next start.
+            for cluster in former { try metadata.setPort(cluster.port, cluster: cluster.id) }
+            throw error
+        }
     }
 
     /// Starts a new region with an older region's keys, so that its backups can be restored here. Idempotent, even if
@@ -286,6 +291,9 @@ struct RegionSetup {
             id = RegionDefaults.cluster + (isAlone && !known.contains { !$0.isManaged } ? "" : kind.clusterSuffix)
             guard !known.contains(where: { $0.id == id }) else {
                 throw RegionError("the cluster \(id) already exists", remedy: "skip the demo cluster with --no-demo")
+            }
+            guard try !metadata.instances().contains(where: { $0.id == "\(id)-1" }) else {
+                throw RegionError("the instance \(id)-1 already exists", remedy: "skip the demo cluster with --no-demo")
             }
             try directory.checkSocketPaths(instance: "\(id)-1", port: port(kind, isAlone) ?? kind.defaultPort)
             try createCluster(id, kind, port: port(kind, isAlone) ?? kind.defaultPort)
