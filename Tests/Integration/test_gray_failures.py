@@ -156,6 +156,10 @@ def test_only_the_supervisor_cannot_reach_a_lone_writer(start):
         until("a refuses clients", lambda: not is_listening(machines, "a"))
         with psycopg.connect(url) as connection:
             connection.execute("CREATE TABLE through_c ()")
+        # The writer could not be stopped, and its commits would go to a volume that the cluster has left.
+        region.wait_nodes("down", ["b1", "b2"])
+        refused = region.command("backtrack", "--to", "1s", check=False, timeout=120)
+        assert refused.returncode != 0 and "unreachable" in refused.stderr, refused.stderr
 
 
 @pytest.mark.parametrize("engine", CLIENTS)

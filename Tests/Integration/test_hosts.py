@@ -297,6 +297,21 @@ def revision(region):
         return metadata.execute("SELECT value FROM setting WHERE name = 'revision'").fetchone()
 
 
+@pytest.mark.long
+def test_a_new_key_makes_a_new_revision(make_region):
+    """Elections compare revisions, and the winner's key ring replaces the others."""
+    machines = Machines(make_region)
+    wait_all(machines.region, 1)
+    kms, host = machines.region.aws("kms"), machines.by_zone["b"]
+    until("the API answers", lambda: parameter_groups(machines.region))
+    # Several times, because a new region has other reasons for revisions.
+    for _ in range(6):
+        before = revision(host)
+        kms.create_key()
+        until("the host has a new revision", lambda: revision(host) != before, 20)
+    machines.region.down()
+
+
 def parameter_groups(region):
     with contextlib.suppress(botocore.exceptions.BotoCoreError):
         return [g["DBClusterParameterGroupName"] for g in region.aws().describe_db_cluster_parameter_groups()[

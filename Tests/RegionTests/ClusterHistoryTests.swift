@@ -46,6 +46,17 @@ import VolumeModel
         }
     }
 
+    @Test func `the history keeps its order if the clock is set back`() throws {
+        try withCluster { metadata, cluster in
+            for (volume, now) in [(UInt64(2), Date() + 3600), (3, Date())] {
+                #expect(try metadata.setPaused(true, cluster: "c"))
+                #expect(try metadata.exchange(exchange(cluster(), with: volume), now: now))
+                try metadata.setState(.available, cluster: "c")
+            }
+            #expect(try metadata.history(of: cluster()).map(\.volume) == [VolumeID(1), VolumeID(2), VolumeID(3)])
+        }
+    }
+
     @Test func `a volume exchange requires a paused cluster and an up-to-date record`() throws {
         try withCluster { metadata, cluster in
             let before = try cluster()

@@ -29,11 +29,11 @@ extension MetadataStore {
         }
     }
 
-    /// A cluster's backtracks, oldest first.
+    /// A cluster's backtracks, oldest first even if the clock was set back between them.
     package func backtracks(of cluster: String) throws -> [BacktrackRecord] {
         try database.read { db in
             let rows = try Row.fetchAll(
-                db, sql: "SELECT * FROM backtrack WHERE cluster = ? ORDER BY until", arguments: [cluster])
+                db, sql: "SELECT * FROM backtrack WHERE cluster = ? ORDER BY rowid", arguments: [cluster])
             return try rows.map { row in
                 let former = VolumeSpan(
                     volume: try Self.volume(row["volume"]), since: UInt64(bitPattern: row["since"] as Int64),
@@ -69,7 +69,7 @@ extension MetadataStore {
                 db,
                 sql: """
                     SELECT earliest FROM backtrack JOIN volume ON volume.id = backtrack.volume AND NOT isRemoved
-                    WHERE cluster = ? ORDER BY until DESC LIMIT 1
+                    WHERE cluster = ? ORDER BY backtrack.rowid DESC LIMIT 1
                     """, arguments: [cluster.id])
             return found.map { UInt64(bitPattern: $0) }
         }
@@ -79,7 +79,7 @@ extension MetadataStore {
     /// it was never filled, in which case it is removed.
     ///
     /// - Returns: false if the cluster's volume has changed or it is no longer paused
-    package func exchange(_ exchange: VolumeExchange) throws -> Bool {
+    package func exchange(_ exchange: VolumeExchange, now: Date = Date()) throws -> Bool {
         let (id, old) = (exchange.cluster.id, exchange.cluster)
         return try database.write { db in
             let isAsKnown = try Bool.fetchOne(
@@ -94,7 +94,7 @@ extension MetadataStore {
                         VALUES (?, ?, ?, ?, ?, ?, ?, ?)
                         """,
                     arguments: [
-                        exchange.id, id, "\(old.volume)", Int64(bitPattern: old.since), Int64(Date().microseconds),
+                        exchange.id, id, "\(old.volume)", Int64(bitPattern: old.since), Int64(now.microseconds),
                         Int64(bitPattern: exchange.moment), Int64(bitPattern: exchange.earliest ?? old.since),
                         old.majorVersion,
                     ])

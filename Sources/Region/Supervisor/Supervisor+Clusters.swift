@@ -196,17 +196,28 @@ extension Supervisor {
             }
             try setup.metadata.save(record)
             CrashPoint.pass("instance-recorded")
+        }
+        do { try announce(record, after: isKnown ? before : nil) } catch {
+            // A retry of this command would find nothing changed.
+            untold.insert(cluster)
+            throw error
+        }
+    }
+
+    /// - Parameter before: nil if the instance is new
+    private func announce(_ record: InstanceRecord, after before: InstanceRecord?) throws {
+        if record != before {
             try setup.saveRoles()
             CrashPoint.pass("instance-prepared")
         }
         // A request to run an instance resumes a paused cluster, which starts all its instances from their records.
         // A volume exchange does the same when it ends, and waiting for that here would block all other commands.
-        if record.isRunning, try isStoppedForExchange(cluster) || resume(cluster) { return }
-        if !isKnown { try settleWriter(for: record) }
-        if isKnown, record.settings != before.settings { try tellReaders(of: record) }
-        if record.isRunning { try adopt(record) } else { try release(id) }
+        if record.isRunning, try isStoppedForExchange(record.cluster) || resume(record.cluster) { return }
+        if before == nil { try settleWriter(for: record) }
+        if let before, record.settings != before.settings { try tellReaders(of: record) }
+        if record.isRunning { try adopt(record) } else { try release(record.id) }
         if record.isRunning { CrashPoint.pass("instance-told") }
-        if !isKnown { try tellOthers(of: record) }
+        if before == nil { try tellOthers(of: record) }
     }
 
     /// A new reader recovers from the writer's latest checkpoint, which after a bulk load may mean gigabytes of log.
@@ -222,6 +233,34 @@ extension Supervisor {
         for other in try setup.metadata.instances()
         where other.cluster == record.cluster && other.id != record.id && other.isRunning {
             try adopt(other, keyKnown: true)
+        }
+    }
+
+    /// Brings the settings files and a cluster's processes up to date with the metadata. If this fails, `retell` tries
+    /// again. The caller holds `commandLock`.
+    func tellMembers(of cluster: String) throws {
+        _ = untold.remove(cluster)
+        do {
+            try setup.saveRoles()
+            let writer = try self.cluster(cluster).writer
+            let members = try setup.metadata.instances().filter { $0.cluster == cluster && $0.isRunning }
+            // The writer comes last: see `tellReaders`.
+            for member in members.filter({ $0.id != writer }) + members.filter({ $0.id == writer }) {
+                if try setup.mayRun(member) { try adopt(member) } else { try release(member.id) }
+            }
+        } catch {
+            untold.insert(cluster)
+            throw error
+        }
+    }
+
+    /// Passes on a recorded change that an error kept from a cluster's processes. That error was already reported.
+    func retell(_ cluster: ClusterRecord) {
+        guard untold.contains(cluster.id), !cluster.isPaused, (try? setup.writeRoles()) != nil else { return }
+        try? commandLock.withLock { _ in
+            // Pauses and failovers tell the instances in their own order.
+            let cluster = try self.cluster(cluster.id)
+            if !cluster.isPaused, cluster.failover?.isComplete != false { try tellMembers(of: cluster.id) }
         }
     }
 

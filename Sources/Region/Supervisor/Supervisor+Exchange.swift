@@ -97,7 +97,9 @@ extension Supervisor {
             defer { memory.withLock { _ = $0.pausing.remove(id) } }
             // If the cluster is already paused, a command that resumes it would deadlock with this thread.
             guard try !self.cluster(id).isPaused else { throw Self.changed(id) }
+            let contact = try contactWithWriter(of: cluster)
             try stopEngines(of: cluster, nodes)
+            guard try contactWithWriter(of: cluster) == contact else { throw Self.changed(id) }
             var exchange = try decide()
             exchange.earliest = earliest
             try setup.saveFirstGroup(exchange.volume.id)
@@ -122,6 +124,23 @@ extension Supervisor {
     func isStoppedForExchange(_ id: String) throws -> Bool {
         guard memory.withLock({ $0.exchanging[id] != nil && $0.pausing.contains(id) }) else { return false }
         return try cluster(id).isPaused
+    }
+
+    /// A writer on an unreachable machine cannot be stopped, and may go on acknowledging commits on the old volume.
+    /// Fencing is not enough, because a writer that hears of no successor takes its volume back.
+    ///
+    /// - Returns: its machine's `contact`; nil if that is this machine, or if the volume has no commits
+    private func contactWithWriter(of cluster: ClusterRecord) throws -> Int? {
+        guard cluster.state == .available,
+            let zone = try setup.metadata.instances().first(where: { $0.id == cluster.writer })?.zone,
+            let host = hosts[zone]
+        else { return nil }
+        guard let contact = host.contact else {
+            throw RegionError(
+                "the writer of \(cluster.id) is in zone \(zone), which is unreachable",
+                remedy: "wait for that machine, or fail over to an instance on another")
+        }
+        return contact
     }
 
     private static func changed(_ id: String) -> RegionError {

@@ -56,7 +56,6 @@ extension Supervisor {
                 "\(id) has no complete copy of the primary cluster",
                 remedy: part.isShared ? "let another region take over" : "delete it, unless its copy is still running")
         }
-        let wasAwaited = setup.awaited.remove(id)
         if let known, !part.isPrimary {
             if part.source != nil, known.lossTerm != part.lossTerm, cluster.state == .available {
                 logger.notice("rebuilding a cluster from the new primary", metadata: ["cluster": "\(id)"])
@@ -73,8 +72,8 @@ extension Supervisor {
         {
             try setup.setPassword(password, of: id)
         }
-        guard part != known || wasAwaited else { return }
         if part != known { try setup.save(part, of: id) }
+        guard setup.awaited.remove(id) || part != known || untold.contains(id) else { return }
         CrashPoint.pass("global-part-recorded")
         try tellMembers(of: id)
     }
@@ -82,17 +81,12 @@ extension Supervisor {
     /// Refills a secondary cluster whose instance reports that it can no longer follow the primary.
     func repeatCopy(of cluster: ClusterRecord, after volume: String) throws {
         try commandLock.withLock { _ in
+            // It may have been promoted while this thread waited for the lock.
+            let cluster = try self.cluster(cluster.id)
             guard try setup.globalPart(of: cluster)?.isPrimary == false, "\(cluster.volume)" == volume else { return }
             logger.notice("rebuilding a secondary cluster", metadata: ["cluster": "\(cluster.id)"])
             try setup.fillAnew(cluster)
             try tellMembers(of: cluster.id)
-        }
-    }
-
-    private func tellMembers(of cluster: String) throws {
-        try setup.saveRoles()
-        for member in try setup.metadata.instances() where member.cluster == cluster && member.isRunning {
-            if try setup.mayRun(member) { try adopt(member) } else { try release(member.id) }
         }
     }
 

@@ -76,9 +76,10 @@ extension Supervisor {
         return hosts.keys.sorted { (busy.contains($0) ? 1 : 0, $0) < (busy.contains($1) ? 1 : 0, $1) }
     }
 
-    /// Copies the files that only the control plane writes, within a few seconds of each change.
+    /// Copies the files that only the control plane writes, within a few seconds of each change. A change to the key
+    /// ring also makes a new revision, so that a host which missed it cannot win an election and overwrite it.
     func watchControlState() {
-        let files = [directory.controlStore] + directory.controlFiles
+        let files = [directory.controlStore, directory.keyring] + directory.controlFiles
         var known: [Date?] = []
         while !isEnding {
             let now = files.map { (try? FileManager.default.attributesOfItem(atPath: $0))?[.modificationDate] as? Date }

@@ -41,6 +41,8 @@ package final class Supervisor: Sendable {
     let frozen = Mutex<Set<String>>([])
     /// Instances that are about to be removed, to which endpoints route no new clients.
     let retired = Mutex<Set<String>>([])
+    /// Clusters whose settings files or processes may lack a recorded change.
+    let untold = ClusterSet()
     private let local: LocalMachine
     /// The other machines, by zone.
     let hosts: [String: RemoteMachine]
@@ -296,6 +298,7 @@ package final class Supervisor: Sendable {
         while !isEnding {
             do {
                 try eachCluster { cluster in
+                    retell(cluster)
                     guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status else { return }
                     guard cluster.state != .available else {
                         if writer.phase == .available { try noteMajorVersion(of: cluster) }
@@ -464,8 +467,10 @@ package final class Supervisor: Sendable {
 extension RegionSetup {
     /// Writes the settings of every process, for its next start.
     func saveRoles() throws {
-        try writeRoles()
+        // A successor needs the copies even if the settings cannot be written.
+        let written = Result { try writeRoles() }
         try saveCopies()
+        try written.get()
     }
 
     /// Like `saveRoles`, but does not copy the metadata.
