@@ -121,6 +121,22 @@ import Testing
         #expect(new.lossTerm > shared.lossTerm, "writes that only the old primary has are discarded")
     }
 
+    @Test(arguments: [1, 3])
+    func `a failover outranks the switchovers that its region has missed`(count: Int) async throws {
+        var old = try await global(Self.there, Self.far)
+        var new = old
+        for target in [Self.there, try #require(old.primary), Self.there].prefix(count) {
+            old.transition = nil
+            for index in old.members.indices { old.members[index].isConnected = true }
+            try old.perform(.switchOver(to: target))
+            old.handOver()
+        }
+        new.takeOver(in: Self.far)
+        var state = DesiredState()
+        state.learn([new, old])
+        #expect(state.globalClusters[new.id] == new)
+    }
+
     @Test func `when two regions take over at once, all agree on the winner`() async throws {
         let shared = try await global(Self.there, Self.far)
         var (one, other) = (shared, shared)
@@ -180,7 +196,10 @@ import Testing
         let work = try startReconciler(fixture, plane)
         defer { work.cancel() }
         try await fixture.reconcile(plane) { state in state.events.values.contains { $0.event == "RDS-EVENT-0354" } }
+        // A replacement in the same region does not make it a member again.
+        _ = try await fixture.perform(
+            "CreateDBCluster", ServiceFixture.cluster("d").with(["GlobalClusterIdentifier": "world"]))
         _ = try await fixture.perform("DeleteDBCluster", ["DBClusterIdentifier": "c", "SkipFinalSnapshot": true])
-        try await fixture.reconcile(plane) { $0.clusters.isEmpty }
+        try await fixture.reconcile(plane) { $0.clusters["c"] == nil }
     }
 }

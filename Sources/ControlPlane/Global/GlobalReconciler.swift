@@ -83,7 +83,7 @@ package actor GlobalReconciler {
     }
 
     private func step(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
-        guard let global = keeper.state.globalCluster(of: cluster), global.member(in: account.region) != nil else {
+        guard let global = keeper.state.globalCluster(listing: cluster, in: account.region) else {
             return try await detach(cluster)
         }
         let part = await part(of: cluster, in: global)

@@ -281,7 +281,7 @@ extension RDSService {
 
     /// A member of a global cluster cannot be stopped, renamed or deleted.
     func checkAlone(_ cluster: ClusterRecord, in state: DesiredState) throws(AWSError) {
-        guard let global = state.globalCluster(of: cluster), global.member(in: account.region) != nil else { return }
+        guard let global = state.globalCluster(listing: cluster, in: account.region) else { return }
         guard global.primary != account.region || global.members.count == 1 else {
             throw fault(
                 "InvalidGlobalClusterStateFault",

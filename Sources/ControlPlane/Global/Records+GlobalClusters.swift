@@ -11,6 +11,8 @@ package struct GlobalClusterRecord: StateRecord {
     package static let kind = "globalCluster"
     /// A primary cluster and ten others, as at AWS.
     static let membersMax = 11
+    /// A failover skips this many terms, so that it outranks the switchovers that its region has not heard of.
+    private static let skippedTerms = 1000
 
     /// The region name breaks the tie when two regions claim the same number concurrently.
     package struct Term: Codable, Comparable, Sendable {
@@ -164,6 +166,7 @@ extension GlobalClusterRecord {
     /// Makes a region's cluster the primary, regardless of any writes that it has not received from the old primary.
     package mutating func takeOver(in region: String) {
         transition = Transition(from: primary ?? region, to: region, allowsDataLoss: true, began: .now)
+        term.number += Self.skippedTerms
         begin(with: region, decidedBy: region)
         // Another region may begin a term of this number at the same time.
         lossTerm = term.number << 32 | Int(UInt32.random(in: 0 ... .max))
@@ -187,9 +190,15 @@ extension DesiredState {
         cluster.globalCluster.flatMap { globalClusters[$0] }
     }
 
+    /// Like `globalCluster(of:)`, but nil for a cluster that was removed and could not be detached yet. Another cluster
+    /// may have taken its place.
+    func globalCluster(listing cluster: ClusterRecord, in region: String) -> GlobalClusterRecord? {
+        globalCluster(of: cluster).flatMap { $0.member(in: region)?.cluster == cluster.id ? $0 : nil }
+    }
+
     /// Whether the primary cluster is in another region.
     func isSecondary(_ cluster: ClusterRecord, in region: String) -> Bool {
-        guard let global = globalCluster(of: cluster), global.member(in: region) != nil else { return false }
+        guard let global = globalCluster(listing: cluster, in: region) else { return false }
         return global.primary != region
     }
 

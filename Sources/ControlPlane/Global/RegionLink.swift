@@ -210,7 +210,7 @@ package actor RegionLink {
         let state = keeper.state
         var found: [String: GlobalSource] = [:]
         for cluster in state.clusters.values {
-            guard let global = state.globalCluster(of: cluster), global.primary == self.region,
+            guard let global = state.globalCluster(listing: cluster, in: self.region), global.primary == self.region,
                 global.member(in: region) != nil
             else { continue }
             do { found[global.id] = try await plane.globalSource(of: cluster.planeID) } catch {
@@ -225,7 +225,9 @@ package actor RegionLink {
     func volume(_ authorization: String) async throws -> AsyncThrowingStream<[UInt8], any Error>? {
         let (state, peers) = (keeper.state, known.current.peers)
         let cluster = state.clusters.values.first { cluster in
-            guard let global = state.globalCluster(of: cluster), global.primary == region else { return false }
+            guard let global = state.globalCluster(listing: cluster, in: region), global.primary == region else {
+                return false
+            }
             return peers.contains { peer in
                 global.member(in: peer.region) != nil
                     && KnownRegions.isSame(peer.volumeAuthorization(for: global.id), authorization)
