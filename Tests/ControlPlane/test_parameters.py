@@ -80,3 +80,14 @@ def test_the_parameters_of_aurora_mysql(api):
         api.rds.reboot_db_instance(DBInstanceIdentifier=f"{name}-1")
         api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
         assert ask(api, name, "SELECT @@log_bin") == 0
+
+
+def test_the_case_of_table_names_is_fixed_at_creation(api):
+    with cluster_with(api, "aurora-mysql", "10.11", {"lower_case_table_names": "1"}) as name:
+        modify(api, name, {"lower_case_table_names": "1"}, "pending-reboot")
+        for change in [
+            lambda: modify(api, name, {"lower_case_table_names": "0"}, "pending-reboot"),
+            lambda: api.rds.reset_db_cluster_parameter_group(DBClusterParameterGroupName=name, ResetAllParameters=True),
+        ]:
+            with pytest.raises(api.rds.exceptions.ClientError, match="lower_case_table_names"):
+                change()

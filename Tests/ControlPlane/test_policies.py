@@ -198,6 +198,46 @@ def test_conditions(api, user):
     api.rds.delete_db_subnet_group(DBSubnetGroupName=bare)
 
 
+@pytest.mark.parametrize("condition, parameters", [
+    ({"StringEquals": {"rds:DatabaseEngine": "aurora-postgresql"}}, {"Engine": "Aurora-PostgreSQL"}),
+    ({"Null": {"aws:RequestTag/team": "true"}}, {
+        "Engine": "aurora-postgresql",
+        "TagSpecifications": [{"ResourceType": "cluster-auto-backup", "Tags": [{"Key": "team", "Value": "web"}]}]}),
+])
+def test_conditions_see_the_request_as_the_operation_does(api, user, condition, parameters):
+    one = user(statement("Allow", "*"), statement("Deny", "rds:CreateDBCluster", condition=condition))
+    one.refusal(
+        one.client("rds").create_db_cluster, DBClusterIdentifier=api.name(), MasterUsername="app",
+        MasterUserPassword=PASSWORD, **parameters)
+
+
+def proxy(name, **auth):
+    return {"DBProxyName": name, "EngineFamily": "POSTGRESQL", "Auth": [{"AuthScheme": "SECRETS", **auth}],
+            "RoleArn": "arn:aws:iam::123456789012:role/proxy", "VpcSubnetIds": SUBNETS}
+
+
+def test_a_proxy_gets_only_secrets_that_its_owner_may_read(api, user):
+    secrets = api.client("secretsmanager")
+    arn = secrets.create_secret(Name=api.name("db"), SecretString='{"username": "u", "password": "p"}')["ARN"]
+    one = user(statement("Allow", "rds:*"))
+    rds, wish = one.client("rds"), proxy(api.name("proxy"), SecretArn=arn)
+    assert "secretsmanager:GetSecretValue" in one.refusal(rds.create_db_proxy, **wish)
+    one.refusal(rds.modify_db_proxy, DBProxyName=wish["DBProxyName"], Auth=wish["Auth"])
+    two = user(statement("Allow", "rds:*"), statement("Allow", "secretsmanager:GetSecretValue", arn))
+    two.client("rds").create_db_proxy(**wish)
+    api.rds.delete_db_proxy(DBProxyName=wish["DBProxyName"])
+    secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
+
+
+def test_a_proxy_s_arn_is_not_taken_for_another_s_name(api):
+    tags = [{"Key": "team", "Value": "web"}]
+    real = api.rds.create_db_proxy(**proxy(api.name("proxy")), Tags=tags)["DBProxy"]
+    decoy = api.rds.create_db_proxy(**proxy(real["DBProxyArn"].split(":")[-1]))["DBProxy"]
+    assert api.rds.list_tags_for_resource(ResourceName=real["DBProxyArn"])["TagList"] == tags
+    for made in (decoy, real):
+        assert api.rds.delete_db_proxy(DBProxyName=made["DBProxyName"])["DBProxy"]["DBProxyArn"] == made["DBProxyArn"]
+
+
 def test_policies_change(user):
     one = user(statement("Deny", "*"))
     rds = one.client("rds")

@@ -324,6 +324,11 @@ def test_users_come_from_secrets_and_tokens(api, postgres, tmp_path):
             until("a role's token works", lambda: gets_in(host, "batch", token, sslmode="require"), 30)
         until("the deleted role's token is rejected", lambda: not gets_in(host, "batch", token, sslmode="require"), 30)
 
+        # One user's unusable secret does not hold up changes to the others.
+        verifier = f"SCRAM-SHA-256$4096:{'A' * 22}==${'A' * 43}=:{'A' * 43}="
+        secrets.put_secret_value(SecretId=web, SecretString=json.dumps({"username": "web", "password": verifier}))
+        until("the configuration is reloaded", lambda: not gets_in(host, "web", "web-1"), 30)
+
         alter("ALTER ROLE web PASSWORD 'web-2'")
         secrets.put_secret_value(SecretId=web, SecretString=json.dumps({"username": "web", "password": "web-2"}))
         until("the new password works", lambda: gets_in(host, "web", "web-2"), 30)

@@ -113,3 +113,14 @@ def test_only_managed_secrets_rotate(api):
     refused("InvalidRequestException", secrets.rotate_secret, SecretId=name)
     assert secrets.describe_secret(SecretId=name)["RotationEnabled"] is False
     secrets.delete_secret(SecretId=name, ForceDeleteWithoutRecovery=True)
+
+
+def test_a_full_arn_is_not_taken_for_a_partial_one(api):
+    secrets = api.client("secretsmanager")
+    # Several, because the order of the search varies.
+    for _ in range(12):
+        arn = secrets.create_secret(Name=api.name("db"), SecretString="real")["ARN"]
+        decoy = secrets.create_secret(Name=arn.split(":secret:")[1], SecretString="decoy")["ARN"]
+        assert secrets.get_secret_value(SecretId=arn)["SecretString"] == "real"
+        for made in (decoy, arn):
+            secrets.delete_secret(SecretId=made, ForceDeleteWithoutRecovery=True)

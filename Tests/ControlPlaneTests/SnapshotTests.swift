@@ -248,6 +248,20 @@ import Testing
         try await fixture.reconcile(plane) { $0.clusters["d"]?.status == .available }
     }
 
+    @Test func `a protected cluster whose restore fails can be unprotected and deleted`() async throws {
+        try await makeSnapshot()
+        await plane.breakStore(true)
+        let protected = Self.fromSnapshot.with(["DeletionProtection": true])
+        _ = try await fixture.perform("RestoreDBClusterFromSnapshot", protected)
+        let change: AWSValue = ["DBClusterIdentifier": "d", "DeletionProtection": false]
+        let more = change.with(["BackupRetentionPeriod": 3])
+        #expect(await refusal("ModifyDBCluster", more) == "InvalidDBClusterStateFault")
+        _ = try await fixture.perform("ModifyDBCluster", change)
+        #expect(state.clusters["d"]?.status == .creating)
+        _ = try await fixture.perform("DeleteDBCluster", ["DBClusterIdentifier": "d", "SkipFinalSnapshot": true])
+        try await fixture.reconcile(plane) { $0.clusters["d"] == nil }
+    }
+
     @Test func `a restore time must be between the first backup and now`() async throws {
         func code(_ members: [String: AWSValue]) async -> String? {
             let input = AWSValue.structure(["DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c"]).with(members)

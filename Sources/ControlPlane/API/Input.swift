@@ -23,6 +23,7 @@ struct Input: Sendable {
     /// The raw value, for callers that parse it themselves.
     func raw(_ name: String) -> AWSValue? { value[name] }
     func has(_ name: String) -> Bool { value[name] != nil }
+    func hasOnly(_ names: Set<String>) -> Bool { value.structure?.keys.allSatisfy(names.contains) ?? true }
     /// A copy with one member added or replaced.
     func with(_ name: String, _ member: AWSValue) -> Input {
         Input(.structure((value.structure ?? [:]).merging([name: member]) { $1 }))

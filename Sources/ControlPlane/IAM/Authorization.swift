@@ -9,9 +9,8 @@ struct Authorization: Sendable {
     private static let free = ["sts:GetCallerIdentity", "sts:GetSessionToken"]
     /// Maps request parameters to the condition keys that take their values.
     private static let parameters = [
-        "Engine": "rds:databaseengine", "DBInstanceClass": "rds:databaseclass",
-        "ManageMasterUserPassword": "rds:managemasteruserpassword", "PolicyArn": "iam:policyarn",
-        "ExternalId": "sts:externalid", "RoleSessionName": "sts:rolesessionname",
+        "DBInstanceClass": "rds:databaseclass", "ManageMasterUserPassword": "rds:managemasteruserpassword",
+        "PolicyArn": "iam:policyarn", "ExternalId": "sts:externalid", "RoleSessionName": "sts:rolesessionname",
     ]
 
     let callers: Callers
@@ -42,7 +41,7 @@ struct Authorization: Sendable {
         let isLimited = !principal.isUnlimited || call == STSService.assumption
         let way = origin.endpoint.map { ResourcePolicy(of: .endpoint, $0.policy) }
         guard isLimited || way != nil, !Self.free.contains(call) else { return }
-        var context = context(of: principal, input, from: origin)
+        var context = context(of: principal, input, to: model, from: origin)
         context["aws:securetransport"] = ["\(isSecure)"]
         var resources = try await service.resources(of: operation, input, by: signer)
         if resources.isEmpty { resources = [CallResource(arn: "*")] }
@@ -78,7 +77,9 @@ struct Authorization: Sendable {
     }
 
     /// The condition key values for a call, except `aws:securetransport`.
-    private func context(of principal: Principal, _ input: Input, from origin: CallOrigin) -> [String: [String]] {
+    private func context(of principal: Principal, _ input: Input, to model: ServiceModel, from origin: CallOrigin)
+        -> [String: [String]]
+    {
         let now = Timestamp.now
         var context = principal.context(in: account).merging(origin.context) { $1 }
         context["aws:currenttime"] = [now.iso8601]
@@ -89,6 +90,8 @@ struct Authorization: Sendable {
             let flag = input.boolean(parameter).map { "\($0)" }
             if let value = input.string(parameter) ?? flag { context[key] = [value] }
         }
+        // RDS accepts an engine's name in any case.
+        context["rds:databaseengine"] = input.string("Engine").map { [$0.lowercased()] }
         let encryption = input.texts("EncryptionContext")
         // Condition key names are case-insensitive, so two entries may map to the same key.
         for (key, value) in encryption {
@@ -96,7 +99,9 @@ struct Authorization: Sendable {
         }
         context["kms:encryptioncontextkeys"] = Array(encryption.keys)
         // EC2 nests tags by resource type, KMS uses `TagKey` and `TagValue`, and some services use maps.
-        let specified = (input.structures("TagSpecifications") ?? []).flatMap { $0.structures("Tags") ?? [] }
+        // RDS does not apply its `TagSpecifications`, so they must not satisfy a condition.
+        let specifications = model.name == "ec2" ? input.structures("TagSpecifications") : nil
+        let specified = (specifications ?? []).flatMap { $0.structures("Tags") ?? [] }
         let listed = ((input.structures("Tags") ?? []) + specified).compactMap { tag in
             (tag.string("Key") ?? tag.string("TagKey")).map {
                 ($0, tag.string("Value") ?? tag.string("TagValue") ?? "")

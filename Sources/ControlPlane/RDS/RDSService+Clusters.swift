@@ -382,7 +382,11 @@ extension RDSService {
         return try await update { state in
             var record = try cluster(name, in: state)
             let old = record
-            try checkAvailable(record)
+            // A protected cluster whose restore keeps failing could otherwise never be deleted.
+            let onlyUnprotects =
+                input.boolean("DeletionProtection") == false
+                && input.hasOnly(["DBClusterIdentifier", "DeletionProtection", "ApplyImmediately"])
+            if record.status != .creating || !onlyUnprotects { try checkAvailable(record) }
             if let port = input.integer("Port"), port != record.port {
                 throw AWSError.invalidCombination("The port of an existing cluster cannot be changed in this region.")
             }

@@ -201,8 +201,10 @@ extension RDSService {
 
     func proxy(_ name: String, in state: DesiredState) throws(AWSError) -> ProxyRecord {
         let bare = name.hasPrefix("arn:") ? String(name.split(separator: ":").last ?? "") : name
-        let found =
-            state.proxies[bare.lowercased()] ?? state.proxies.values.first { $0.resourceID == bare.lowercased() }
+        let named = state.proxies[bare.lowercased()]
+        let identified = state.proxies.values.first { $0.resourceID == bare.lowercased() }
+        // One proxy's name may be another's resource ID.
+        let found = name.hasPrefix("arn:") ? identified ?? named : named ?? identified
         guard let found else { throw fault("DBProxyNotFoundFault", "DB Proxy \(name.prefix(100)) not found.") }
         return found
     }

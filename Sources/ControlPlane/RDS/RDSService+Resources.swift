@@ -78,10 +78,25 @@ extension RDSService {
         // Tag operations accept the ARN of any resource.
         if let arn = input.string("ResourceName") {
             let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
-            found.append(parts.count == 7 ? resource(parts[5], parts[6], in: state) : CallResource(arn: arn))
+            found.append(parts.count == 7 ? resource(parts[5], inARN: parts[6], in: state) : CallResource(arn: arn))
         }
         if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
+        // A proxy presents its secrets to servers that the caller may control, and no role limits which it can read.
+        for arn in (input.structures("Auth") ?? []).compactMap({ $0.string("SecretArn") }) where !arn.isEmpty {
+            var secret = CallResource(secret: arn, in: state, of: account)
+            secret.action = "secretsmanager:GetSecretValue"
+            found.append(secret)
+        }
         return try await found + keyResources(of: operation, input)
+    }
+
+    /// The ARN of a proxy or proxy endpoint ends in its resource ID, which another may have as its name.
+    private func resource(_ type: String, inARN text: String, in state: DesiredState) -> CallResource {
+        if type == "db-proxy" { return resource(type, account.arn(type, text), in: state) }
+        guard type == "db-proxy-endpoint" else { return resource(type, text, in: state) }
+        let id = text.lowercased()
+        let tags = state.proxyEndpoints.values.first { $0.resourceID == id }?.tags
+        return CallResource(arn: account.arn(type, id), tags: tags ?? [])
     }
 
     /// Resolves a resource as the operations do, so that no alternative name bypasses a policy.
@@ -95,7 +110,6 @@ extension RDSService {
 
     /// The resource's name as it appears in its ARN, and its tags.
     private func find(_ type: String, _ text: String, in state: DesiredState) -> (name: String, tags: [Tag])? {
-        let id = text.lowercased()
         switch type {
         case "cluster": return (try? cluster(text, in: state)).map { ($0.id, $0.tags) }
         case "global-cluster": return (try? globalCluster(text, in: state)).map { ($0.name, $0.tags) }
@@ -106,9 +120,7 @@ extension RDSService {
         case "subgrp": return (try? subnetGroup(text, in: state)).map { ($0.id, $0.tags) }
         case "cluster-endpoint": return (try? endpoint(text, in: state)).map { ($0.id, $0.tags) }
         case "db-proxy": return (try? proxy(text, in: state)).map { ($0.resourceID, $0.tags) }
-        case "db-proxy-endpoint":
-            let found = state.proxyEndpoints.values.first { [$0.id, $0.resourceID].contains(id) }
-            return found.map { ($0.resourceID, $0.tags) }
+        case "db-proxy-endpoint": return state.proxyEndpoints[text.lowercased()].map { ($0.resourceID, $0.tags) }
         case "es": return (try? subscription(text, in: state)).map { ($0.id, $0.tags) }
         default: return nil
         }

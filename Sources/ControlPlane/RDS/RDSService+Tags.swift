@@ -44,7 +44,7 @@ extension RDSService {
             let record = try endpoint(name, in: state)
             return Tagged(tags: record.tags) { $0.endpoints[record.id]?.tags = $1 }
         case "db-proxy":
-            let record = try proxy(name, in: state)
+            let record = try proxy(account.arn("db-proxy", name), in: state)
             return Tagged(tags: record.tags) { $0.proxies[record.id]?.tags = $1 }
         case "db-proxy-endpoint": return try taggedEndpoint(name, in: state)
         case "target-group":

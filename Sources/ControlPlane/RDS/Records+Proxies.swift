@@ -115,7 +115,7 @@ extension ProxyRecord {
 extension DesiredState {
     func user(of login: ProxyRecord.Login, _ box: SecretBox, _ account: Account) -> ProxyRecord.User {
         guard let arn = login.secret else { return .master }
-        return secret(arn, account).flatMap { SecretLogin($0, box, account) }.map { .named($0) } ?? .nobody
+        return secret(withARN: arn, account).flatMap { SecretLogin($0, box, account) }.map { .named($0) } ?? .nobody
     }
 
     func endpoints(of proxy: ProxyRecord) -> [ProxyEndpointRecord] {

@@ -155,10 +155,11 @@ extension Reconciler {
             }
             guard !users.contains(where: { $0.name == found.name }) else { continue }
             let isIAM = login.isIAM || proxy.defaultsToIAM
+            // Without `backendPassword`, one password that looks like a hash would invalidate the whole configuration.
             users.append(
                 ProxySettings.User(
                     name: found.name, password: isIAM ? nil : found.password,
-                    method: isIAM ? "IAM" : login.passwordType, backendPassword: isIAM ? found.password : nil))
+                    method: isIAM ? "IAM" : login.passwordType, backendPassword: found.password))
         }
         return users
     }

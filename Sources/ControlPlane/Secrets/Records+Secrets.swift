@@ -65,11 +65,13 @@ package struct SecretRecord: StateRecord {
 extension DesiredState {
     /// Finds a secret by name or by ARN, with or without the ARN's random suffix.
     func secret(_ name: String, _ account: Account) -> SecretRecord? {
-        if let found = secrets[name] { return found }
-        return secrets.values.first {
-            let arn = $0.arn(account)
-            return arn == name || arn.dropLast($0.suffix.utf8.count + 1) == name
-        }
+        // Full ARNs first: a secret named `db-AbCdEf` has the full ARN of `db` as its partial one.
+        secrets[name] ?? secret(withARN: name, account)
+            ?? secrets.values.first { $0.arn(account).dropLast($0.suffix.utf8.count + 1) == name }
+    }
+
+    func secret(withARN arn: String, _ account: Account) -> SecretRecord? {
+        secrets.values.first { $0.arn(account) == arn }
     }
 
     /// Removes the secrets whose deletion time has passed.
