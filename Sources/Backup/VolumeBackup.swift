@@ -21,7 +21,7 @@ package struct UnfinishedBackup: Sendable {
     package init() {}
 
     /// The newest archived state of each group.
-    func groups(after last: RestorePoint?) -> [GroupID: RestorePoint.Group] {
+    func newestGroups(after last: RestorePoint?) -> [GroupID: RestorePoint.Group] {
         Dictionary(uniqueKeysWithValues: (last?.groups ?? []).map { (GroupID($0.group), $0) }).merging(groups) { $1 }
     }
 }
@@ -84,7 +84,7 @@ package final class VolumeBackup: Sendable {
             defer { try? FileManager.default.removeItem(atPath: staging) }
             var points = try points(&state)
             if checkingIdleGroups {
-                for (group, entry) in state.unfinished.groups(after: points.last) {
+                for (group, entry) in state.unfinished.newestGroups(after: points.last) {
                     if try !catalog.salvage(entry, of: volume).isWhole { state.unfinished.broken.insert(group) }
                 }
             }
@@ -171,7 +171,7 @@ package final class VolumeBackup: Sendable {
         _ tail: VolumeTail, after last: RestorePoint?, _ reader: VolumeReader, _ unfinished: inout UnfinishedBackup,
         _ progress: (UInt64) -> Void
     ) throws -> [RestorePoint.Group] {
-        let known = unfinished.groups(after: last)
+        let known = unfinished.newestGroups(after: last)
         var sent: UInt64 = 0
         var groups: [RestorePoint.Group] = []
         for (group, end) in tail.ends.sorted(by: { $0.key < $1.key }) {

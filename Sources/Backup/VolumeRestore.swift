@@ -166,7 +166,6 @@ package struct VolumeRestore {
         _ path: String
     ) throws -> UInt64 {
         guard let file = namespace.file(id), file.size > 0 else { return 0 }
-        guard ftruncate(fd, off_t(file.size)) == 0 else { throw failure("write", path) }
         var written: UInt64 = 0
         let chunkBlocks = source.chunkBytes / UInt64(BX_BLOCK)
         let end = (file.size + UInt64(BX_BLOCK) - 1) / UInt64(BX_BLOCK)
@@ -175,6 +174,10 @@ package struct VolumeRestore {
             let chunk = block / chunkBlocks
             let next = min(end, block + Self.readBlocks, (chunk + 1) * chunkBlocks)
             defer { block = next }
+            // One chunk at a time: all chunks of one extension go to the same protection group.
+            if block % chunkBlocks == 0, ftruncate(fd, off_t(min(file.size, (chunk + 1) * source.chunkBytes))) != 0 {
+                throw failure("write", path)
+            }
             // A group that nothing was written to has no layers.
             guard let store = stores[namespace.group(of: id, chunk: chunk) ?? .namespace] else { continue }
             let blocks = try store.blocks(file: id, range: block..<next, at: lsn, tail: TailIndex())

@@ -20,8 +20,6 @@ public import VolumeModel
 /// | 56 | 4 each | participants |
 extension BatchHeader {
     public static let fixedBytes = 56
-    /// The maximum participant count. A larger count means that the header is malformed.
-    public static let participantsMax = 4096
 
     public func write(to buffer: inout ByteBuffer) {
         buffer.writeMultipleIntegers(
@@ -30,14 +28,14 @@ extension BatchHeader {
         for group in participants { buffer.writeInteger(group.value, endianness: .little) }
     }
 
-    /// Nil if the header is truncated or its participant count is too large.
+    /// Nil if the header is truncated.
     public init?(readingFrom buffer: inout ByteBuffer) {
         guard
             let (volume, group, epoch, membership, start, end, previous, bytes, crc, count) =
                 buffer.readMultipleIntegers(
                     endianness: .little,
                     as: (UInt64, UInt32, UInt32, UInt32, UInt64, UInt64, UInt64, UInt32, UInt32, UInt32).self),
-            count <= Self.participantsMax, buffer.readableBytes >= Int(count) * 4
+            buffer.readableBytes >= Int(count) * 4
         else { return nil }
         var participants: [GroupID] = []
         for _ in 0..<count {

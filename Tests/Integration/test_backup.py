@@ -444,3 +444,18 @@ def test_lost_objects_are_reported_and_uploaded_again(make_region):
     until("the loss is reported", lambda: "/layer-" in (region.cluster().get("backupDamage") or ""), 60)
     region.command("backup", "delete", "damaged")
     until("nothing that is left is damaged", lambda: not region.cluster().get("backupDamage"), 60)
+
+
+@pytest.mark.long
+def test_a_restore_spreads_a_large_file_over_protection_groups(make_region):
+    region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
+    region.up()
+    with region.connect() as connection:
+        run_in_engine(connection, "dd if=/dev/urandom of=large bs=1M count=400 conv=fsync")
+    region.command("backup", "create", "large")
+    restore(region, "large", "--snapshot", "large")
+    # A backup shows the size of each group.
+    region.command("backup", "create", "again", "--cluster", "large")
+    for point in region.directory.glob("backups/vol-*/points/*.json"):
+        assert max(group["bytes"] for group in json.loads(point.read_text())["groups"]) < 200 << 20
+    region.down()

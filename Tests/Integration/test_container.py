@@ -58,6 +58,21 @@ def test_root_with_few_capabilities(make_region):
     assert segments(account) == 0
 
 
+@pytest.mark.long
+def test_a_volume_that_has_filled_the_file_table_attaches_with_a_larger_one(make_region):
+    region = make_region(launcher=[word.replace("size=64m", "size=16m") for word in CONTAINER], arguments=["--no-api"])
+    region.up()
+    with region.connect() as connection:
+        run_in_engine(connection, "mkdir many && cd many && ! seq 33000 | xargs touch 2>/dev/null")
+        connection.execute("CREATE ROLE synced")
+    region.command("volume", "detach-cache", timeout=120)
+    wait_all(region, 1)
+    with region.connect() as connection:
+        assert connection.execute("SELECT count(*) FROM pg_ls_dir('many')").fetchone()[0] > 25000
+        run_in_engine(connection, "cd many && seq 33000 | xargs touch")
+    region.down()
+
+
 def test_an_account_without_a_name(make_region, public_program):
     region = make_region(program=public_program, launcher=[
         "setpriv", f"--reuid={NAMELESS}", f"--regid={NAMELESS}", "--clear-groups",

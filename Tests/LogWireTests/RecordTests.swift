@@ -100,6 +100,15 @@ private func encoded() -> ByteBuffer {
         }
         #expect(BatchHeader(readingFrom: &buffer) == header)
     }
+
+    @Test func `a batch may touch every group of the largest volume`() {
+        let header = BatchHeader(
+            volume: VolumeID(1), group: .namespace, epoch: VolumeEpoch(1), membershipEpoch: MembershipEpoch(1),
+            start: .zero, end: LSN(1 << 20), previous: .zero, participants: (UInt32(1)...13_107).map { GroupID($0) })
+        var buffer = ByteBuffer()
+        header.write(to: &buffer)
+        #expect(BatchHeader(readingFrom: &buffer) == header)
+    }
 }
 
 /// A seeded generator: the same garbage in every run.

@@ -51,7 +51,7 @@ extension VolumeDriver {
         try dropOthers()
         try own(root, mode: 0o700)
         let nextFile = FileID(max(1, namespace.maximumFileID.value + 1))
-        let ring = try makeRing(mode: mode, nextFile: nextFile)
+        let ring = try makeRing(mode: mode, nextFile: nextFile, fileCount: namespace.fileCount)
         try asOwner {
             // The engine may have left names that are not text, or paths that are too long.
             do { try keepInodes(of: namespace) } catch { try empty(root) }
@@ -89,7 +89,7 @@ extension VolumeDriver {
     func remount(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) throws -> Attachment {
         let old = core.withLock { $0.ring }
         let nextFile = FileID(max(namespace.maximumFileID.value + 1, old?.nextFileID ?? 1))
-        let ring = try makeRing(mode: 0, nextFile: nextFile)
+        let ring = try makeRing(mode: 0, nextFile: nextFile, fileCount: namespace.fileCount)
         let doubted = Set(inDoubt.map(\.file))
         try asOwner {
             try namespace.forEachItem { item in
@@ -151,11 +151,11 @@ extension VolumeDriver {
     /// The shim trusts its ring, so write access to the ring grants the program's privileges.
     package func keepRings(_ isPrivate: Bool) { core.withLock { $0.isRingPrivate = isPrivate } }
 
-    private func makeRing(mode: UInt32, nextFile: FileID) throws -> Ring {
+    private func makeRing(mode: UInt32, nextFile: FileID, fileCount: Int) throws -> Ring {
         Self.removeRings(of: configuration.directory)
         return try Ring(
             path: "/dev/shm/\(Self.ringPrefix(of: configuration.directory))\(bx_monotonic_ns())",
-            logBytes: configuration.ringBytes, mode: mode, nextFile: nextFile,
+            logBytes: configuration.ringBytes, mode: mode, nextFile: nextFile, fileCount: fileCount,
             owner: core.withLock { $0.isRingPrivate } ? (-1, -1) : configuration.owner)
     }
 

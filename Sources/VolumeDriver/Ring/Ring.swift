@@ -16,7 +16,8 @@ internal import VolumeModel
 /// which may host every engine's storage, survives.
 final class Ring: @unchecked Sendable {  // Fields are written by `init` only; shared memory is accessed atomically.
     static let fetchSlots = 32
-    private static let fileSlotsMax = 1 << 20
+    /// Room for about 400,000 files.
+    private static let usualFileSlots = 1 << 20
     /// The file table and the log each take no more than this share of `/dev/shm`, which has 64 MiB in a container.
     private static let share = 16
     /// A file table up to this size is fully preallocated.
@@ -61,14 +62,18 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
 
     /// - Parameters:
     ///   - logBytes: size of the log area, a power of two; reduced if `/dev/shm` is small
+    ///   - fileCount: how many files will be entered; the table grows to hold them, even beyond its `share`
     ///   - owner: account that the engine runs under; (-1, -1) keeps the caller's
     init(
-        path: String, logBytes: Int, mode: UInt32, nextFile: FileID, owner: (uid: Int32, gid: Int32)
+        path: String, logBytes: Int, mode: UInt32, nextFile: FileID, fileCount: Int, owner: (uid: Int32, gid: Int32)
     ) throws(DriverError) {
         func aligned(_ n: Int) -> Int { (n + Self.pageBytes - 1) / Self.pageBytes * Self.pageBytes }
         let room = Self.room(in: path)
         let logBytes = min(logBytes, room)
-        fileSlots = min(Self.fileSlotsMax, room / MemoryLayout<bx_file>.stride)
+        var slots = min(Self.usualFileSlots, room / MemoryLayout<bx_file>.stride)
+        // An engine can fill a table until a probe fails. With other inodes, the same files might not fit again.
+        while fileCount > slots / 5 * 2 { slots *= 2 }
+        fileSlots = slots
         let usageAt = aligned(MemoryLayout<bx_ring>.size)
         let tableAt = aligned(usageAt + Int(BX_USAGE_COUNTS))
         let fetchAt = aligned(tableAt + fileSlots * MemoryLayout<bx_file>.stride)
@@ -194,7 +199,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     }
 
     /// Tells the shim which volume file a local inode is. Before the engine starts only.
-    /// - Throws: if memory runs out or the table is full; it has room for half a million files
+    /// - Throws: if memory runs out or the table is full
     func enter(inode: UInt64, file: FileID, holes: Bool) throws(DriverError) {
         var slot = Int(bx_file_hash(inode) & UInt64(fileSlots - 1))
         for _ in 0..<Int(BX_FILE_PROBE) {
@@ -207,9 +212,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
             }
             slot = (slot + 1) & (fileSlots - 1)
         }
-        throw DriverError(
-            "the volume has too many files: the file table (\(fileSlots) slots) is full"
-                + (fileSlots < Self.fileSlotsMax ? "; make /dev/shm larger" : ""))
+        throw DriverError("the file table (\(fileSlots) slots) is full")
     }
 
     private func makeRoom(forSlot slot: Int) throws(DriverError) {
