@@ -528,3 +528,19 @@ def test_statements_prepared_under_other_variables_are_not_shared(maria):
             with c.cursor(prepared=True) as cursor:
                 cursor.execute("SELECT COLLATION('a')")
                 assert cursor.fetchall() == [(collation,)]
+
+
+@mariadb_only
+def test_a_variable_set_by_a_function_stays_with_its_client(maria):
+    maria.primary.run("CREATE FUNCTION app.enter(n INT) RETURNS INT NO SQL BEGIN SET @tenant = n; RETURN n; END")
+    with maria.connect() as c:
+        run(c, "SELECT enter(42)")
+        assert seen_by_others(maria, "SELECT @tenant") == {None}
+        assert one(c, "SELECT @tenant") == 42
+
+
+def test_statements_after_a_routine_do_not_leak(maria):
+    with maria.connect(client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as c:
+        run(c, "SET NAMES utf8mb4; CREATE PROCEDURE idle_one() BEGIN DO 1; END; CREATE TEMPORARY TABLE late (x int)")
+        assert seen_by_others(maria, "SELECT COUNT(*) FROM late") == {1146}
+    assert maria.no_pins()

@@ -304,6 +304,8 @@ def seen_by_others(cluster, name):
     ("app.prepared", ["PREPARE t (text) AS SELECT set_config('app.prepared', $1, false)", "EXECUTE t ('42')"]),
     ("app.restored", ["SET app.restored = '42'", "BEGIN", "SAVEPOINT s", "RESET app.restored", "ROLLBACK TO s", "COMMIT"]),
     ("app.every", ["BEGIN", "SET app.every = '42'", "SAVEPOINT s", "RESET ALL", "ROLLBACK TO s", "COMMIT"]),
+    ("app.rule", ["CREATE TABLE ruled (x int)",
+                  "CREATE RULE r AS ON INSERT TO ruled DO ALSO (NOTIFY a; NOTIFY b); SET app.rule = '42'"]),
     ("app.long", [f"SELECT length('{'x' * 2**20}'); SET app.long = '42'"]),
 ])
 def test_a_tenant_setting_does_not_leak_to_other_clients(cluster, name, statements):
@@ -313,6 +315,23 @@ def test_a_tenant_setting_does_not_leak_to_other_clients(cluster, name, statemen
                 c.execute(statement)
         assert seen_by_others(cluster, name) == {""}
         assert c.execute(f"SHOW {name}").fetchone()[0] == "42"
+
+
+@pytest.mark.parametrize("text", ['CREATE TABLE "pg_temp"."t" ()', "SET search_path = pg_temp; CREATE TABLE t ()"])
+def test_a_table_that_is_temporary_by_its_schema_pins(cluster, text):
+    assert cluster.no_pins()
+    with cluster.connect() as c:
+        c.execute(text)
+        assert until(cluster.pins, 10)
+    assert cluster.no_pins()
+
+
+def test_a_rolled_back_reset_keeps_the_session_user(cluster):
+    with cluster.connect(user="postgres", password="pw") as a, cluster.connect(user="postgres", password="pw") as b:
+        a.execute("SET SESSION AUTHORIZATION app")
+        a.execute("BEGIN; SAVEPOINT s; RESET SESSION AUTHORIZATION; ROLLBACK TO s; COMMIT")
+        for _ in range(3):
+            assert [c.execute("SELECT session_user").fetchone()[0] for c in (a, b)] == ["app", "postgres"]
 
 
 def test_a_partly_fetched_statement_still_affects_the_session(cluster):

@@ -114,7 +114,8 @@ import Testing
     @Test func `creating a routine does not apply the effects of its body`() {
         let made = effects(
             "CREATE PROCEDURE p() BEGIN SET NAMES utf8; LOCK TABLES t READ; SELECT GET_LOCK('a', 1); END")
-        #expect(made.pins.isEmpty && made.changes.isEmpty && made.flags == .definition)
+        #expect(made.pins.isEmpty && made.changes.isEmpty && made.flags == [.definition, .definesRoutine])
+        #expect(effects("CREATE DATABASE event").flags == .definition)
     }
 
     @Test func `seeded garbage never traps`() {

@@ -28,6 +28,8 @@ public final class MySQLBackendSession {
         /// An EOF flagged a session state change; the next OK carries the details.
         public var owesTrack = false
         public var hasRows = false
+        /// An OK was followed by another result.
+        public var hasSeveralResults = false
         public var cursorOpen = false
     }
 
@@ -421,6 +423,7 @@ public final class MySQLBackendSession {
             if ok.lastInsertID != 0 { report.insertID = ok.lastInsertID }
             report.warnings = Int(ok.warnings)
             report.owesTrack = false
+            if ok.status.contains(.moreResults) { report.hasSeveralResults = true }
         }
         if ok.status.contains(.sessionStateChanged), !front.swallowed {
             ok.status.remove(.sessionStateChanged)

@@ -198,8 +198,10 @@ public struct MySQLClassifier: Sendable {
                 break
             }
             if token == .word, scanner.isWord("table") || scanner.isWord("view") || scanner.isWord("index") { break }
+            if token == .word, scanner.isWord("database") || scanner.isWord("schema") { break }
         }
         guard routine else { return body(&scanner, &effects) }
+        effects.flags.insert(.definesRoutine)
         // A routine's body is not executed now, and its semicolons do not separate statements.
         while scanner.next() != .end {}
     }

@@ -20,7 +20,8 @@ extension MySQLClientSession {
         if effects.flags.contains(.dropsDatabase) { droppedDatabase = true }
         if effects.flags.contains(.oneShot), succeeded || effects.isScript { oneShot = true }
         if effects.flags.contains(.setsTransaction), succeeded || effects.isScript { pin(.nextTransaction) }
-        if effects.flags.contains(.setsRole) {
+        let hasUnknownStatements = effects.flags.contains(.definesRoutine) && report.hasSeveralResults
+        if effects.flags.contains(.setsRole) || hasUnknownStatements {
             backend.hasRole = true
             // Always pins, regardless of `excusedPins`: the next client would inherit the role's privileges.
             if !pins.contains(.unknownSetting) { pin(.processState) }

@@ -396,6 +396,10 @@ public final class MySQLClientSession {
             if detour != nil, !isLinked { endDetour(&out) }
             return step
         case (.settling, .internalDone):
+            // A function may have set a user variable. MySQL flags every result, because of its statement counter.
+            if backend.report.owesTrack, backend.report.track.stateChanged, backend.isMariaDB {
+                (needsAudit, hasAssigned) = (true, true)
+            }
             noteTrack(backend)
             let step = afterCommand(lingers: backend.report.warnings > 0 || (backend.report.error != nil && needsAudit))
             if detour != nil { endDetour(&out) }

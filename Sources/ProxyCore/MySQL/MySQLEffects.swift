@@ -74,6 +74,8 @@ public struct MySQLEffects: Sendable, Equatable {
         public static let setsRole = Flags(rawValue: 65536)
         public static let calls = Flags(rawValue: 131_072)
         public static let renames = Flags(rawValue: 262_144)
+        /// The text defines a routine. Its end was not looked for, so any statements after it are unknown.
+        public static let definesRoutine = Flags(rawValue: 524_288)
     }
 
     /// A text that is one statement the proxy can answer or carry out itself.

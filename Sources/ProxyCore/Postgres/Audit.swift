@@ -9,7 +9,8 @@ public enum Audit {
     /// Columns: kind, name, value. Only documented catalogs are read.
     public static let script = """
         SELECT 's', name, setting FROM pg_catalog.pg_settings WHERE source = 'session' \
-        AND name NOT LIKE 'transaction\\_%' AND context IN ('user', 'superuser') \
+        AND name NOT IN ('transaction_deferrable', 'transaction_isolation', 'transaction_read_only') \
+        AND context IN ('user', 'superuser') \
         UNION ALL SELECT 's', 'role', pg_catalog.current_setting('role') \
         WHERE pg_catalog.current_setting('role') <> 'none' \
         UNION ALL SELECT 'p', 'a', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_locks \

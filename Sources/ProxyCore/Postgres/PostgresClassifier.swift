@@ -478,15 +478,19 @@ public struct PostgresClassifier {
     }
 
     private func create(_ scanner: inout PostgresScanner) -> StatementEffect {
-        var effect = StatementEffect(.plain)
+        // The search path or a quoted schema can make an object temporary too.
+        var effect = StatementEffect(.plain, needsAudit: true)
         effect.changesSchema = true
-        var words = 0
+        var (words, depth) = (0, 0)
         var isTable = false
         let isDatabase = Self.skip("database", &scanner)
         if isDatabase { effect.vacates = "template1" }
         while true {
             let token = scanner.next()
-            if token == .end || token == .symbol(UInt8(ascii: ";")) { return effect }
+            // A rule's actions are separated by semicolons, inside parentheses.
+            if token == .symbol(UInt8(ascii: "(")) { depth += 1 }
+            if token == .symbol(UInt8(ascii: ")")) { depth -= 1 }
+            if token == .end || token == .symbol(UInt8(ascii: ";")) && depth <= 0 { return effect }
             guard token == .word else { continue }
             words += 1
             let word = scanner.tokenStart..<scanner.index
@@ -495,6 +499,7 @@ public struct PostgresClassifier {
                 || words <= 6 && scanner.spells(word, "pg_temp")
             {
                 effect.pins.insert(.temporaryObject)
+                effect.needsAudit = false
             }
             // ON COMMIT DROP: gone with the transaction.
             if scanner.spells(word, "commit"), Self.skip("drop", &scanner) { effect.pins = [] }

@@ -138,7 +138,9 @@ extension PostgresClientSession {
         for (name, value) in backend.reported where PostgresClientSession.isSettable(name) {
             let key = name.lowercased()
             let last = committed.assignments.last(where: { $0.name == key })
-            if last?.assignment != nil {
+            // A rollback to a savepoint may have undone the RESET, and the audit does not read this parameter.
+            let isOtherUser = key == "session_authorization" && last != nil && value != defaults[name]
+            if last?.assignment != nil || isOtherUser {
                 values[key] = .value(value)
             } else if last != nil || (committed.resetsAll && key != "session_authorization") {
                 // Either the default has changed, or a function has set the parameter after the RESET.

@@ -2,8 +2,8 @@
 
 import NIOCore
 
-/// A statement over `heldTextLimit` is forwarded in pieces and never classified. The audit afterwards finds what it did,
-/// but needs the names of custom parameters, so each piece is searched for them.
+/// A statement over `heldTextLimit` is forwarded in pieces and never classified. The audit afterwards finds what it
+/// did, but needs the names of custom parameters, so each piece is searched for them.
 extension PostgresClientSession {
     /// How much text after a `SET` or `set_config` is read.
     private static let lookahead = 512
