@@ -11,6 +11,8 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     private static let payloadBytesMax = 16 << 20
     private static let syntaxError: UInt16 = 1064
     private static let deadlock: UInt16 = 1213
+    /// A changed record, a lock timeout and a full lock table. Settings decide whether these end the transaction.
+    private static let conflicts: Set<UInt16> = [1020, 1205, 1206]
 
     private let server: SQLServer
     private let login: SQLLogin
@@ -207,6 +209,10 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
         guard Self.first(payload) == 0xff else { return payload }
         let error = try MySQLServerError(reading: payload)
         if error.code == Self.deadlock { isRolledBack = true }
+        if Self.conflicts.contains(error.code) {
+            try send(.query) { $0.writeString("DO 0") }
+            if try !MySQLOK(reading: receive()).status.contains(.inTransaction) { isRolledBack = true }
+        }
         throw Self.failure(error)
     }
 

@@ -47,7 +47,9 @@ package struct NamedStatement: Sendable, Equatable {
         // The offset after the latest colon, and the offset at which a word would be a parameter name.
         var (afterColon, nameStart) = (-1, -1)
         var hasEnded = false
-        var brackets = 0
+        // For each open bracket, whether it is a subscript rather than an ARRAY constructor.
+        var subscripts: [Bool] = []
+        var isAfterArray = false
         while true {
             let (isWord, range) = next()
             guard let first = source[range].first else { break }
@@ -55,9 +57,11 @@ package struct NamedStatement: Sendable, Equatable {
             if symbol == UInt8(ascii: ":") {
                 nameStart = range.lowerBound == afterColon ? -1 : range.upperBound
                 afterColon = range.upperBound
-            } else if symbol == UInt8(ascii: "[") || symbol == UInt8(ascii: "]") {
-                brackets += symbol == UInt8(ascii: "[") ? 1 : -1
-            } else if isWord, range.lowerBound == nameStart, brackets == 0 || !(48...57).contains(first) {
+            } else if symbol == UInt8(ascii: "[") {
+                subscripts.append(!isAfterArray)
+            } else if symbol == UInt8(ascii: "]") {
+                _ = subscripts.popLast()
+            } else if isWord, range.lowerBound == nameStart, subscripts.last != true || !(48...57).contains(first) {
                 let name = String(decoding: source[range], as: UTF8.self)
                 if numbers[name] == nil || !isNumbered {
                     names.append(name)
@@ -68,6 +72,7 @@ package struct NamedStatement: Sendable, Equatable {
                 copied = range.upperBound
             }
             if symbol == UInt8(ascii: ";") { hasEnded = true } else { isSeveral = isSeveral || hasEnded }
+            isAfterArray = isWord && source[range].elementsEqual("array".utf8) { $0 | 0x20 == $1 }
         }
         result += source[copied...]
         text = String(decoding: result, as: UTF8.self)

@@ -331,3 +331,18 @@ def test_the_aws_cli(api, data):
     result = subprocess.run(line, env=environment, capture_output=True, text=True, timeout=60)
     assert result.returncode == 0, result.stderr
     assert json.loads(result.stdout)["records"] == [[{"longValue": 1}]]
+
+
+def test_maria_does_not_commit_the_rest_after_a_conflict(maria_data):
+    data = maria_data
+    data.run("CREATE TABLE raced (id INT PRIMARY KEY, n INT)")
+    data.run("INSERT INTO raced VALUES (0, 0), (1, 0)")
+    inside = {"transactionId": data.client.begin_transaction(**data.names)["transactionId"]}
+    for sql in ["SET innodb_snapshot_isolation = ON", "SELECT * FROM raced", "UPDATE raced SET n = -5 WHERE id = 0"]:
+        data.run(sql, **inside)
+    data.run("UPDATE raced SET n = 1 WHERE id = 1")
+    credit = "UPDATE raced SET n = n + 5 WHERE id = 1"
+    assert "1020" in data.refused("DatabaseErrorException", credit, **inside)
+    data.run(credit, **inside)
+    assert data.client.commit_transaction(**data.names, **inside)["transactionStatus"] == "Rollback Complete"
+    assert data.rows("SELECT n FROM raced ORDER BY id") == [[0], [1]]
