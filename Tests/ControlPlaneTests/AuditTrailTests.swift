@@ -319,4 +319,21 @@ import Testing
         #expect(found.map(\.eventName) == ["DeleteDBCluster", "DescribeDBClusters"])
         #expect(found.last?.errorCode == "InvalidParameterValue")
     }
+
+    @Test func `padding that grows when escaped hides no other parameter`() throws {
+        let trail = Trail()
+        var record = Self.call()
+        let padding = AWSValue.string(String(repeating: "\u{1}", count: 50_000))
+        record.begin("DisableAlarmActions", ["AlarmNames": [padding, "shop-lag"]], of: .cloudWatch)
+        try trail.add(record, at: "2026-12-20T01:00:00Z")
+        #expect(try trail.log.newest(1, AuditQuery()).first?.json.contains("shop-lag") == true)
+    }
+
+    @Test func `the record of an invalid call stays small`() throws {
+        var record = Self.call()
+        record.begin("GetSessionToken", ["SerialNumber": .string(String(repeating: "x", count: 90_000))], of: .sts)
+        let request = HTTPRequestMessage(method: "POST", path: "/", query: "", headers: [], body: [])
+        record.refuse(.invalidValue("no"), request, to: .sts)
+        #expect(try Self.json(record).utf8.count < 4 << 10)
+    }
 }

@@ -201,4 +201,23 @@ import Testing
         let left = try ActivitySpool(directory: directory, bytesMax: 30).take(without: [])
         #expect(left.map { $0.data.first } == [1, 2, 3])
     }
+
+    @Test func `skipping a backlog does not turn a client's text into a record`() throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let source = try source(.postgres)
+        let spool = ActivitySpool(directory: "\(directory)/spool")
+        let rest = ["forged", "genuine"].map {
+            Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,\($0),<none>,1") + "\n"
+        }
+        .joined()
+        let collector = ActivityCollector(
+            source, of: ActivityIdentity(cluster: "cluster-C", instance: "db-I"), to: spool,
+            backlogMax: Int64(2 * rest.utf8.count), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+        let text = Self.line("STATEMENT:  " + String(repeating: "x", count: 2000)) + rest
+        #expect(FileManager.default.createFile(atPath: source.path, contents: Data(text.utf8)))
+        collector.stop()
+        let events = String(
+            decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+        #expect(events.contains("genuine") && !events.contains("forged"))
+    }
 }

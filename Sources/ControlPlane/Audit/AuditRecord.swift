@@ -120,8 +120,8 @@ package struct AuditRecord: Encodable, Sendable {
     /// Records why a request was refused and, if it could not be parsed, whatever is known about it.
     package mutating func refuse(_ error: AWSError, _ request: HTTPRequestMessage, to model: ServiceModel) {
         errorCode = error.code
-        // Otherwise any key holder could evict the oldest records by sending large requests that are denied.
-        if error.status == 403 { requestParameters = requestParameters.cut(to: Self.refusedBytesMax) }
+        // Otherwise any key holder could evict the oldest records by sending large requests that fail.
+        requestParameters = requestParameters.cut(to: Self.refusedBytesMax)
         // An engine's error message may contain row values.
         errorMessage = isData ? nil : Self.short(error.message)
         if eventName == Self.noOperation, let operation = WireCodec.operation(of: request, model) {
@@ -161,8 +161,6 @@ package struct AuditRecord: Encodable, Sendable {
 /// Request parameters or a response as recorded: member names start in lower case, and secrets are redacted.
 package struct AuditValue: Encodable, Sendable {
     static let null = AuditValue(value: nil)
-    /// Replaces a value that is too long.
-    static let omitted = AuditValue(value: ["omitted": true])
     /// The minimum share of a truncated value for each item or member. Those that do not fit are dropped.
     private static let shareBytesMin = 64
 

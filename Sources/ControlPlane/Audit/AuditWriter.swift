@@ -68,8 +68,9 @@ package struct AuditWriter: Sendable {
         let line = try encoder.encode(record)
         guard line.count > recordBytesMax else { return line }
         var short = record
-        short.requestParameters = .omitted
-        short.responseElements = .omitted
+        // Escaping can make a text six times as long.
+        short.requestParameters = record.requestParameters.cut(to: recordBytesMax / 16)
+        short.responseElements = record.responseElements.cut(to: recordBytesMax / 16)
         return try encoder.encode(short)
     }
 

@@ -179,7 +179,8 @@ package final class ActivityCollector: Sendable {
         let skipped = size - state.offset - backlogMax / 2
         logger.warning(
             "dropped activity events: they arrive faster than they can be read", metadata: ["bytes": "\(skipped)"])
-        state.held = []
+        // The new offset may be inside a client's text, which must not pass for the start of a record.
+        state.held = Array("[truncated] ".utf8)
         state.offset += skipped
         bx_punch_hole(file.fileDescriptor, 0, state.offset)
     }
