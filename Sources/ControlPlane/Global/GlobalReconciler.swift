@@ -132,6 +132,8 @@ package actor GlobalReconciler {
         // The primary's region may be unreachable. Keep using the last known source.
         if !part.isPrimary, part.source == nil, let last = told[cluster.resourceID], !last.isPrimary { return false }
         guard told[cluster.resourceID] != part else { return false }
+        // A call that fails may still take effect.
+        told[cluster.resourceID] = nil
         try await plane.setGlobalPart(part, of: cluster.planeID)
         crash.pass("global-part-told")
         told[cluster.resourceID] = part

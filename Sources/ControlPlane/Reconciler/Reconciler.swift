@@ -269,6 +269,8 @@ package actor Reconciler {
     private func tellLogins(of cluster: ClusterRecord, areWanted: Bool) async throws {
         let logins = areWanted ? callers.logins(at: cluster.resourceID) : nil
         if let told = toldLogins[cluster.planeID], told == logins { return }
+        // A call that fails may still take effect.
+        toldLogins.removeValue(forKey: cluster.planeID)
         try await plane.setLogins(logins, of: cluster.planeID)
         toldLogins.updateValue(logins, forKey: cluster.planeID)
     }

@@ -199,7 +199,7 @@ extension Supervisor {
         }
         do { try announce(record, after: isKnown ? before : nil) } catch {
             // A retry of this command would find nothing changed.
-            untold.insert(cluster)
+            outdated.insert(cluster)
             throw error
         }
     }
@@ -239,7 +239,7 @@ extension Supervisor {
     /// Brings the settings files and a cluster's processes up to date with the metadata. If this fails, `retell` tries
     /// again. The caller holds `commandLock`.
     func tellMembers(of cluster: String) throws {
-        _ = untold.remove(cluster)
+        _ = outdated.remove(cluster)
         do {
             try setup.saveRoles()
             let writer = try self.cluster(cluster).writer
@@ -249,14 +249,14 @@ extension Supervisor {
                 if try setup.mayRun(member) { try adopt(member) } else { try release(member.id) }
             }
         } catch {
-            untold.insert(cluster)
+            outdated.insert(cluster)
             throw error
         }
     }
 
     /// Passes on a recorded change that an error kept from a cluster's processes. That error was already reported.
     func retell(_ cluster: ClusterRecord) {
-        guard untold.contains(cluster.id), !cluster.isPaused, (try? setup.writeRoles()) != nil else { return }
+        guard outdated.contains(cluster.id), !cluster.isPaused, (try? setup.writeRoles()) != nil else { return }
         try? commandLock.withLock { _ in
             // Pauses and failovers tell the instances in their own order.
             let cluster = try self.cluster(cluster.id)

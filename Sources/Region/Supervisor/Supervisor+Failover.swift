@@ -84,7 +84,7 @@ extension Supervisor {
             // Carry out the decision even if this fails: only restarting processes need the settings files.
             do { try setup.writeRoles() } catch {
                 logger.error("cannot write the settings after a failover", metadata: ["error": "\(error)"])
-                untold.insert(cluster.id)
+                outdated.insert(cluster.id)
             }
             CrashPoint.pass("roles-written")
             return true

@@ -73,7 +73,7 @@ extension Supervisor {
             try setup.setPassword(password, of: id)
         }
         if part != known { try setup.save(part, of: id) }
-        guard setup.awaited.remove(id) || part != known || untold.contains(id) else { return }
+        guard setup.awaited.remove(id) || part != known || outdated.contains(id) else { return }
         CrashPoint.pass("global-part-recorded")
         try tellMembers(of: id)
     }

@@ -42,7 +42,7 @@ package final class Supervisor: Sendable {
     /// Instances that are about to be removed, to which endpoints route no new clients.
     let retired = Mutex<Set<String>>([])
     /// Clusters whose settings files or processes may lack a recorded change.
-    let untold = ClusterSet()
+    let outdated = ClusterSet()
     private let local: LocalMachine
     /// The other machines, by zone.
     let hosts: [String: RemoteMachine]
