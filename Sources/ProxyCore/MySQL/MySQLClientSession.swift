@@ -396,10 +396,6 @@ public final class MySQLClientSession {
             if detour != nil, !isLinked { endDetour(&out) }
             return step
         case (.settling, .internalDone):
-            // A function may have set a user variable. MySQL flags every result, because of its statement counter.
-            if backend.report.owesTrack, backend.report.track.stateChanged, backend.isMariaDB {
-                (needsAudit, hasAssigned) = (true, true)
-            }
             noteTrack(backend)
             let step = afterCommand(lingers: backend.report.warnings > 0 || (backend.report.error != nil && needsAudit))
             if detour != nil { endDetour(&out) }
@@ -446,6 +442,11 @@ public final class MySQLClientSession {
         if oneShot, !effects.flags.contains(.oneShot), !backend.isInTransaction { oneShot = false }
         if backend.isInTransaction || effects.shortcut == .commit || effects.shortcut == .rollback {
             pins.remove(.nextTransaction)
+        }
+        // A function may have set a user variable. The flag does not say what changed: MySQL sets it on every result,
+        // and MariaDB also for the GTID of a write with RETURNING.
+        if report.owesTrack, backend.isMariaDB, !effects.flags.contains(.changesInsertID) {
+            (needsAudit, hasAssigned) = (true, true)
         }
         let mayReadMore = needsAudit && (current.preparation?.effects ?? effects).flags.contains(.readsDiagnostics)
         current = Command()
