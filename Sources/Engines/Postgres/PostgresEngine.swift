@@ -221,8 +221,8 @@ package struct PostgresEngine: EngineAdapter {
 
     /// - Parameters:
     ///   - mode: arguments before all others
-    ///   - statements: a file to run in the database `template1`, for a server without a network; empty for a normal
-    ///     server
+    ///   - statements: a file for a server without a network to run in `template0`, the database that is least likely
+    ///     to have been dropped; it must change only shared catalogs. Empty for a normal server.
     ///   - more: settings that nothing in the running server can override
     private func server(
         _ mount: EngineMount, mode: [String] = [], statements: String = "", more: [String: String] = [:]
@@ -296,7 +296,7 @@ package struct PostgresEngine: EngineAdapter {
             fi
         done
         [ ! -s "$statements" ] || rm -rf "$0"/pg_replslot/*
-        [ -z "$statements" ] || exec "$@" template1 <"$statements"
+        [ -z "$statements" ] || exec "$@" template0 <"$statements"
         exec "$@"
         """
 
