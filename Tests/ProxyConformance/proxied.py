@@ -126,6 +126,10 @@ groups:
         self.reload_proxy(text)
         assert until(lambda: times() > before, 10)
 
+    def none_borrowed(self):
+        """Waits until every backend is back in its pool."""
+        return until(lambda: all(pool["borrowed"] == "0" for pool in self.show("pools")), 5)
+
     def stop_proxy(self):
         if self.proxy:
             self.proxy.terminate()

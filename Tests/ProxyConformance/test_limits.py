@@ -75,7 +75,7 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
     assert time.time() - began > 0.9
     with pytest.raises(psycopg.OperationalError, match="idle client timeout"):
         c.execute("SELECT 1")
-    assert until(lambda: all(row["borrowed"] == "0" for row in cluster.show("pools")), 5)
+    assert cluster.none_borrowed()
     # None of that client's state remains on the connection.
     with cluster.connect() as next_one:
         assert next_one.execute("SELECT count(*) FROM pg_listening_channels()").fetchone()[0] == 0
@@ -138,7 +138,7 @@ def test_idle_mysql_clients(maria_impatient):
     assert maria_impatient.value(busy, "SELECT SLEEP(3)") == 0
     with pytest.raises(pymysql.err.OperationalError):
         maria_impatient.value(in_transaction, "SELECT 1")
-    assert until(lambda: all(row["borrowed"] == "0" for row in maria_impatient.show("pools")), 5)
+    assert maria_impatient.none_borrowed()
 
 
 def backends(cluster):

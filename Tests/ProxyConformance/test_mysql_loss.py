@@ -142,7 +142,7 @@ def test_idle_clients_survive_a_restart(maria_pair):
     for i, c in enumerate(clients):
         run(c, f"SET @n = {i}, {variable} = {i + 1000}")
     # A client is not idle until the proxy has read its variables back.
-    assert until(lambda: all(pool["borrowed"] == "0" for pool in maria_pair.show("pools")), 10)
+    assert maria_pair.none_borrowed()
     maria_pair.primary.stop()
     results = []
     thread = threading.Thread(target=lambda: results.append(one(clients[0], f"SELECT @@{variable}")))
