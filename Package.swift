@@ -83,11 +83,13 @@ let package = Package(
         // Vocabulary.
         .target(name: "VolumeModel", swiftSettings: hotPath),
         .target(name: "NetworkModel", swiftSettings: house),
+        .target(name: "ClientText", swiftSettings: hotPath),
         // Codecs: bytes to values and back.
         .target(name: "LogWire", dependencies: ["CBorealis", "VolumeModel", nioCore], swiftSettings: hotPath),
-        .target(name: "PostgresWire", dependencies: [nioCore, crypto], swiftSettings: hotPath),
-        .target(name: "MySQLWire", dependencies: [nioCore, crypto, cryptoExtras], swiftSettings: hotPath),
-        .target(name: "AWSProtocol", dependencies: ["NetworkModel", crypto], swiftSettings: house),
+        .target(name: "PostgresWire", dependencies: ["ClientText", nioCore, crypto], swiftSettings: hotPath),
+        .target(
+            name: "MySQLWire", dependencies: ["ClientText", nioCore, crypto, cryptoExtras], swiftSettings: hotPath),
+        .target(name: "AWSProtocol", dependencies: ["NetworkModel", "ClientText", crypto], swiftSettings: house),
         // State machines without I/O, and the codec for their messages.
         .target(name: "SegmentCore", dependencies: ["VolumeModel"], swiftSettings: hotPath),
         .target(
@@ -96,13 +98,15 @@ let package = Package(
         .target(name: "QuorumCore", dependencies: ["VolumeModel", "SegmentCore"], swiftSettings: hotPath),
         .target(name: "LayerCore", dependencies: ["VolumeModel", "LogWire", "Locks", nioCore], swiftSettings: hotPath),
         .target(name: "NamespaceCore", dependencies: ["VolumeModel", "LogWire", nioCore], swiftSettings: hotPath),
-        .target(name: "ProxyCore", dependencies: ["PostgresWire", "MySQLWire", nioCore], swiftSettings: hotPath),
+        .target(
+            name: "ProxyCore", dependencies: ["PostgresWire", "MySQLWire", "ClientText", nioCore],
+            swiftSettings: hotPath),
         // Sockets, files, processes.
         .target(
             name: "Proxy",
             dependencies: [
-                "ProxyCore", "PostgresWire", "MySQLWire", "NetworkModel", crypto, nioCore, nioPosix, nioLocks, nioSSL,
-                nioHTTP1, logging, metrics, yams,
+                "ProxyCore", "PostgresWire", "MySQLWire", "NetworkModel", "ClientText", crypto, nioCore, nioPosix,
+                nioLocks, nioSSL, nioHTTP1, logging, metrics, yams,
             ], swiftSettings: hotPath),
         .target(
             name: "Keyring", dependencies: ["VolumeModel", "CLZ4", "COpenSSL", "Files", crypto, nioCore],
@@ -138,7 +142,9 @@ let package = Package(
             ], swiftSettings: house),
         .target(
             name: "Engines",
-            dependencies: ["MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", "Files", crypto, logging],
+            dependencies: [
+                "MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", "Files", "ClientText", crypto, logging,
+            ],
             swiftSettings: management),
         .target(
             name: "Endpoints", dependencies: ["NetworkModel", "CBorealis", nioCore, nioPosix, logging],
@@ -157,8 +163,8 @@ let package = Package(
             name: "ControlPlane",
             dependencies: [
                 "AWSProtocol", "Engines", "Keyring", "NetworkModel", "PostgresWire", "ProxyCore", "SQLClient",
-                "Files", hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes, httpClient, grdb,
-                crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
+                "Files", "ClientText", hummingbird, hummingbirdCore, hummingbirdTLS, serviceLifecycle, httpTypes,
+                httpClient, grdb, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, logging,
             ], swiftSettings: management),
         // Programs.
         .executableTarget(
@@ -202,7 +208,7 @@ let package = Package(
         .testTarget(name: "MySQLWireTests", dependencies: ["MySQLWire", crypto, nioCore]),
         .testTarget(
             name: "ProxyCoreTests",
-            dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", "SimulationKit", nioCore]),
+            dependencies: ["ProxyCore", "PostgresWire", "MySQLWire", "FuzzKit", "SimulationKit", "ClientText", nioCore]),
         .testTarget(name: "ProxyTests", dependencies: ["Proxy", "ProxyCore", "NetworkModel"]),
         .testTarget(name: "SimulationKitTests", dependencies: ["SimulationKit"]),
         .testTarget(name: "KeyringTests", dependencies: ["Keyring", "Files", crypto, nioCore]),
@@ -220,7 +226,7 @@ let package = Package(
         .testTarget(
             name: "RegionTests",
             dependencies: [
-                "COpenSSL", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode", "VolumeDriver",
+                "CBorealis", "COpenSSL", "Engines", "Keyring", "NetworkModel", "Region", "StorageNode", "VolumeDriver",
                 "VolumeModel", "Files", crypto, memoryLogging, logging, x509,
             ]),
         // The driver's tests run real storage nodes, so the two share a target and its fixtures.

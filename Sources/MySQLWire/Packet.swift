@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import NIOCore
 
 /// A protocol error in a MySQL peer's input. Every case ends the connection.
@@ -133,7 +134,9 @@ extension ByteBuffer {
         return readSlice(length: Int(length))
     }
 
-    public mutating func readLengthEncodedString() -> String? { readLengthEncodedBytes().map { String(buffer: $0) } }
+    public mutating func readLengthEncodedString() -> String? {
+        readLengthEncodedBytes().map { String(buffer: $0).boundingMarks }
+    }
 
     public mutating func writeLengthEncodedString(_ text: String) {
         writeLengthEncoded(UInt64(text.utf8.count))
@@ -143,7 +146,7 @@ extension ByteBuffer {
     /// A string that ends with a zero byte.
     public mutating func readZeroTerminated() -> String? {
         guard let zero = readableBytesView.firstIndex(of: 0) else { return nil }
-        let text = readString(length: zero - readerIndex)
+        let text = readString(length: zero - readerIndex)?.boundingMarks
         moveReaderIndex(forwardBy: 1)
         return text
     }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import NIOCore
 
 /// Reading and writing protocol fields in place, without intermediate arrays.
@@ -39,7 +40,7 @@ extension ByteBuffer {
     /// The zero-terminated string at `index`, which must end before `limit`. `next` is the index after the terminator.
     public func postgresString(at index: Int, limit: Int) -> (text: String, next: Int)? {
         guard let zero = indexOfZero(from: index, limit: limit),
-            let text = getString(at: index, length: zero - index)
+            let text = getString(at: index, length: zero - index)?.boundingMarks
         else { return nil }
         return (text, zero + 1)
     }

@@ -48,9 +48,9 @@ package enum MySQLValue {
         case 16:
             guard let bits = row.readLengthEncodedBytes().map({ Array($0.readableBytesView) }) else { return nil }
             return column.isBoolean ? .boolean(bits != [0]) : .bytes(bits)
-        case 245: return row.readLengthEncodedString().map(SQLValue.text)
+        case 245: return row.readLengthEncodedBytes().map { .text(String(buffer: $0)) }
         default:
-            guard column.isBinary else { return row.readLengthEncodedString().map(SQLValue.text) }
+            guard column.isBinary else { return row.readLengthEncodedBytes().map { .text(String(buffer: $0)) } }
             return row.readLengthEncodedBytes().map { SQLValue.bytes(Array($0.readableBytesView)) }
         }
     }

@@ -354,3 +354,33 @@ def test_two_proxies_forward_cancels(peers):
         assert await c.fetchval("SELECT 1") == 1
         await c.close()
     asyncio.run(go())
+
+
+@pytest.mark.parametrize("is_pipelined", [False, True])
+def test_a_copy_that_fails_before_reading_does_not_shift_responses(cluster, is_pipelined):
+    """A server ignores a Sync during COPY. For a view, it asks for data, fails, and then does answer the Sync."""
+    requests = execution("COPY uncopyable FROM STDIN") + message(b"S")
+    if is_pipelined:
+        requests += message(b"c") + message(b"S") + message(b"Q", b"SELECT 'stray' FROM pg_sleep(1)\0")
+    with contextlib.closing(cluster.connect(sslmode="disable")) as c, socket.socket(fileno=os.dup(c.fileno())) as wire:
+        c.execute("CREATE OR REPLACE VIEW uncopyable AS SELECT 1 AS a")
+        wire.settimeout(10)
+        wire.sendall(requests)
+        answers = b""
+        while answers.count(message(b"Z", b"I")) < 1 + is_pipelined:
+            piece = wire.recv(4096)
+            assert piece, answers
+            answers += piece
+        assert b"C42809" in answers
+        with cluster.connect() as other:
+            assert other.execute("SELECT 'own'").fetchone() == ("own",)
+        assert c.execute("SELECT 1").fetchone() == (1,)
+
+
+def test_a_flush_with_a_body_does_not_reach_the_server(cluster):
+    with contextlib.closing(cluster.connect(sslmode="disable")) as c, socket.socket(fileno=os.dup(c.fileno())) as wire:
+        wire.settimeout(10)
+        wire.sendall(message(b"Q", b"SELECT 1\0") + message(b"H", b"x"))
+        assert b"SFATAL" in wire.makefile("rb").read()
+    with cluster.connect() as other:
+        assert other.execute("SELECT 'own'").fetchone() == ("own",)

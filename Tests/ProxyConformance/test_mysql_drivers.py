@@ -216,6 +216,10 @@ def test_local_infile_is_refused_unless_allowed(maria, tmp_path):
             with pytest.raises(pymysql.err.MySQLError):
                 c.cursor().execute("LOAD DATA LOCAL INFILE '/nonexistent' INTO TABLE li")
             assert one(c, "SELECT 1") == 1
+        with maria.connect(local_infile=True, client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS, read_timeout=20) as c:
+            with c.cursor() as cursor:
+                cursor.execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li;" * 2)
+            assert one(c, "SELECT count(*) FROM li") == 60000
             c.cursor().execute("DROP TABLE li")
         # Allowed here, but this client has not asked for it.
         with maria.connect() as c:
@@ -254,3 +258,18 @@ def test_the_server_asks_for_ed25519(maria):
 def test_compression_is_not_on_offer(maria):
     result = maria.client("app", "--compress", "-e", "SHOW STATUS LIKE 'Compression'")
     assert result.stdout.split() == ["Compression", "OFF"], result.stderr
+
+
+def test_the_first_row_of_a_fetch_may_span_packets(maria):
+    """The row's second packet looks like the end of the result."""
+    command = pymysql.constants.COMMAND
+    with maria.connect(read_timeout=20) as c:
+        def ask(kind, body, packets):
+            c._execute_command(kind, body)
+            return [c._read_packet().get_all_data() for _ in range(packets)]
+
+        text = "SELECT repeat('a', 8000000), concat(repeat(x'62', 8777205), x'fe00008200') UNION ALL SELECT 'second', ''"
+        statement = ask(command.COM_STMT_PREPARE, text, 4)[0][1:5]
+        # With a read-only cursor, from which five rows are requested.
+        ask(command.COM_STMT_EXECUTE, statement + b"\1\1\0\0\0", 4)
+        assert b"second" in ask(command.COM_STMT_FETCH, statement + b"\5\0\0\0", 3)[1]

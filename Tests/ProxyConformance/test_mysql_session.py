@@ -544,3 +544,19 @@ def test_statements_after_a_routine_do_not_leak(maria):
         run(c, "SET NAMES utf8mb4; CREATE PROCEDURE idle_one() BEGIN DO 1; END; CREATE TEMPORARY TABLE late (x int)")
         assert seen_by_others(maria, "SELECT COUNT(*) FROM late") == {1146}
     assert maria.no_pins()
+
+
+def test_a_variable_s_name_cannot_inject_sql_into_other_sessions(maria):
+    """U+0600 and the following backtick form one grapheme cluster."""
+    with maria.connect() as c:
+        run(c, "SET @'\u0600`=1,@injected=1#' = 1")
+        assert seen_by_others(maria, "SELECT @injected") == {None}
+
+
+def test_equivalent_unicode_spellings_are_different_statements(maria):
+    names = ["Kate", "\u212aate"]
+    with maria.connect() as a, maria.connect() as b:
+        for c, name in zip((a, b), names):
+            run(c, f"PREPARE s FROM 'SELECT \"{name}\"'")
+        for _ in range(5):
+            assert [one(c, "EXECUTE s") for c in (a, b)] == names

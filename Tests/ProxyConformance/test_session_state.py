@@ -407,3 +407,27 @@ def test_idle_backends_do_not_block_statements_on_their_database(cluster):
             with cluster.connect(dbname=database) as c:
                 c.execute("SELECT 1")
             admin.execute(text)
+
+
+def test_equivalent_unicode_spellings_are_different_values_and_databases(cluster):
+    names = ["Kate", "\u212aate"]
+    with cluster.connect(user="postgres", password="pw", client_encoding="UTF8") as admin, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.connect(client_encoding="UTF8")) for _ in names]
+        for c, name in zip(clients, names):
+            c.execute("SELECT set_config('app.tenant', %s, false)", [name])
+            admin.execute(f'CREATE DATABASE "{name}"')
+            stack.callback(admin.execute, f'DROP DATABASE "{name}"')
+        for _ in range(5):
+            assert [c.execute("SHOW app.tenant").fetchone()[0] for c in clients] == names
+        for name in names:
+            c = stack.enter_context(cluster.connect(dbname=name, client_encoding="UTF8"))
+            assert c.execute("SELECT current_database()").fetchone()[0] == name
+
+
+def test_a_value_with_thousands_of_combining_marks_pins(cluster):
+    """Keeping it in the proxy would take quadratic time at every comparison."""
+    value = "a" + "\u0301" * 1000 + "\u0316" * 1000
+    with cluster.connect(client_encoding="UTF8") as c:
+        c.execute("SELECT set_config('app.marks', %s, false)", [value])
+        assert c.execute("SHOW app.marks").fetchone()[0] == value and cluster.pins()
+    assert cluster.no_pins()

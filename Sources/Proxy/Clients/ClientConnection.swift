@@ -252,8 +252,8 @@ class ClientConnection: RelayEnd, ProxyClient {
     final func noteAnswered() -> Int64 {
         guard askedAt > 0 else { return lastActive }
         let now = Clock.now()
-        endpoint.metrics.queryResponseNanoseconds += Int(now - askedAt)
-        endpoint.metrics.databaseResponseNanoseconds += Int(now - lentAt)
+        endpoint.metrics.queryResponseMicroseconds += Int(now - askedAt) / 1000
+        endpoint.metrics.databaseResponseMicroseconds += Int(now - lentAt) / 1000
         endpoint.metrics.queryResponseCount += 1
         askedAt = 0
         lastActive = now

@@ -24,11 +24,12 @@ struct ProxyMetrics: Sendable {
     var databaseConnectionRequestsWithTLS = 0
     var databaseConnectionsWithTLS = 0
     var maxDatabaseConnectionsAllowed = 0
-    var borrowLatencyNanoseconds = 0
+    /// In nanoseconds, a busy proxy would overflow these sums within weeks.
+    var borrowLatencyMicroseconds = 0
     var borrowLatencyCount = 0
-    var queryResponseNanoseconds = 0
-    /// The part of `queryResponseNanoseconds` after a backend was lent.
-    var databaseResponseNanoseconds = 0
+    var queryResponseMicroseconds = 0
+    /// The part of `queryResponseMicroseconds` after a backend was lent.
+    var databaseResponseMicroseconds = 0
     var queryResponseCount = 0
     var queryRequests = 0
     var queryRequestsTLS = 0
@@ -47,10 +48,10 @@ struct ProxyMetrics: Sendable {
         var sum = left
         for (path, _, _) in counters { sum[keyPath: path] += right[keyPath: path] }
         for (path, _, _) in gauges { sum[keyPath: path] += right[keyPath: path] }
-        sum.borrowLatencyNanoseconds += right.borrowLatencyNanoseconds
+        sum.borrowLatencyMicroseconds += right.borrowLatencyMicroseconds
         sum.borrowLatencyCount += right.borrowLatencyCount
-        sum.queryResponseNanoseconds += right.queryResponseNanoseconds
-        sum.databaseResponseNanoseconds += right.databaseResponseNanoseconds
+        sum.queryResponseMicroseconds += right.queryResponseMicroseconds
+        sum.databaseResponseMicroseconds += right.databaseResponseMicroseconds
         sum.queryResponseCount += right.queryResponseCount
         return sum
     }
@@ -99,11 +100,11 @@ struct ProxyMetrics: Sendable {
         (\.targets, "Targets", .proxy),
     ]
 
-    /// Latency sums and their sample counts. The sums are kept in nanoseconds and reported in microseconds.
+    /// Latency sums and their sample counts.
     private static let latencies: [(sum: any Field, count: any Field, name: String)] = [
-        (\.borrowLatencyNanoseconds, \.borrowLatencyCount, "DatabaseConnectionsBorrowLatency"),
-        (\.queryResponseNanoseconds, \.queryResponseCount, "QueryResponseLatency"),
-        (\.databaseResponseNanoseconds, \.queryResponseCount, "QueryDatabaseResponseLatency"),
+        (\.borrowLatencyMicroseconds, \.borrowLatencyCount, "DatabaseConnectionsBorrowLatency"),
+        (\.queryResponseMicroseconds, \.queryResponseCount, "QueryResponseLatency"),
+        (\.databaseResponseMicroseconds, \.queryResponseCount, "QueryDatabaseResponseLatency"),
     ]
 
     /// The counters by name, limited to `scope` if it is given.
@@ -113,7 +114,7 @@ struct ProxyMetrics: Sendable {
         }
         guard scope == nil || scope == .endpoint else { return found }
         for latency in Self.latencies {
-            found.append(("\(latency.name)_microseconds_sum", self[keyPath: latency.sum] / 1000))
+            found.append(("\(latency.name)_microseconds_sum", self[keyPath: latency.sum]))
             found.append(("\(latency.name)_microseconds_count", self[keyPath: latency.count]))
         }
         return found

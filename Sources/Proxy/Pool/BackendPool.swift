@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 import Logging
 import NIOCore
 import PostgresWire
@@ -19,8 +20,8 @@ struct PoolKey: Hashable {
 
     /// Ignores the password, which may change while clients stay connected.
     static func == (left: PoolKey, right: PoolKey) -> Bool {
-        (left.role, left.credentials.user, left.database, left.flags, left.isSplit)
-            == (right.role, right.credentials.user, right.database, right.flags, right.isSplit)
+        (left.role, left.credentials.user, left.database.exactKey, left.flags, left.isSplit)
+            == (right.role, right.credentials.user, right.database.exactKey, right.flags, right.isSplit)
     }
 
     func hash(into hasher: inout Hasher) {
@@ -214,7 +215,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             connection.releaseDeferred = true
             return
         }
-        if connection.mayBeCancelled { return discard(connection) }
+        if connection.isSpoiled { return discard(connection) }
         guard connection.isOpen else { return }
         if isOutdated(connection) || isOwed(connection) {
             machine.lost()
@@ -237,7 +238,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
             }
             let now = Clock.now()
             entry.client.endpoint.metrics.borrowLatencyCount += 1
-            entry.client.endpoint.metrics.borrowLatencyNanoseconds += Int(now - entry.since)
+            entry.client.endpoint.metrics.borrowLatencyMicroseconds += Int(now - entry.since) / 1000
             entry.client.noteLent(now)
             hand(connection, to: entry.client, wanting: entry.settings)
         case .park: yieldPlace()

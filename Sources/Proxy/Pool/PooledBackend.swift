@@ -63,8 +63,8 @@ protocol PooledBackend: AnyObject {
     /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     var cancelsUnderWay: Int { get set }
     var releaseDeferred: Bool { get set }
-    /// A cancel request has timed out and could still hit a later query, so the connection is not reused.
-    var mayBeCancelled: Bool { get set }
+    /// The connection must not be reused: a cancel request that has timed out, or a stray response, could still arrive.
+    var isSpoiled: Bool { get set }
     /// The error message, if any, of the proxy's most recent internal statements.
     var ownError: String? { get }
 

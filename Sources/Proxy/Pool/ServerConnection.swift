@@ -36,7 +36,7 @@ class ServerConnection: RelayEnd {
     /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     final var cancelsUnderWay = 0
     final var releaseDeferred = false
-    final var mayBeCancelled = false
+    final var isSpoiled = false
     final private(set) var usesTLS = false
     /// Bytes received during the login and not yet parsed.
     final var buffer = ByteBuffer()
@@ -170,7 +170,7 @@ extension PooledBackend where Self: ServerConnection {
 
     /// Called when a cancel request finishes or, if not `isCertain`, times out. Completes a deferred release.
     func cancelEnded(_ pool: BackendPool<Self>?, isCertain: Bool) {
-        if !isCertain { mayBeCancelled = true }
+        if !isCertain { isSpoiled = true }
         cancelsUnderWay -= 1
         if cancelsUnderWay == 0, releaseDeferred {
             releaseDeferred = false

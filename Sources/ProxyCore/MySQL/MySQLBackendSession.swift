@@ -391,6 +391,7 @@ public final class MySQLBackendSession {
                 try endOfRows(front, payload)
             } else {
                 phase = .rows
+                continues = payload.readableBytes == MySQLPacket.largestPayload
             }
         case .simple, .query, .cursor:
             if first == 0 { return try ok(front, payload, input, index, &replacement) }
@@ -398,6 +399,7 @@ public final class MySQLBackendSession {
             guard front.kind != .simple else { throw .malformed }
             if first == 0xfb {
                 phase = .file
+                client?.fileEnded = false
                 return
             }
             var rest = payload

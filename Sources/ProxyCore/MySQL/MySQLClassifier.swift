@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Determines how a MySQL or MariaDB statement text affects its session.
 ///
 /// It matches keywords and does not parse. A false positive costs one query to the server. Effects that the text does

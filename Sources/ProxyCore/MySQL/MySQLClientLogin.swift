@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import MySQLWire
 public import NIOCore
 public import PostgresWire
@@ -233,7 +234,7 @@ public struct MySQLClientLogin {
     private mutating func check(_ password: [UInt8]) -> Action {
         guard case .check(let check) = method else { return denied() }
         state = .checking
-        return .check(Secret(String(decoding: password, as: UTF8.self)), check)
+        return .check(Secret(String(decoding: password, as: UTF8.self).boundingMarks), check)
     }
 
     public mutating func checked(_ good: Bool) -> Action {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 import MySQLWire
 
 /// The audit: asking the server for session state that neither the statements nor their responses show.
@@ -135,7 +136,7 @@ extension MySQLText {
             guard let low = rest.popFirst()?.hexDigitValue else { return nil }
             bytes.append(UInt8(high << 4 | low))
         }
-        return String(decoding: bytes, as: UTF8.self)
+        return String(decoding: bytes, as: UTF8.self).boundingMarks
     }
 
     /// An expression that reproduces the variable's value and type; nil if that cannot be guaranteed.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import MySQLWire
 import NIOCore
 
@@ -128,7 +129,7 @@ extension MySQLClientSession {
         case .resetStatement: return try resetStatement(front, &toBackend, &toClient)
         case .initDatabase:
             guard isLinked else { return .backend(last: false) }
-            current.database = pending?.getString(at: front.start + 1, length: front.length - 1)
+            current.database = pending?.getString(at: front.start + 1, length: front.length - 1)?.boundingMarks
             forward(front, .simple, MySQLEffects(), &toBackend)
         case .setOption: setOption(front, &toBackend, &toClient)
         case .resetConnection:
@@ -382,7 +383,9 @@ extension MySQLClientSession {
     func add(_ shared: MySQLSharedStatement) {
         statements[nextStatement] = MySQLClientStatement(id: nextStatement, shared: shared)
         preparedBytes += shared.text.readableBytes
-        nextStatement = nextStatement == UInt32.max >> 1 ? 1 : nextStatement + 1
+        repeat {
+            nextStatement = nextStatement == UInt32.max >> 1 ? 1 : nextStatement + 1
+        } while statements[nextStatement] != nil
     }
 
     private func unknownStatement(_ front: Front, _ name: String, _ out: inout RelayOutput) -> Need? {

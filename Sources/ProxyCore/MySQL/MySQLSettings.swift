@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// The replayable differences between a MySQL session and a fresh connection; immutable, shared by identity.
 ///
 /// A backend records the settings it has, and a client those it wants. If they differ, `steps(from:)` converts one into
@@ -17,6 +19,12 @@ public final class MySQLSettings: Sendable, Equatable {
         public var prepared: [String: String] = [:]
 
         public init() {}
+
+        public static func == (left: Self, right: Self) -> Bool {
+            (left.database?.exactKey, left.multiStatements, left.names, left.variables, left.prepared)
+                == (right.database?.exactKey, right.multiStatements, right.names, right.variables, right.prepared)
+                && left.prepared.allSatisfy { $1.exactKey == right.prepared[$0]?.exactKey }
+        }
 
         /// NAMES and the four variables it stands for overrule each other.
         mutating func set(names text: String) {
@@ -61,7 +69,7 @@ public final class MySQLSettings: Sendable, Equatable {
     /// What a prepared statement's meaning and plan may depend on besides its text.
     public var parsingKey: String {
         let variables = content.variables.filter { !$0.key.hasPrefix("@") && $0.key != "autocommit" }
-        return ([content.database ?? "", content.names ?? ""] + variables.map { "\($0)=\($1)" }.sorted())
+        return ([content.database?.exactKey ?? "", content.names ?? ""] + variables.map { "\($0)=\($1)" }.sorted())
             .joined(separator: "\u{0}")
     }
 
@@ -77,7 +85,8 @@ public final class MySQLSettings: Sendable, Equatable {
         if self == applied { return [] }
         var steps: [Step] = []
         let (old, new) = (applied.content, content)
-        if let database = new.database, database != old.database { steps.append(.initDatabase(database)) }
+        let isOtherDatabase = new.database?.exactKey != old.database?.exactKey
+        if let database = new.database, isOtherDatabase { steps.append(.initDatabase(database)) }
         if new.multiStatements != old.multiStatements { steps.append(.multiStatements(new.multiStatements)) }
         var parts: [String] = []
         // NAMES resets the four variables it stands for. DEFAULT would give them the server's global values instead.
@@ -101,12 +110,12 @@ public final class MySQLSettings: Sendable, Equatable {
             let assignments = parts.filter { $0.hasPrefix("@") == isUser }
             if !assignments.isEmpty { steps.append(.query("SET " + assignments.joined(separator: ","))) }
         }
-        for name in old.prepared.keys.sorted() where new.prepared[name] != old.prepared[name] {
+        func differs(_ name: String) -> Bool { new.prepared[name]?.exactKey != old.prepared[name]?.exactKey }
+        for name in old.prepared.keys.sorted() where differs(name) {
             steps.append(.query("DEALLOCATE PREPARE \(MySQLText.identifier(name))"))
         }
         // The same text means a different statement in a different database.
-        for name in new.prepared.keys.sorted()
-        where new.prepared[name] != old.prepared[name] || new.database != old.database {
+        for name in new.prepared.keys.sorted() where differs(name) || isOtherDatabase {
             if let text = new.prepared[name] { steps.append(.query(text)) }
         }
         return steps
@@ -143,7 +152,8 @@ public final class MySQLSettings: Sendable, Equatable {
 /// Quoting for SQL that the proxy generates.
 public enum MySQLText {
     public static func identifier(_ name: String) -> String {
-        "`" + name.split(separator: "`", omittingEmptySubsequences: false).joined(separator: "``") + "`"
+        // By scalars, because a backtick can form a single `Character` with its neighbor.
+        "`" + name.unicodeScalars.map { $0 == "`" ? "``" : String($0) }.joined() + "`"
     }
 
     /// A system variable's value, as the server reports it, in a form SET takes: numbers bare, everything else as a

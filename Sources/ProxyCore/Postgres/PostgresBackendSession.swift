@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import NIOCore
 public import PostgresWire
 
@@ -53,11 +54,16 @@ public final class PostgresBackendSession {
     var skipsUntilSync = false
     /// The server is receiving COPY data.
     var copyIn = false
+    /// A Sync was sent during a COPY of the current batch, and no response to it is expected.
+    var hasIgnoredSync = false
+    /// A COPY has failed, perhaps before the server read such a Sync. It would then answer it after all, and nothing
+    /// tells the two cases apart. Another client could get this one's responses.
+    public private(set) var mayBeOutOfStep = false
     /// The server has carried out part of a batch, and commits it with the Sync that is still to come.
     private(set) var isBatchOpen = false
     /// Which of the pool's unnamed statements the server has; nil when it may have none.
     var unnamedSerial: UInt64?
-    private var prepared: [UInt32: UInt64] = [:]
+    private var prepared: [UInt64: UInt64] = [:]
     private var useCounter: UInt64 = 0
 
     private var carry = RelayCarry()
@@ -252,7 +258,7 @@ public final class PostgresBackendSession {
         case BackendMessage.dataRow:
             guard let front else { throw .unexpected(kind: header.kind) }
             if let detail = front.detail, detail.rows != nil, let row = input.postgresTextRow(at: index, limit: limit) {
-                detail.rows?.append(row)
+                detail.rows?.append(row.map { $0?.boundingMarks })
             }
             return forwarded
         case BackendMessage.ready: return try readyForQuery(header, input, index)
@@ -304,11 +310,16 @@ public final class PostgresBackendSession {
         guard header.total == 6, let byte = input.getInteger(at: index + 5, as: UInt8.self),
             let status = TransactionStatus(rawValue: byte)
         else { throw .malformed(kind: header.kind) }
+        if mayBeOutOfStep, queue.isEmpty {
+            skipsUntilSync = false
+            queue.append(Expectation(.sync))
+        }
         guard let front = queue.first, front.kind == .sync || front.kind == .query || front.kind == .functionCall
         else { throw .unexpected(kind: header.kind) }
         queue.removeFirst()
         self.status = status
         copyIn = false
+        hasIgnoredSync = false
         isBatchOpen = false
         if front.swallowed {
             // A replayed PREPARE belongs to the client's request, and nothing waits for its end.
@@ -335,6 +346,7 @@ public final class PostgresBackendSession {
         }
         guard let front = queue.first else { return client != nil }
         copyIn = false
+        if hasIgnoredSync { mayBeOutOfStep = true }
         if front.swallowed, front.kind == .query {
             if error.code != "42P05", let statement = front.detail?.statement { forget(statement) }
             front.detail?.error = true
@@ -402,7 +414,10 @@ public final class PostgresBackendSession {
                     ended = true
                     continue
                 }
-                if expectation.kind == .sync { continue }
+                if expectation.kind == .sync {
+                    hasIgnoredSync = true
+                    continue
+                }
             }
             kept.append(expectation)
         }

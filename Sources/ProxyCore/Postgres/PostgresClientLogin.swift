@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import NIOCore
 public import PostgresWire
 
@@ -189,7 +190,7 @@ public struct PostgresClientLogin {
         case .scramFirst(var server):
             guard let (mechanism, next) = buffer.postgresString(at: start, limit: limit), mechanism == "SCRAM-SHA-256",
                 let length = buffer.getInteger(at: next, as: Int32.self), length >= 0, next + 4 + Int(length) <= limit,
-                let message = buffer.getString(at: next + 4, length: Int(length))
+                let message = buffer.getString(at: next + 4, length: Int(length))?.boundingMarks
             else { throw .malformed(kind: FrontendMessage.password) }
             let challenge = try server.receiveFirst(message, serverNonce: serverNonce())
             state = .scramFinal(server)
@@ -197,7 +198,7 @@ public struct PostgresClientLogin {
             PostgresClientLogin.writeAuthentication(11, to: &reply) { $0.writeString(challenge) }
             return .reply(reply)
         case .scramFinal(var server):
-            guard let message = buffer.getString(at: start, length: limit - start) else {
+            guard let message = buffer.getString(at: start, length: limit - start)?.boundingMarks else {
                 throw .malformed(kind: FrontendMessage.password)
             }
             let answer = try server.receiveFinal(message)

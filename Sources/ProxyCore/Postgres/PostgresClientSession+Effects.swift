@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 import NIOCore
 import PostgresWire
 
@@ -145,7 +146,7 @@ extension PostgresClientSession {
             } else if last != nil || (committed.resetsAll && key != "session_authorization") {
                 // Either the default has changed, or a function has set the parameter after the RESET.
                 if observed[name] != nil, defaults[name] != value { needsAudit = true }
-            } else if let previous = observed[name], previous != value {
+            } else if let previous = observed[name], previous.exactKey != value.exactKey {
                 values[key] = .value(value)
             }
         }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 import NIOCore
 public import PostgresWire
 
@@ -94,7 +95,7 @@ extension PostgresClientSession {
             turn.index = limit
         case FrontendMessage.close: return try close(header, limit, &turn, backend)
         case FrontendMessage.sync:
-            if !backend.copyIn { backend.expect(Expectation(.sync)) }
+            if backend.copyIn { backend.hasIgnoredSync = true } else { backend.expect(Expectation(.sync)) }
             if forgetsInBatch {
                 forgetsInBatch = false
                 holdsBehindForget = true
@@ -110,7 +111,11 @@ extension PostgresClientSession {
                 backend.expect(Expectation(.copyEnd))
             }
             pass(limit, &turn)
-        case FrontendMessage.copyData, FrontendMessage.flush: pass(limit, &turn)
+        case FrontendMessage.copyData: pass(limit, &turn)
+        case FrontendMessage.flush:
+            // The server would fail, and ignore even the next client's queries until it gets a Sync.
+            guard header.total == 5 else { throw .badLength(kind: header.kind, length: header.total) }
+            pass(limit, &turn)
         case FrontendMessage.terminate:
             terminated = true
             return false
@@ -253,9 +258,9 @@ extension PostgresClientSession {
         if start == end {
             portalEffects = effects
         } else if effects != .plain || !namedPortalEffects.isEmpty,
-            let name = input.getString(at: start, length: end - start)
+            let name = input.getString(at: start, length: end - start)?.boundingMarks
         {
-            namedPortalEffects[name] = effects
+            namedPortalEffects[name.exactKey] = effects
         }
     }
 
@@ -265,7 +270,7 @@ extension PostgresClientSession {
         if input.getInteger(at: start, as: UInt8.self) != 0 {
             if namedPortalEffects.isEmpty { return nil }
             guard let (name, _) = input.postgresString(at: start, limit: limit) else { return nil }
-            effects = namedPortalEffects[name] ?? .plain
+            effects = namedPortalEffects[name.exactKey] ?? .plain
         }
         guard case .statements(let list) = effects else { return nil }
         let detail = ExpectationDetail()

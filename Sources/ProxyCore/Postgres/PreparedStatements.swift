@@ -24,7 +24,7 @@ public final class SharedStatement {
         case sql([UInt8])
     }
 
-    public let id: UInt32
+    public let id: UInt64
     public let origin: Origin
     public let effects: ScriptEffects
     /// Nil for a SQL `PREPARE`.
@@ -32,7 +32,7 @@ public final class SharedStatement {
     /// A server has prepared it.
     var isAccepted = false
 
-    init(id: UInt32, origin: Origin, effects: ScriptEffects, parsingKey: ParsingKey? = nil) {
+    init(id: UInt64, origin: Origin, effects: ScriptEffects, parsingKey: ParsingKey? = nil) {
         self.id = id
         self.origin = origin
         self.effects = effects
@@ -77,7 +77,7 @@ public final class StatementRegistry {
 
     private var known: [Key: SharedStatement] = [:]
     private var bytes = 0
-    private var nextID: UInt32 = 1
+    private var nextID: UInt64 = 1
     private var unnamedCount: UInt64 = 0
 
     public init() {}
@@ -134,8 +134,8 @@ public final class StatementRegistry {
         return unnamedCount
     }
 
-    private func takeID() -> UInt32 {
-        defer { nextID &+= 1 }
+    private func takeID() -> UInt64 {
+        defer { nextID += 1 }
         return nextID
     }
 }

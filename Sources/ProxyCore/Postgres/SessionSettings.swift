@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Session parameters that a client has set; an immutable value, shared by identity.
 ///
 /// A backend records the settings it has, and a client those it wants. If they differ, `script(from:)` is the SQL that
@@ -11,6 +13,22 @@ public final class SessionSettings: Sendable, Equatable {
         case text(String)
         /// The value itself, as the server reports it, for `set_config`.
         case value(String)
+
+        /// Differs whenever the bytes do.
+        package var key: String {
+            switch self {
+            case .text(let text): " " + text.exactKey
+            case .value(let value): "=" + value.exactKey
+            }
+        }
+
+        public static func == (left: Self, right: Self) -> Bool {
+            switch (left, right) {
+            case (.text(let left), .text(let right)), (.value(let left), .value(let right)):
+                left.utf8.elementsEqual(right.utf8)
+            default: false
+            }
+        }
     }
 
     public let values: [String: Assignment]
@@ -32,13 +50,7 @@ public final class SessionSettings: Sendable, Equatable {
         }
         self.digest = digest
         parsingKey = values.filter { SessionSettings.affectsParsing($0.key) }
-            .map { name, assignment in
-                switch assignment {
-                case .text(let text): "SET \(text)"
-                case .value(let value): "\(name)=\(value)"
-                }
-            }
-            .sorted().joined(separator: "\u{0}")
+            .map { $0.key + $0.value.key }.sorted().joined(separator: "\u{0}")
     }
 
     /// Parsing interprets constants and resolves names. Timeouts, `application_name` and dotted parameters affect

@@ -40,7 +40,7 @@ public final class ExpectationDetail {
     var statement: SharedStatement?
     var clientName: [UInt8]?
     /// The statement that an internal Close evicts.
-    var evicted: UInt32?
+    var evicted: UInt64?
     /// The names that were replaced in the request.
     var renaming: StatementRenaming?
     /// For `emit`.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// The text a lexer goes over, and the rules that all dialects of SQL share.
 public protocol ScannedText {
     var text: UnsafeRawBufferPointer { get }
@@ -99,19 +101,9 @@ extension ScannedText {
     }
 
     public func string(_ range: Range<Int>) -> String {
-        String(decoding: UnsafeRawBufferPointer(rebasing: text[range]), as: UTF8.self)
+        String(decoding: UnsafeRawBufferPointer(rebasing: text[range]), as: UTF8.self).boundingMarks
     }
 
     @inline(__always)
     public func lowercasedFirst(_ at: Int) -> UInt8 { text[at] | 0x20 }
-}
-
-extension String {
-    /// Whether decoding as UTF-8 may have replaced some of the client's bytes, so that the text must not be replayed.
-    var isLossy: Bool { unicodeScalars.contains("\u{FFFD}") }
-
-    var isASCII: Bool { utf8.allSatisfy { $0 < 0x80 } }
-
-    /// The UTF-8 bytes in hexadecimal.
-    package var hexUTF8: String { utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }.joined() }
 }
