@@ -49,7 +49,7 @@ package struct NamedStatement: Sendable, Equatable {
         var hasEnded = false
         // For each open bracket, whether it is a subscript rather than an ARRAY constructor.
         var subscripts: [Bool] = []
-        var isAfterArray = false
+        var expectsConstructor = false
         while true {
             let (isWord, range) = next()
             guard let first = source[range].first else { break }
@@ -58,7 +58,7 @@ package struct NamedStatement: Sendable, Equatable {
                 nameStart = range.lowerBound == afterColon ? -1 : range.upperBound
                 afterColon = range.upperBound
             } else if symbol == UInt8(ascii: "[") {
-                subscripts.append(!isAfterArray)
+                subscripts.append(!expectsConstructor)
             } else if symbol == UInt8(ascii: "]") {
                 _ = subscripts.popLast()
             } else if isWord, range.lowerBound == nameStart, subscripts.last != true || !(48...57).contains(first) {
@@ -72,7 +72,9 @@ package struct NamedStatement: Sendable, Equatable {
                 copied = range.upperBound
             }
             if symbol == UInt8(ascii: ";") { hasEnded = true } else { isSeveral = isSeveral || hasEnded }
-            isAfterArray = isWord && source[range].elementsEqual("array".utf8) { $0 | 0x20 == $1 }
+            let isBeforeElement = subscripts.last == false && "[,".utf8.contains(symbol)
+            expectsConstructor =
+                isBeforeElement || isWord && source[range].elementsEqual("array".utf8) { $0 | 0x20 == $1 }
         }
         result += source[copied...]
         text = String(decoding: result, as: UTF8.self)

@@ -186,6 +186,10 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are ser
             body.writePostgresString("")
             body.writeInteger(UInt32(0))
         }
+        // Aborts a COPY FROM STDIN, which may or may not swallow the Sync. It is ignored after any other statement.
+        bytes.writePostgresMessage(FrontendMessage.copyFail) { body in
+            body.writePostgresString("COPY FROM STDIN is not supported")
+        }
         bytes.writePostgresEmpty(FrontendMessage.sync)
         try stream.write(bytes)
         return try answer(bytesMax: bytesMax)
@@ -210,7 +214,6 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are ser
                 answer.rows.append(row)
             case BackendMessage.commandComplete:
                 answer.tag = message.postgresString(at: start + 5, limit: limit)?.text ?? ""
-            case BackendMessage.copyIn: try refuseCopy()
             case BackendMessage.error:
                 let error = try ServerError(body: message, from: start + 5, limit: limit)
                 // Any other severity ends the session, without ReadyForQuery.
@@ -222,16 +225,6 @@ final class PostgresSession: SQLSession, @unchecked Sendable {  // Calls are ser
             default: break
             }
         }
-    }
-
-    /// Aborts a COPY FROM STDIN. The server ignored the first Sync while waiting for data, so another is needed.
-    private func refuseCopy() throws {
-        var bytes = ByteBuffer()
-        bytes.writePostgresMessage(FrontendMessage.copyFail) { body in
-            body.writePostgresString("COPY FROM STDIN is not supported")
-        }
-        bytes.writePostgresEmpty(FrontendMessage.sync)
-        try stream.write(bytes)
     }
 
     /// The next message, with its type and its length in front.

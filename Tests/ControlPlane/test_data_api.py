@@ -346,3 +346,17 @@ def test_maria_does_not_commit_the_rest_after_a_conflict(maria_data):
     data.run(credit, **inside)
     assert data.client.commit_transaction(**data.names, **inside)["transactionStatus"] == "Rollback Complete"
     assert data.rows("SELECT n FROM raced ORDER BY id") == [[0], [1]]
+
+
+@pytest.mark.parametrize("kind", ["TABLE", "VIEW"])
+def test_a_refused_copy_does_not_shift_later_results(postgres_data, kind):
+    """For a view, the server asks for data and fails before reading any."""
+    client, names = postgres_data.client, postgres_data.names
+    within = {"transactionId": client.begin_transaction(**names)["transactionId"]}
+    postgres_data.run(f"CREATE TEMP {kind} copied AS SELECT 1 AS a", **within)
+    postgres_data.run("SAVEPOINT s", **within)
+    postgres_data.refused("DatabaseErrorException", "COPY copied FROM STDIN", **within)
+    postgres_data.run("ROLLBACK TO s", **within)
+    for number in 1, 2:
+        assert postgres_data.rows(f"SELECT {number}", includeResultMetadata=True, **within) == [[number]]
+    assert client.commit_transaction(**names, **within)["transactionStatus"] == "Transaction Committed"

@@ -11,6 +11,7 @@ import Testing
             ("SELECT :a::int, now()::date, x[1:2], x[i: j]", "SELECT $1::int, now()::date, x[1:2], x[i: j]", ["a"]),
             ("SELECT ':a', \":a\", $$:a$$, $x$ $$ :a $x$, E'\\':a', :b", nil, ["b"]),
             ("SELECT 1 -- :a\n, /* :a /* :a */ :a */ :b", "SELECT 1 -- :a\n, /* :a /* :a */ :a */ $1", ["b"]),
+            ("SELECT ARRAY[[:1], [:2, x[1][:3]]]", "SELECT ARRAY[[$1], [$2, x[1][:3]]]", ["1", "2"]),
             ("SELECT ARRAY[:1, x[1:2], :2]", "SELECT ARRAY[$1, x[1:2], $2]", ["1", "2"]),
             ("CALL f(x := :b)", "CALL f(x := $1)", ["b"]),
             ("SELECT :größe_1", "SELECT $1", ["größe_1"]),
