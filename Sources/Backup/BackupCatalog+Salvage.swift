@@ -22,7 +22,8 @@ extension BackupCatalog {
         for manifest in try numbers(after: "\(volume)/\(group)/manifest-") as [UInt64] {
             used.formUnion(try segmentIfReadable(volume, group, manifest: manifest)?.layers.map(\.number) ?? [])
         }
-        return (ArchivedSegment(volume, group, numberingAfter: used.max() ?? 0), false)
+        // A stray object with a huge number must not use up the numbers.
+        return (ArchivedSegment(volume, group, numberingAfter: used.filter { $0 < .max / 2 }.max() ?? 0), false)
     }
 
     /// The numbers of the group's layers that are in the store.

@@ -43,14 +43,16 @@ package struct BackupCatalog: Sendable {
 
     // MARK: - Snapshots
 
+    package static func name(snapshot: String) -> String { "snapshots/\(snapshot).json" }
+
     package func snapshots() throws -> [Snapshot] {
         // Some S3 clients leave an empty object to mark a folder.
         try store.list("snapshots/").filter { $0.hasSuffix(".json") }.compactMap { try read($0) }
     }
 
-    package func snapshot(_ name: String) throws -> Snapshot? { try read("snapshots/\(name).json") }
-    package func save(_ snapshot: Snapshot) throws { try write(snapshot, to: "snapshots/\(snapshot.name).json") }
-    package func removeSnapshot(_ name: String) throws { try store.remove("snapshots/\(name).json") }
+    package func snapshot(_ name: String) throws -> Snapshot? { try read(Self.name(snapshot: name)) }
+    package func save(_ snapshot: Snapshot) throws { try write(snapshot, to: Self.name(snapshot: snapshot.name)) }
+    package func removeSnapshot(_ name: String) throws { try store.remove(Self.name(snapshot: name)) }
 
     // MARK: - Volumes
 
@@ -61,7 +63,7 @@ package struct BackupCatalog: Sendable {
         }
     }
 
-    private static func name(_ volume: VolumeID) -> String { "clusters/\(volume).json" }
+    package static func name(_ volume: VolumeID) -> String { "clusters/\(volume).json" }
 
     package func note(of volume: VolumeID) throws -> ClusterNote? { try read(Self.name(volume)) }
     package func save(_ note: ClusterNote, of volume: VolumeID) throws { try write(note, to: Self.name(volume)) }
@@ -91,7 +93,7 @@ package struct BackupCatalog: Sendable {
 
     // MARK: - Layers
 
-    private static func name(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) -> String {
+    static func name(_ volume: VolumeID, _ group: GroupID, manifest: UInt64) -> String {
         "\(volume)/\(group)/manifest-\(digits(manifest))"
     }
 
@@ -119,60 +121,35 @@ package struct BackupCatalog: Sendable {
         try store.put(Self.name(volume, group, manifest: manifest), Data(buffer: segment.encoded))
     }
 
-    /// Removes restore points and the objects that only they needed. No backup of the volume may run concurrently.
-    ///
-    /// - Parameters:
-    ///   - points: all restore points, ascending; on return, those to keep, even if removing the others fails
-    ///   - unfinished: its objects are kept too
-    ///   - choose: given all restore points, returns the LSNs of those to keep
-    /// - Returns: as `removeAll`
-    @discardableResult
-    package func expire(
-        _ points: inout [RestorePoint], sparing unfinished: UnfinishedBackup = UnfinishedBackup(), of volume: VolumeID,
-        keeping choose: ([RestorePoint]) throws -> Set<UInt64>
-    ) throws -> [String] {
-        let kept = try choose(points)
-        points.removeAll { !kept.contains($0.lsn) }
-        return try removeAll(but: points, and: unfinished, of: volume)
-    }
+    // MARK: - Removal
 
-    /// Removes all restore points except `points`, and every object that neither these nor the next backup needs. No
-    /// backup of the volume may run concurrently.
+    /// Removes all restore points except `points`, and every object that these do not need. No backup of the volume may
+    /// run concurrently.
     ///
-    /// - Parameter points: if empty, and there is no unfinished backup, nothing is left of the volume
+    /// - Parameter points: if empty, nothing is left of the volume
     /// - Returns: the names of needed objects that are missing and of damaged manifests, ascending
     @discardableResult
-    package func removeAll(
-        but points: [RestorePoint], and unfinished: UnfinishedBackup = UnfinishedBackup(), of volume: VolumeID
-    ) throws -> [String] {
+    package func removeAll(but points: [RestorePoint], of volume: VolumeID) throws -> [String] {
+        try removePoints(but: points, of: volume)
+        var needed = NeededObjects(of: volume, in: self)
+        try needed.add(points.flatMap(\.groups))
+        return try removeObjects(but: needed)
+    }
+
+    func removePoints(but points: [RestorePoint], of volume: VolumeID) throws {
         let kept = Set(points.map(\.lsn))
         for lsn in try lsns(of: volume) where !kept.contains(lsn) {
             try store.remove("\(volume)/points/\(Self.digits(lsn)).json")
         }
-        var needed: Set<String> = []
-        var unreadable: Set<String> = []
-        func need(_ segment: ArchivedSegment, of group: GroupID) {
-            for layer in segment.layers { needed.insert(Self.name(volume, group, layer: layer.number)) }
-        }
-        for (group, segment) in unfinished.segments { need(segment, of: group) }
-        for entry in points.flatMap(\.groups) + unfinished.groups.values {
-            let group = GroupID(entry.group)
-            let manifest = Self.name(volume, group, manifest: entry.manifest)
-            // An idle group shares one manifest across many restore points.
-            guard needed.insert(manifest).inserted else { continue }
-            if let segment = try segmentIfReadable(volume, group, manifest: entry.manifest) {
-                need(segment, of: group)
-            } else {
-                // The operator may still recover the manifest, and it may name any of the group's layers.
-                unreadable.insert(manifest)
-                needed.formUnion(try store.list("\(volume)/\(group)/layer-"))
-            }
-        }
-        let present = try store.list("\(volume)/g")
+    }
+
+    /// - Returns: as `removeAll`
+    func removeObjects(but needed: NeededObjects) throws -> [String] {
+        let present = try store.list("\(needed.volume)/g")
         // Manifests before layers.
-        for name in present.reversed() where !needed.contains(name) { try store.remove(name) }
+        for name in present.reversed() where !needed.names.contains(name) { try store.remove(name) }
         // The note goes last: `volumes` lists the notes, so the remains of an interrupted removal can still be found.
-        if needed.isEmpty { try store.remove(Self.name(volume)) }
-        return needed.subtracting(present).union(unreadable).sorted()
+        if needed.names.isEmpty { try store.remove(Self.name(needed.volume)) }
+        return needed.names.subtracting(present).union(needed.unreadable).sorted()
     }
 }

@@ -42,13 +42,17 @@ extension RestorePoint {
     package static func needed(_ points: [RestorePoint], since moment: UInt64) -> Set<UInt64> {
         guard var last = points.last else { return [] }
         var needed: Set<UInt64> = [last.lsn]
-        let young = points.filter { $0.time >= moment }
+        var young = points.filter { $0.time >= moment }
         while true {
-            let older = young.filter { $0.from < last.from && $0.lsn < last.lsn }
+            // There may be tens of thousands of points, so each step looks only at the nearest ones.
+            while let newest = young.last, newest.lsn >= last.lsn { young.removeLast() }
+            let older = young.reversed().lazy.filter { [from = last.from] in $0.from < from }
             // A point that claims to start before an older one was made while the clock was behind.
             guard last.fromTime > moment || older.contains(where: { $0.fromTime > last.fromTime }) else { break }
-            let touching = older.filter { $0.lsn >= last.from }.min { $0.from < $1.from }
-            guard let next = touching ?? older.last else { break }
+            let touching = older.prefix { [from = last.from] in $0.lsn >= from }.min {
+                ($0.from, $0.lsn) < ($1.from, $1.lsn)
+            }
+            guard let next = touching ?? older.first else { break }
             needed.insert(next.lsn)
             last = next
         }
@@ -60,7 +64,11 @@ extension RestorePoint {
     /// - Parameter points: ascending
     package static func earliest(_ points: [RestorePoint]) -> UInt64? {
         guard var last = points.last else { return nil }
-        while let next = points.first(where: { $0.from < last.from && $0.lsn >= last.from }) { last = next }
-        return last.fromTime
+        var start = points.count
+        while true {
+            while start > 0, points[start - 1].lsn >= last.from { start -= 1 }
+            guard let next = points[start...].first(where: { $0.from < last.from }) else { return last.fromTime }
+            last = next
+        }
     }
 }

@@ -10,15 +10,13 @@ package import VolumeDriver
 package import VolumeModel
 
 /// What a failed backup uploaded that no restore point refers to yet. The next backup resumes from it.
-package struct UnfinishedBackup: Sendable {
+private struct UnfinishedBackup: Sendable {
     /// Groups that are fully archived.
     var groups: [GroupID: RestorePoint.Group] = [:]
     /// Groups that were partly copied.
     var segments: [GroupID: ArchivedSegment] = [:]
     /// Groups that have lost objects since the last restore point. They are archived again even if they are idle.
     var broken: Set<GroupID> = []
-
-    package init() {}
 
     /// The newest archived state of each group.
     func newestGroups(after last: RestorePoint?) -> [GroupID: RestorePoint.Group] {
@@ -32,13 +30,15 @@ package struct UnfinishedBackup: Sendable {
 /// store (`ArchivedSegment`). Like the nodes, each restore point therefore retains a stretch of history in which every
 /// LSN can be read.
 ///
-/// Thread-safe: calls are serialized.
+/// Thread-safe: changes to the store are serialized.
 package final class VolumeBackup: Sendable {
     private struct State {
         /// The region that last backed the volume up, according to the cluster note in the store. Normally this one.
         var owner: String?
         /// Ascending; nil until loaded.
         var points: [RestorePoint]?
+        /// How often they were loaded. A reload means that the store may have been changed by someone else.
+        var loads = 0
         var unfinished = UnfinishedBackup()
     }
 
@@ -91,7 +91,7 @@ package final class VolumeBackup: Sendable {
             let point = try take(reader, atLeast: lsn, after: points.last, claim, &state, progress)
             points.removeAll { $0.lsn == point.lsn }
             points.append(point)
-            state = State(owner: state.owner, points: points)
+            (state.points, state.unfinished) = (points, UnfinishedBackup())
             return points
         }
     }
@@ -103,13 +103,26 @@ package final class VolumeBackup: Sendable {
     package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
         -> (points: [RestorePoint], lost: [String])
     {
-        try state.withLock { state in
-            var points = try points(&state)
+        let (kept, loads) = try state.withLock { state in
+            let all = try points(&state)
+            let chosen = try choose(all)
+            let kept = all.filter { chosen.contains($0.lsn) }
             // Even on failure: if the cache differs from the store, `points` reloads it and forgets the unfinished
             // backup.
-            defer { state.points = points }
-            let lost = try catalog.expire(&points, sparing: state.unfinished, of: volume, keeping: choose)
-            return (points, lost)
+            state.points = kept
+            try catalog.removePoints(but: kept, of: volume)
+            return (kept, state.loads)
+        }
+        // With weeks of history this takes minutes, and backups must go on. They rewrite no manifest that is older than
+        // the newest restore point.
+        var needed = NeededObjects(of: volume, in: catalog)
+        try needed.add(kept.flatMap(\.groups).filter { $0.manifest < kept.last?.lsn ?? 0 })
+        return try state.withLock { state in
+            let points = try points(&state)
+            if state.loads != loads { needed = NeededObjects(of: volume, in: catalog) }
+            try needed.add(points.flatMap(\.groups) + state.unfinished.groups.values)
+            for (group, segment) in state.unfinished.segments { needed.add(segment, of: group) }
+            return (points, try catalog.removeObjects(but: needed))
         }
     }
 
@@ -121,7 +134,7 @@ package final class VolumeBackup: Sendable {
         }
         // The store may have been emptied or replaced (an unmounted disk, for example), losing earlier uploads.
         let found = try catalog.points(of: volume)
-        state = State(owner: owner, points: found)
+        state = State(owner: owner, points: found, loads: state.loads + 1)
         return found
     }
 

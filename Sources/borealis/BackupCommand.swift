@@ -7,13 +7,13 @@ internal import StorageNode
 
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "backup", abstract: "List backups, manage snapshots and restore clusters.",
+        commandName: "backup", abstract: "List and verify backups, manage snapshots and restore clusters.",
         discussion: """
             Clusters are backed up continuously to the directory or bucket set with `borealis up --backups`. A restore \
             needs both the backups and the region's key ring, keys/keyring.json, so keep a copy of the key ring \
             elsewhere.
             """,
-        subcommands: [List.self, Create.self, Delete.self, Restore.self], defaultSubcommand: List.self)
+        subcommands: [List.self, Create.self, Delete.self, Restore.self, Verify.self], defaultSubcommand: List.self)
 
     static func report(_ region: RegionOptions, isFresh: Bool) throws -> BackupReport {
         var request = AdminRequest(.backups)

@@ -33,6 +33,14 @@ def query(url, text):
         return connection.execute(text).fetchone()
 
 
+def verify(region, *arguments):
+    result = region.command("backup", "verify", *arguments, "--json", check=False)
+    assert result.stdout, result.stderr
+    volumes = json.loads(result.stdout)["volumes"]
+    assert (result.returncode != 0) == any(volume["problems"] for volume in volumes)
+    return volumes
+
+
 def stop_in_io(pid):
     """Stops a process if it is in a system call on one of its descriptors, and otherwise lets it continue.
 
@@ -234,6 +242,7 @@ def test_another_region(make_region, tmp_path, monkeypatch):
         shutil.rmtree(lost.directory)
 
         region = make_region(arguments=["--no-api", "--no-demo", "--backups", address])
+        assert [volume["problems"] for volume in verify(region, "--backups", address, "--keyring", keyring)] == [{}] * 3
         region.up("--keyring", keyring)
         assert query(restore(region, "pg", "--snapshot", "pg"), "SELECT count(*) FROM kept") == (100000,)
         assert query(restore(region, "early", "--cluster", "demo-pg", "--time", early), "SELECT count(*) FROM kept") == (100000,)
@@ -459,3 +468,43 @@ def test_a_restore_spreads_a_large_file_over_protection_groups(make_region):
     for point in region.directory.glob("backups/vol-*/points/*.json"):
         assert max(group["bytes"] for group in json.loads(point.read_text())["groups"]) < 200 << 20
     region.down()
+
+
+def test_verify_finds_damage_inside_a_layer(make_region, tmp_path):
+    region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
+    region.up()
+    assert "there are no backups" in region.command("backup", "verify", check=False).stderr
+    region.command("backup", "create", "old")
+    store = region.directory / "backups"
+    sizes = {layer: layer.stat().st_size for layer in store.glob("vol-*/g*/layer-*")}
+    [volume] = verify(region)
+    assert (volume["bytes"], volume["problems"]) == (sum(sizes.values()), {})
+    assert "no backups of other" in region.command("backup", "verify", "--cluster", "other", check=False).stderr
+
+    def findings(*arguments):
+        [volume] = verify(region, *arguments)
+        return [store / name for name in volume["problems"]], volume["affectedSnapshots"], volume["isLatestAffected"]
+
+    layer = max(sizes, key=sizes.get)
+    good = layer.read_bytes()
+    for at in 0, len(good) // 2, len(good) - 1:
+        layer.write_bytes(good[:at] + bytes([good[at] ^ 1]) + good[at + 1:])
+        assert findings() == ([layer], ["old"], True)
+    assert "the latest backup, snapshot old" in region.command("backup", "verify", check=False).stdout
+
+    # The remedy that the command suggests.
+    layer.unlink()
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE later ()")
+    region.command("backup", "create", "new")
+    assert findings() == ([layer], ["old"], False)
+
+    region.down()
+    layer.write_bytes(good)
+    assert findings("--backups", store) == ([], [], False)
+    # A key ring with the same key names, but other keys.
+    wrong = pathlib.Path(shutil.copy(region.directory / "keys/keyring.json", tmp_path))
+    wrong.write_text(re.sub(r'"[^"]{43,}="', f'"{"A" * 43}="', wrong.read_text()))
+    assert findings("--backups", store, "--keyring", wrong)[1:] == (["new", "old"], True)
+    min(store.glob("vol-*/points/*")).unlink()
+    assert findings("--backups", store) == ([store / "snapshots/old.json"], ["old"], False)

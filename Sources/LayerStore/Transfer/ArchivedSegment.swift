@@ -20,6 +20,20 @@ package struct ArchivedSegment: Sendable {
         SegmentID(volume: volume, group: group, node: node)
     }
 
+    /// Reads and authenticates all of a layer's file in a directory.
+    /// - Throws: `damaged`, or a system error
+    package static func verify(
+        _ layer: LayerDescriptor, of volume: VolumeID, _ group: GroupID, dataKey: DataKey, directory: String
+    ) throws {
+        let identity = identity(volume, group)
+        let file = try LayerFile.open(
+            layer, StoreDirectory(directory, on: BlockingDisk()), identity, origins: [],
+            Sealer(dataKey: dataKey, purpose: identity.sealingPurpose))
+        if let what = file.damage { throw LayerStoreError.damaged(layer: layer.number, chunk: nil, what: what) }
+        defer { file.forgetPages() }
+        for index in file.rows.indices { _ = try file.chunk(index) }
+    }
+
     private let identity: SegmentID
     private var manifest = Manifest()
 

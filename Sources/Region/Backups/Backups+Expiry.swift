@@ -138,7 +138,9 @@ extension Backups {
             (points, lost) = try backup.expire(keeping: choose)
         } else {
             points = try catalog.points(of: volume)
-            lost = try catalog.expire(&points, of: volume, keeping: choose)
+            let kept = try choose(points)
+            points.removeAll { !kept.contains($0.lsn) }
+            lost = try catalog.removeAll(but: points, of: volume)
         }
         let known = state.withLock { exchange(&$0.volumes[volume, default: Volume()].lost, with: lost) }
         if known != lost, let damage = damage(of: volume) {

@@ -16,6 +16,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
     private let inner: DirectoryStore
     /// Runs once, in place of the next file upload.
     var onNextFile: (() throws -> Void)?
+    /// Runs once, before the next manifest is read.
+    var onNextManifest: (() throws -> Void)?
     /// The operations left before the store becomes unreachable.
     var removalsLeft = Int.max
     var filesLeft = Int.max
@@ -26,9 +28,13 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
 
     var address: String { inner.address }
     func put(_ name: String, _ content: Data) throws { try inner.put(name, content) }
-    func get(_ name: String) throws -> Data? { try inner.get(name) }
     func get(_ name: String, file path: String) throws { try inner.get(name, file: path) }
     func list(_ prefix: String) throws -> [String] { try inner.list(prefix) }
+
+    func get(_ name: String) throws -> Data? {
+        if name.contains("manifest-") { try onNextManifest.take()?() }
+        return try inner.get(name)
+    }
 
     func remove(_ name: String) throws {
         guard removalsLeft > 0 else { throw ObjectStoreError("the store is out of reach", remedy: "none") }
@@ -174,6 +180,22 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
+    @Test func `a backup can run while expiry reads old manifests, and keeps its objects`() throws {
+        try run { fixture, ring in
+            ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
+            ring.enter(Int(BX_OP_SIZE), file: 1, offset: 1)
+            for text in ["1", "2", "3", "4"] {
+                ring.write(text, to: 1)
+                try Self.settle(fixture, ring)
+                if text != "4" { _ = try fixture.take() }
+            }
+            fixture.store.onNextManifest = { _ = try fixture.take() }
+            let left = try fixture.backup.expire { Set($0.dropFirst().map(\.lsn)) }
+            #expect(left.lost == [])
+            #expect(try left.points.map { try fixture.restore($0)["a"] } == ["2", "3", "4"])
+        }
+    }
+
     @Test func `expiry keeps the chosen points of a volume that is no longer backed up`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
@@ -184,9 +206,8 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 try Self.settle(fixture, ring)
                 points.append(try fixture.take())
             }
-            let last = points[1]
-            try fixture.catalog.expire(&points, of: Self.volume) { Set($0.prefix(1).map(\.lsn)) }
-            #expect(points.count == 1)
+            let last = points.removeLast()
+            try fixture.catalog.removeAll(but: points, of: Self.volume)
             #expect(try fixture.catalog.points(of: Self.volume) == points)
             #expect(try fixture.restore(points[0]) == ["a": "1"])
             #expect(throws: ObjectStoreError.self) { try fixture.restore(last) }
@@ -388,6 +409,24 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
                 Self.volume, dataKey: SymmetricKey(size: .bits256), to: fixture.catalog,
                 staging: "\(fixture.scratch)/other", historyBytes: 1 << 30)
             #expect(throws: ObjectStoreError.self) { try other.take(fixture.reader) }
+        }
+    }
+
+    @Test func `verification follows damage into the successor of a point that has expired`() throws {
+        try run { fixture, ring in
+            ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
+            try Self.settle(fixture, ring)
+            var points = [try fixture.take()]
+            ring.enter(Int(BX_OP_SIZE), file: 1, offset: 1)
+            try Self.settle(fixture, ring)
+            let newest = try fixture.take()
+            _ = try fixture.backup.expire { _ in [newest.lsn] }
+            let layer = try #require(try fixture.store.list("\(Self.volume)/g0/layer-").first)
+            try fixture.store.put(layer, Data(count: 10))
+            let key = try fixture.keyring.unwrap(fixture.note.dataKey, context: VolumeKeys.context(Self.volume))
+            var verifier = BackupVerifier(Self.volume, dataKey: key, in: fixture.catalog, staging: fixture.scratch)
+            let found = try verifier.damage(in: &points) { _ in }
+            #expect(found.map(\.point) == [newest.lsn] && found.map(\.damage.object) == [layer])
         }
     }
 }

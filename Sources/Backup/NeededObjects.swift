@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import LayerCore
+internal import LayerStore
+internal import ObjectStore
+internal import VolumeModel
+
+/// The manifests and layers of a volume that a cleanup must keep.
+struct NeededObjects {
+    let volume: VolumeID
+    private let catalog: BackupCatalog
+    private(set) var names: Set<String> = []
+    /// The manifests that are missing or damaged.
+    private(set) var unreadable: Set<String> = []
+
+    init(of volume: VolumeID, in catalog: BackupCatalog) {
+        self.volume = volume
+        self.catalog = catalog
+    }
+
+    mutating func add(_ segment: ArchivedSegment, of group: GroupID) {
+        for layer in segment.layers { names.insert(BackupCatalog.name(volume, group, layer: layer.number)) }
+    }
+
+    /// Reads the manifests that have not been added yet. An idle group shares one across many restore points.
+    mutating func add(_ entries: some Sequence<RestorePoint.Group>) throws {
+        for entry in entries {
+            let group = GroupID(entry.group)
+            let manifest = BackupCatalog.name(volume, group, manifest: entry.manifest)
+            guard names.insert(manifest).inserted else { continue }
+            if let segment = try catalog.segmentIfReadable(volume, group, manifest: entry.manifest) {
+                add(segment, of: group)
+            } else {
+                // The operator may still recover the manifest, and it may name any of the group's layers.
+                unreadable.insert(manifest)
+                names.formUnion(try catalog.store.list("\(volume)/\(group)/layer-"))
+            }
+        }
+    }
+}
