@@ -131,4 +131,15 @@ import VolumeModel
             #expect(after.failover?.isComplete == true)
         }
     }
+
+    @Test func `deleting retained backups includes earlier volumes`() throws {
+        try withCluster { metadata, cluster in
+            #expect(try metadata.setPaused(true, cluster: "c"))
+            #expect(try metadata.exchange(exchange(cluster(), with: 2)))
+            try metadata.setState(.available, cluster: "c")
+            try metadata.removeCluster("c", keepingBackups: 2)
+            try metadata.endRetention(of: "\(VolumeID(2))")
+            #expect(try metadata.formerVolumes().map(\.keptUntil) == [0, 0])
+        }
+    }
 }

@@ -141,6 +141,9 @@ extension MetadataStore {
         if days == 0 {
             try db.execute(sql: "UPDATE formerVolume SET keptUntil = 0 WHERE id IN \(former)", arguments: [cluster])
         }
+        try db.execute(
+            sql: "UPDATE formerVolume SET lastVolume = (SELECT volume FROM cluster WHERE id = ?) WHERE id IN \(former)",
+            arguments: [cluster, cluster])
         try db.execute(sql: "DELETE FROM backtrack WHERE cluster = ?", arguments: [cluster])
     }
 }

@@ -47,10 +47,11 @@ extension MetadataStore {
         }
     }
 
-    /// Expires all of a volume's backups except snapshots. Has no effect on a volume that a cluster uses.
+    /// Expires all backups except snapshots of a deleted cluster's last volume, and of those it had before.
     package func endRetention(of volume: String) throws {
         try database.write {
-            try $0.execute(sql: "UPDATE formerVolume SET keptUntil = 0 WHERE id = ?", arguments: [volume])
+            try $0.execute(
+                sql: "UPDATE formerVolume SET keptUntil = 0 WHERE ? IN (id, lastVolume)", arguments: [volume])
         }
     }
 

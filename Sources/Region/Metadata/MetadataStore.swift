@@ -165,6 +165,9 @@ package final class MetadataStore: Sendable {
                     ALTER TABLE backtrack ADD COLUMN majorVersion INTEGER;
                     """)
         }
+        migrator.registerMigration("last volumes") { db in
+            try db.execute(sql: "ALTER TABLE formerVolume ADD COLUMN lastVolume TEXT")
+        }
         return migrator
     }
 
