@@ -66,6 +66,20 @@ extension LayerStore {
         return report
     }
 
+    /// Rewrites the manifest from memory if it is lost or damaged, which would otherwise fail the node's next start.
+    /// - Returns: whether it was
+    package func repairManifest() throws -> Bool {
+        do throws(LayerStoreError) {
+            try directory.open(Manifest.name).forgetPages()
+            _ = try Manifest(readingFrom: directory.path, on: directory.disk, identity)
+            return false
+        } catch {
+            guard error.shortage == nil else { return false }
+        }
+        try commit { _ in }
+        return true
+    }
+
     /// What is wrong with a layer's header or index, which makes all of it unreadable.
     private func wholeDamage(_ live: LiveLayer) -> String? {
         if let what = live.file.damage { return what }

@@ -516,20 +516,19 @@ package final class StorageHost: Sendable {
         if let failure = device.failure { throw failure }
     }
 
+    /// Like `rotate`, but records the outcome as the state of the device.
+    func restartJournal(_ device: inout Device) {
+        device.failure = nil
+        do throws(StorageFailure) { try rotate(&device) } catch { device.failure = error }
+        state.withLock { $0.deviceFailure = device.failure }
+    }
+
     /// After a device failure, starts a new file, since the old one's tail is unknown, and retries the queued entries.
     func retryDevice() {
         let recovered = device.withLock { device -> Bool in
             guard device.failure != nil else { return false }
-            do throws(StorageFailure) {
-                try rotate(&device)
-                device.failure = nil
-                state.withLock { $0.deviceFailure = nil }
-                return true
-            } catch {
-                device.failure = error
-                state.withLock { $0.deviceFailure = error }
-                return false
-            }
+            restartJournal(&device)
+            return device.failure == nil
         }
         if recovered {
             logger.notice("the log device has recovered")

@@ -40,7 +40,11 @@ extension VolumeInspector {
         var result: Result
         /// Copies found damaged, which are being replaced.
         var damaged: Set<NodeID> = []
+        var failures: [NodeID: Int] = [:]
         var told = Date()
+
+        /// Every call to a node that hangs takes the full timeout.
+        func isWorthAsking(_ node: NodeID) -> Bool { failures[node, default: 0] < 3 }
 
         /// Reports progress at most once a second. Returns false if the client has disconnected.
         mutating func tell(_ text: @autoclosure () -> String) -> Bool {
@@ -101,7 +105,7 @@ extension VolumeInspector {
     /// - Returns: false if the client has disconnected
     private func scrub(_ work: inout Verification) -> Bool {
         var goesOn = true
-        for (node, segment) in work.view.segments where goesOn {
+        for (node, segment) in work.view.segments where goesOn && work.isWorthAsking(node) {
             let group = GroupID(segment.group)
             do {
                 let damaged = try work.view.reader.scrub(group: group, node: node) { bytes in
@@ -128,6 +132,7 @@ extension VolumeInspector {
 
     private func fail(_ work: inout Verification, _ node: NodeID, _ what: String, _ error: any Error) {
         work.result.unreadable += 1
+        work.failures[node, default: 0] += 1
         _ = work.emit("\(node): \(what): \(error)")
     }
 
@@ -163,7 +168,8 @@ extension VolumeInspector {
         var seen: [(node: NodeID, digests: [UInt32])] = []
         let complete = work.first.complete(group)
         work.result.blocks += count
-        for (node, scl) in work.view.members(of: group) where scl >= complete && !work.damaged.contains(node) {
+        for (node, scl) in work.view.members(of: group)
+        where scl >= complete && !work.damaged.contains(node) && work.isWorthAsking(node) {
             do {
                 let digests = try work.view.reader.digests(
                     group: group, node: node, file: file, first: block, count: count, at: work.first.vdl,

@@ -34,8 +34,9 @@ extension StorageHost {
     }
 
     /// Removes a node that has left all memberships, and its data on disk. Idempotent.
-    package func removeNode(_ node: NodeID) {
-        let (path, disk) = (nodeDirectory(node), disk(of: node))
+    /// - Parameter directory: the node's own, which a process that has restarted without the node does not know
+    package func removeNode(_ node: NodeID, directory: String? = nil) {
+        let (path, disk) = (directory ?? nodeDirectory(node), disk(of: node))
         let wasHosted = creating.withLock { _ in
             state.withLock { state in
                 guard state.nodes.contains(node) else { return false }

@@ -36,6 +36,8 @@ package struct NodeStatus: Sendable, Codable {
         package var sets: [[NodeID]]
         /// True while its node is cut off or its layers are being replaced by a peer's, else nil.
         package var isUnavailable: Bool?
+        /// In group 0, the highest group in the volume's map.
+        package var lastGroup: UInt32?
     }
 
     package var node: NodeID
@@ -52,9 +54,15 @@ package struct NodeStatus: Sendable, Codable {
 }
 
 extension [NodeStatus] {
-    /// The segments that count: of nodes that are up, and members of their groups.
+    /// The segments that count: of nodes that are up, and members of their groups. A writer that stopped while creating
+    /// a group leaves empty segments behind. Those do not count, because nothing completes or moves them.
     package var copies: [(node: NodeID, segment: NodeStatus.Segment)] {
-        filter { $0.state == .up }.flatMap { status in status.segments.filter(\.isMember).map { (status.node, $0) } }
+        let maps = flatMap(\.segments).compactMap { segment in segment.lastGroup.map { (segment.volume, $0) } }
+        let lastGroups = Dictionary(maps) { Swift.max($0, $1) }
+        return filter { $0.state == .up }.flatMap { status in
+            status.segments.filter { $0.isMember && ($0.scl > 0 || $0.group <= lastGroups[$0.volume] ?? .max) }
+                .map { (status.node, $0) }
+        }
     }
 }
 
@@ -67,6 +75,7 @@ private struct SegmentGlance {
     let membership: Membership
     let isMember: Bool
     let isUnavailable: Bool
+    let map: [GroupPlacement]
 
     init(_ segment: HostedSegment, isIsolated: Bool) {
         self.segment = segment
@@ -76,6 +85,7 @@ private struct SegmentGlance {
         membership = segment.machine.membership
         isMember = segment.machine.isMember
         isUnavailable = isIsolated || segment.isCopying
+        map = segment.machine.tenure.groups
     }
 
     var status: NodeStatus.Segment {
@@ -84,7 +94,8 @@ private struct SegmentGlance {
             volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
             layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
             promised: promised.value, membership: membership.epoch.value,
-            isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable ? true : nil)
+            isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable ? true : nil,
+            lastGroup: map.lazy.map(\.group.value).max())
     }
 }
 

@@ -300,6 +300,9 @@ package final class Journal {
         }
     }
 
+    /// A closure that deletes the recycled files that are not worth keeping. It is slow, and needs no lock.
+    package var trimming: () -> Void { { [spares] in spares.trim() } }
+
     // MARK: Reading concurrently with appends
 
     /// A file and the length written so far. Those bytes do not change until the file is recycled.

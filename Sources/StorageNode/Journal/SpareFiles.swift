@@ -56,12 +56,12 @@ final class SpareFiles: Sendable {
     func give(_ path: String) {
         let name = "\(directory)/spare-\(path.suffix(16))"
         guard rename(path, name) == 0 else { return }
-        let surplus: String? = state.withLock { spares in
-            if spares.count >= Self.keep { return name }
-            spares.append(name)
-            return nil
-        }
-        if let surplus { unlink(surplus) }
+        state.withLock { $0.append(name) }
+    }
+
+    /// Deletes the surplus, which is slow.
+    func trim() {
+        while let path = state.withLock({ $0.count > Self.keep ? $0.popLast() : nil }) { unlink(path) }
     }
 
     private func make(_ path: String) throws(StorageFailure) {

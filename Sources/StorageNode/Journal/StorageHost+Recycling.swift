@@ -38,6 +38,8 @@ extension StorageHost {
                 guard let released else { return }
                 device.journal.recycle(before: out.map { carried[$0]?.lowerBound ?? 0 }.min() ?? .max) { released[$0] }
             }
+            let trim = device.withLock { $0.journal.trimming }
+            trim()
         }
     }
 

@@ -174,7 +174,14 @@ extension StorageHost {
     /// A copy holds its layers' files open, also those that have been compacted since.
     func endIdleCopies() {
         let limit = bx_monotonic_ns() - Self.copyIdleNanoseconds
-        state.withLock { state in state.exports = state.exports.filter { $0.value.used > limit } }
+        endingCopies { state in state.exports = state.exports.filter { $0.value.used > limit } }
+    }
+
+    /// Runs `body` under the state lock, and releases the exports that it removes only afterwards. Closing their
+    /// unlinked files can free gigabytes, and commits must not wait for that.
+    func endingCopies<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+        let (exports, result) = state.withLock { state in (state.exports, body(&state)) }
+        return withExtendedLifetime(exports) { result }
     }
 
     func beginCopy(_ id: SegmentID, atLeast: LSN) throws -> ByteBuffer {
@@ -182,7 +189,7 @@ extension StorageHost {
             cutLayers(GroupKey(volume: id.volume, group: id.group))
             guard let segment = settledSegment(id) else { continue }
             let export = try segment.layers.export()
-            let begun = state.withLock { state -> (UInt64, Floor)? in
+            let begun = endingCopies { state -> (UInt64, Floor)? in
                 // Layers are cut before the machine hears of it: only a moment when both agree will do.
                 guard state.segments[id] === segment, export.description.layeredLSN == segment.machine.floor.lsn,
                     segment.machine.floor.lsn >= atLeast

@@ -10,7 +10,7 @@ internal import SegmentCore
 internal import Synchronization
 internal import VolumeModel
 
-/// Verifies the data on disk: all layers, and the journal entries that nodes rely on.
+/// Verifies the data on disk: all layers and manifests, and the journal entries that nodes rely on.
 ///
 /// Until a part is in a layer, the journal's copy is the only one that a restart of this node would find. Reads answer
 /// from memory meanwhile, so corruption of that copy would go unnoticed.
@@ -78,12 +78,29 @@ extension StorageHost {
     /// - Returns: nil if the segment is not there to be read
     private func scrub(_ id: SegmentID, from position: ScrubPosition) -> ScrubReport? {
         guard let segment = settledSegment(id) else { return nil }
+        if position == ScrubPosition(), !repairManifest(of: segment) { return nil }
         let report = segment.layers.scrub(from: position, bytesMax: Self.scrubBytes)
         if let first = report.damaged.first {
             let damage = LayerStoreError.damaged(layer: first.layer.number, chunk: first.chunks.first, what: first.what)
             noteTrouble(id, segment.layers, damage)
         }
         return report
+    }
+
+    /// - Returns: false if the manifest is damaged and cannot be written
+    private func repairManifest(of segment: HostedSegment) -> Bool {
+        do {
+            guard try segment.layers.repairManifest() else { return true }
+        } catch {
+            noteTrouble(segment.id, segment.layers, error)
+            return false
+        }
+        logger.error("rewrote a lost or damaged manifest", metadata: ["segment": "\(segment.id)"])
+        state.withLock { state in
+            state.damaged[segment.id.node, default: 0] += 1
+            state.repaired[segment.id.node, default: 0] += 1
+        }
+        return true
     }
 
     // MARK: - The journal
@@ -96,19 +113,25 @@ extension StorageHost {
     }
 
     /// Counts how many of the selected segments' acknowledged, unlayered parts are intact in the journal, and how many
-    /// are not. Missing parts are immediately cut from memory into layers, which need no journal.
+    /// are not. Missing parts are immediately cut from memory into layers, which need no journal. Missing tenures,
+    /// promises and floors are written again.
     private func audit(_ isMeant: (SegmentID) -> Bool) throws -> (sound: Int, missing: Int) {
         // In this order, so that the extents include every part acknowledged so far.
         let relied = reliedOn(isMeant)
         guard !relied.isEmpty else { return (0, 0) }
+        var unseen = state.withLock { $0.segments.filter { relied[$0.key] != nil }.mapValues(\.machine.checkpoint) }
+        // Some of those records may still be queued.
+        settle()
         let extents = device.withLock { $0.journal.extents }
         var found: [SegmentID: Set<LSN>] = [:]
         for extent in extents {
             try Journal.read(extent) { entry in
+                if entry.record.isVital { unseen[entry.segment]?.removeAll { $0 == entry.record } }
                 guard case .batch(let header, _) = entry.record, relied[entry.segment] != nil else { return }
                 found[entry.segment, default: []].insert(header.end)
             }
         }
+        if unseen.values.contains(where: { !$0.isEmpty }) { try renewCheckpoint() }
         // A file may have been recycled while we read: what was in it is in layers now.
         let still = reliedOn(isMeant)
         var sound = 0
@@ -121,6 +144,15 @@ extension StorageHost {
             if !lacking.isEmpty { save(id, lacking) }
         }
         return (sound, missing)
+    }
+
+    /// This does not count as damage, since a file that is recycled during the audit has the same effect.
+    private func renewCheckpoint() throws {
+        logger.notice("the state of a segment was not found in the journal; writing a checkpoint")
+        try device.withLock { device in
+            if device.failure == nil { restartJournal(&device) }
+            if let failure = device.failure { throw failure }
+        }
     }
 
     private func reliedOn(_ isMeant: (SegmentID) -> Bool) -> [SegmentID: Set<LSN>] {

@@ -295,4 +295,15 @@ import VolumeModel
             #expect(try Self.audited(before).allSatisfy { $0 > LSN(300) })
         }
     }
+
+    @Test func `recycling leaves the deletion of files for later`() throws {
+        try Self.withDirectory { directory in
+            let journal = try Journal(directory: directory, fileBytes: 64 << 10)
+            for _ in 0..<12 { try journal.rotate(checkpoint: []) }
+            journal.recycle { _ in nil }
+            #expect(try FileManager.default.contentsOfDirectory(atPath: directory).count == 12)
+            journal.trimming()
+            #expect(try FileManager.default.contentsOfDirectory(atPath: directory).count == 9)
+        }
+    }
 }

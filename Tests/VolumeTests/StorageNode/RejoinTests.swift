@@ -3,6 +3,7 @@
 import Foundation
 import SegmentCore
 import StorageNode
+import StorageWire
 import Testing
 import VolumeModel
 
@@ -101,6 +102,49 @@ private typealias F = HostFixture
             #expect(unlink(link) == 0)
             try fixture.wait { host.status().map(\.state) == [.up, .up] }
             #expect(fixture.segment(of: F.a1)?.promised == 7)
+        }
+    }
+
+    @Test func `a scrub restores a damaged manifest`() throws {
+        try F.run { fixture in
+            fixture.install([F.a1], on: F.a1)
+            func scrub() throws -> Int {
+                _ = try fixture.host.answer(
+                    .scrub(volume: F.volume, group: fixture.group, node: F.a1, layer: 0, chunk: 0))
+                return fixture.host.status()[0].repaired
+            }
+            #expect(try scrub() == 0)
+            try Data(repeating: 7, count: 200).write(to: URL(fileURLWithPath: "\(fixture.layers(of: F.a1))/MANIFEST"))
+            #expect(try scrub() == 1)
+            try fixture.host.inject(.killNode(F.a1))
+            try fixture.host.inject(.startNode(F.a1))
+            #expect(fixture.host.status()[0].state == .up)
+        }
+    }
+
+    @Test func `an audit restores a tenure that the journal has lost`() throws {
+        try F.run { fixture in
+            fixture.install([F.a1], on: F.a1)
+            let written = fixture.host.journalStatistics().bytes
+            _ = try fixture.host.answer(.audit(volume: F.volume, node: F.a1))
+            #expect(fixture.host.journalStatistics().bytes == written)
+            let (files, journal) = (FileManager.default, "\(fixture.directory)/journal")
+            for name in try files.contentsOfDirectory(atPath: journal) where name.hasPrefix("journal-") {
+                try files.removeItem(atPath: "\(journal)/\(name)")
+            }
+            _ = try fixture.host.answer(.audit(volume: F.volume, node: F.a1))
+            try fixture.host.inject(.killNode(F.a1))
+            try fixture.host.inject(.startNode(F.a1))
+            #expect(fixture.segment(of: F.a1)?.isMember == true)
+        }
+    }
+
+    @Test func `a node that left before a restart loses its own directory`() throws {
+        try F.run { fixture in
+            let own = "\(fixture.directory)/other-disk"
+            try FileManager.default.createDirectory(atPath: "\(own)/\(F.volume)", withIntermediateDirectories: true)
+            fixture.host.removeNode(try #require(NodeID("a3")), directory: own)
+            #expect(!FileManager.default.fileExists(atPath: own))
         }
     }
 }

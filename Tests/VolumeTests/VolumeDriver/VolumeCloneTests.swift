@@ -257,4 +257,17 @@ import VolumeModel
             #expect(!fixture.host.status().flatMap(\.segments).contains { $0.volume == id })
         }
     }
+
+    @Test func `a group that was never opened does not count`() throws {
+        try run { fixture, ring in
+            let (absent, file) = (fixture.nodes[5], fixture.empty + 1)
+            try fixture.host.inject(.killNode(absent))
+            ring.enter(Int(BX_OP_CREATE), file: file, offset: 0o600, body: Array("large".utf8))
+            ring.enter(Int(BX_OP_SIZE), file: file, offset: 1 << 20)
+            try until { fixture.host.status()[0].segments.contains { $0.group == 2 && $0.isMember } }
+            fixture.driver.detach()
+            try fixture.host.inject(.startNode(absent))
+            try until { fixture.reader.holders(among: fixture.nodes) == fixture.nodes }
+        }
+    }
 }
