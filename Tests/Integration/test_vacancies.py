@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clusters that are restored, cloned or backtracked while a zone is down, and get their last two copies later."""
 
+import contextlib
+import sqlite3
+
 import psycopg
 import pytest
 
@@ -120,3 +123,20 @@ def test_one_of_the_four_copies_is_lost(make_region, layout, has_writer):
     wait_members(region, "a1 a3 b1 b2 c1 c2")
     set_running(region, True)
     check_without_zone_b(region)
+
+
+def test_a_stalled_creation_with_vacancies_gets_the_new_node(make_region):
+    region = restored_without_zone_c(make_region, "compact")
+    volume = copy(region)["volume"]
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite", isolation_level=None)) as database:
+        until("the vacancies are recorded", lambda: database.execute(
+            "SELECT 1 FROM protectionGroup WHERE volume = ? AND number = 0 AND sets NOT LIKE '%c1%'", [volume]).fetchall())
+        set_running(region, False)
+        region.down()
+        # As if it had stopped before the supervisor learned that the volume is filled.
+        database.execute("UPDATE cluster SET state = 'creating' WHERE id = 'copy'")
+    region.up()
+    region.command("volume", "replace", "b2")
+    until("b2 is gone", lambda: "b2" not in [node["id"] for node in region.status()["nodes"]])
+    set_running(region, True)
+    wait_members(region, "a1 a2 b1 b3 c1 c2")

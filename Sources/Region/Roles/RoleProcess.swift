@@ -335,7 +335,7 @@ package final class RoleProcess: Sendable {
         let node = try RoleConfiguration.node(command.node)
         guard kind == .replaceNode else {
             for instance in instances { instance.driver?.forget(node) }
-            host?.removeNode(node)
+            host?.removeNode(node, directory: command.directory)
             return peers.remove(node)
         }
         let new = try RoleConfiguration.node(command.by ?? "")

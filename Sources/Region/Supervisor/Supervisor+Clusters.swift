@@ -160,10 +160,23 @@ extension Supervisor {
         try tellInstances(of: id)
     }
 
-    /// Sends a cluster's current settings to its instances.
-    func tellInstances(of cluster: String) throws {
-        for instance in try setup.metadata.instances() where instance.cluster == cluster && instance.isRunning {
-            try adopt(instance, keyKnown: true)
+    /// Sends a cluster's current settings to its instances. If this fails, `retell` tries again.
+    ///
+    /// - Parameter changed: an instance that the caller handles. The others learn from this whether the cluster has
+    ///   readers, and the minimum limits that readers need.
+    func tellInstances(of cluster: String, except changed: String? = nil) throws {
+        try retellingOnError(cluster) {
+            for instance in try setup.metadata.instances()
+            where instance.cluster == cluster && instance.id != changed && instance.isRunning {
+                try adopt(instance, keyKnown: true)
+            }
+        }
+    }
+
+    private func retellingOnError(_ cluster: String, _ body: () throws -> Void) throws {
+        do { try body() } catch {
+            outdated.insert(cluster)
+            throw error
         }
     }
 
@@ -197,11 +210,8 @@ extension Supervisor {
             try setup.metadata.save(record)
             CrashPoint.pass("instance-recorded")
         }
-        do { try announce(record, after: isKnown ? before : nil) } catch {
-            // A retry of this command would find nothing changed.
-            outdated.insert(cluster)
-            throw error
-        }
+        // A retry of this command would find nothing changed.
+        try retellingOnError(cluster) { try announce(record, after: isKnown ? before : nil) }
     }
 
     /// - Parameter before: nil if the instance is new
@@ -217,7 +227,7 @@ extension Supervisor {
         if let before, record.settings != before.settings { try tellReaders(of: record) }
         if record.isRunning { try adopt(record) } else { try release(record.id) }
         if record.isRunning { CrashPoint.pass("instance-told") }
-        if before == nil { try tellOthers(of: record) }
+        if before == nil { try tellInstances(of: record.cluster, except: record.id) }
     }
 
     /// A new reader recovers from the writer's latest checkpoint, which after a bulk load may mean gigabytes of log.
@@ -228,19 +238,11 @@ extension Supervisor {
         settle(writer)
     }
 
-    /// Tells the cluster's other instances whether it has readers, and the minimum limits that readers need.
-    private func tellOthers(of record: InstanceRecord) throws {
-        for other in try setup.metadata.instances()
-        where other.cluster == record.cluster && other.id != record.id && other.isRunning {
-            try adopt(other, keyKnown: true)
-        }
-    }
-
     /// Brings the settings files and a cluster's processes up to date with the metadata. If this fails, `retell` tries
     /// again. The caller holds `commandLock`.
     func tellMembers(of cluster: String) throws {
         _ = outdated.remove(cluster)
-        do {
+        try retellingOnError(cluster) {
             try setup.saveRoles()
             let writer = try self.cluster(cluster).writer
             let members = try setup.metadata.instances().filter { $0.cluster == cluster && $0.isRunning }
@@ -248,9 +250,6 @@ extension Supervisor {
             for member in members.filter({ $0.id != writer }) + members.filter({ $0.id == writer }) {
                 if try setup.mayRun(member) { try adopt(member) } else { try release(member.id) }
             }
-        } catch {
-            outdated.insert(cluster)
-            throw error
         }
     }
 
@@ -267,7 +266,7 @@ extension Supervisor {
     /// A reader with lower limits than its writer would exit when it learns of the new ones.
     private func tellReaders(of record: InstanceRecord) throws {
         let isWriter = try setup.metadata.clusters().contains { $0.writer == record.id }
-        if isWriter { try tellOthers(of: record) }
+        if isWriter { try tellInstances(of: record.cluster, except: record.id) }
     }
 
     /// The cluster that must fail over before an instance is removed: the one it writes, if that has a running reader.
@@ -309,7 +308,7 @@ extension Supervisor {
         CrashPoint.pass("instance-forgotten")
         retired.withLock { _ = $0.remove(id) }
         try setup.saveRoles()
-        try tellOthers(of: record)
+        try tellInstances(of: record.cluster, except: record.id)
     }
 
     private func configure(_ command: ClusterCommand) throws {

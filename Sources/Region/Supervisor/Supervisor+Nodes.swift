@@ -230,11 +230,16 @@ extension Supervisor {
         cluster.state == .creating && !setup.mayGetWriter(cluster.volume) && cluster.writer.map(hasEnded) == true
     }
 
-    /// No driver brings the new node into the volume of such a cluster. If the volume is filled after all, it gets a
+    /// Whether every recorded group of a cluster's volume has finished moving to the node.
+    private func hasJoined(_ node: NodeID, _ cluster: ClusterRecord) throws -> Bool {
+        let groups = try setup.metadata.groups(of: cluster.volume).map(\.membership.sets)
+        return groups.allSatisfy { $0.count == 1 && $0[0].contains(node) }
+    }
+
+    /// No driver brings the new node into the volume of a stalled cluster. If the volume is filled after all, it gets a
     /// stand-in. Otherwise it has nothing to keep, and is exchanged for one on the current nodes.
     private func moveStalledCreations(to new: NodeID) throws {
-        for cluster in try setup.metadata.clusters().filter(isStalled) where try !setup.nodes(of: cluster).contains(new)
-        {
+        for cluster in try setup.metadata.clusters().filter(isStalled) where try !hasJoined(new, cluster) {
             guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
                 continue
             }
@@ -255,9 +260,7 @@ extension Supervisor {
             let name = volume.cluster?.id ?? "\(volume.id)"
             // The volume is empty, and the cluster's first instance will get one on the nodes current at that time.
             if volume.cluster?.state == .creating, !known.contains(where: { $0.cluster == name }) { return [] }
-            if let cluster = volume.cluster, isStalled(cluster), try setup.nodes(of: cluster).contains(new) {
-                return []
-            }
+            if let cluster = volume.cluster, isStalled(cluster), try hasJoined(new, cluster) { return [] }
             let groups = members(of: volume, instances)
             guard !groups.isEmpty else { return ["the writer of \(name)"] }
             return groups.filter { $0.sets.count != 1 || !$0.sets[0].contains(new) }
@@ -275,7 +278,10 @@ extension Supervisor {
                     if keeper.role == node.role { isRemoved = false }
                     continue
                 }
-                let request = AdminRequest(.removeNode, node: NodeCommand(node: "\(node.id)"))
+                var command = NodeCommand(node: "\(node.id)")
+                // On another machine, the same path may belong to a live node.
+                if keeper.role == node.role { command.directory = node.directory }
+                let request = AdminRequest(.removeNode, node: command)
                 let answer = try? keeper.client.send(request, timeoutSeconds: 10)
                 if answer == nil { isRemoved = false }
             }
