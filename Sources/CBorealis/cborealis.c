@@ -181,6 +181,8 @@ _Bool bx_contains(const void *bytes, size_t count, const char *text) {
     return memmem(bytes, count, text, strlen(text)) != NULL;
 }
 
+int bx_remove_start(int fd, int64_t length) { return fallocate(fd, FALLOC_FL_COLLAPSE_RANGE, 0, length); }
+
 int bx_punch_hole(int fd, int64_t offset, int64_t length) {
     return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, length);
 }

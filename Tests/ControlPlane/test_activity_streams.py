@@ -150,6 +150,25 @@ def test_postgresql(api, postgres, key):
         api.wait("db_instance_deleted", DBInstanceIdentifier=other)
 
 
+@pytest.mark.long
+def test_a_draining_reader_is_streamed(api, postgres, key):
+    name = f"{postgres}-draining"
+    with streaming(api, postgres, key) as reader:
+        api.rds.create_db_instance(
+            DBInstanceIdentifier=name, DBClusterIdentifier=postgres, Engine="aurora-postgresql", DBInstanceClass="db.r6g.large")
+        api.wait("db_instance_available", DBInstanceIdentifier=name)
+        at = api.instance(name)["Endpoint"]
+        busy, client = (connect(api, postgres, host=at["Address"], port=at["Port"]) for _ in range(2))
+        with contextlib.closing(busy), contextlib.closing(client):
+            client.execute("SELECT pg_advisory_lock(1)")
+            busy.pgconn.send_query(b"SELECT pg_advisory_lock(1)")
+            until("a query is running", lambda: client.execute("SELECT 1 FROM pg_locks WHERE NOT granted").fetchone())
+            api.rds.delete_db_instance(DBInstanceIdentifier=name)
+            client.execute("SELECT 'while draining'")
+            reader.find(commandText="while draining")
+        api.wait("db_instance_deleted", DBInstanceIdentifier=name)
+
+
 def test_mariadb(api, maria, key):
     with streaming(api, maria, key) as reader:
         ask(api, maria, "CREATE USER watched IDENTIFIED BY 'a-secret'")

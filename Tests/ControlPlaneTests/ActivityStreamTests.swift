@@ -130,6 +130,13 @@ import Testing
         #expect(try found[0].number == store.range(of: "s").lowerBound)
         for record in found { #expect(try store.read("s", from: record.number, count: 1).records == [record]) }
         #expect(try store.number(at: .distantPast, in: "s") == found[0].number)
+        let newest = try #require(found.last)
+        let moment = Date(timeIntervalSince1970: Double(newest.time.milliseconds) / 1000)
+        for file in try FileManager.default.contentsOfDirectory(atPath: "\(directory)/s") {
+            try FileManager.default.setAttributes(
+                [.modificationDate: moment - 0.004], ofItemAtPath: "\(directory)/s/\(file)")
+        }
+        #expect(try store.number(at: moment, in: "s") <= newest.number)
 
         // When space runs out, the newest records are kept.
         store = open(bytesMax: 100)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import CBorealis
 import Engines
 import Foundation
 import Logging
@@ -219,5 +220,35 @@ import Testing
         let events = String(
             decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
         #expect(events.contains("genuine") && !events.contains("forged"))
+    }
+
+    @Test func `long runs of combining marks are broken up`() throws {
+        let run = String(repeating: "\u{301}", count: 100)
+        let (events, _) = try read(.postgres, Self.arrival + [Self.line("ERROR:  a\(run)b\(run)\(run)")])
+        #expect(events.last?["errorMessage"] as? String == "a\(run)b\(run)\u{FFFD}\(run)")
+    }
+
+    @Test func `no record is lost when a very long file is shortened`() throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let source = try source(.postgres)
+        let spool = ActivitySpool(directory: "\(directory)/spool")
+        let collector = ActivityCollector(
+            source, of: ActivityIdentity(cluster: "cluster-C", instance: "db-I"), to: spool,
+            logger: Logger(label: "test"))
+        let file = FileHandle(
+            fileDescriptor: open(source.path, O_WRONLY | O_CREAT | O_APPEND, 0o600), closeOnDealloc: true)
+        try file.truncate(atOffset: 1 << 20)
+        let canShorten = bx_remove_start(file.fileDescriptor, 1 << 16) == 0
+        try file.truncate(atOffset: 1 << 40)
+        let statements = ["first", "second", "third", "fourth"]
+        for statement in statements {
+            try file.write(contentsOf: Data(Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,\(statement),,1\n").utf8))
+            collector.collect()
+        }
+        #expect(try (file.seekToEnd() < 1 << 20) == canShorten)
+        collector.stop()
+        let events = String(
+            decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+        #expect(statements.map { events.ranges(of: $0).count } == [1, 1, 1, 1])
     }
 }

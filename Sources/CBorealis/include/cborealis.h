@@ -85,6 +85,8 @@ _Bool bx_contains(const void *bytes, size_t count, const char *text);
 
 /* fallocate and lseek modes Glibc's module does not export. */
 int bx_punch_hole(int fd, int64_t offset, int64_t length);
+/* Shortens a file at its start, by whole blocks. Works on ext4 and XFS. */
+int bx_remove_start(int fd, int64_t length);
 /* The offset of the next data or hole at or after `offset`, or -1 if there is none. End of file counts as a hole. */
 int64_t bx_next_data(int fd, int64_t offset);
 int64_t bx_next_hole(int fd, int64_t offset);

@@ -58,8 +58,10 @@ actor ActivityDelivery {
     private func deliver(_ cluster: ClusterRecord) async {
         var isTaken = true
         for instance in keeper.state.members(of: cluster.id)
-        where instance.activity != nil && ![.stopped, .deleting].contains(instance.status) {
+        where instance.activity != nil && instance.status != .stopped {
             do { try await deliver(instance, of: cluster) } catch {
+                // An instance that is being deleted serves its last clients, or is already gone.
+                guard instance.status != .deleting else { continue }
                 isTaken = false
                 logger.info(
                     "cannot deliver database activity; will retry",

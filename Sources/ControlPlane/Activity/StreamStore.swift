@@ -207,9 +207,10 @@ package final class StreamStore: Sendable {
     /// The sequence number of the first record that arrived at or after `moment`.
     package func number(at moment: Date, in stream: String) throws -> Int {
         let parts = try parts(of: stream)
-        guard let part = parts.first(where: { $0.changed >= moment }) else { return parts.last?.end ?? 0 }
-        var next = part.start
-        while next < part.end {
+        let end = parts.last?.end ?? 0
+        // File times come from a coarser clock than the records' times.
+        var next = parts.first { $0.changed + 2 >= moment }?.start ?? end
+        while next < end {
             let page = try read(stream, from: next, count: .max)
             if let found = page.records.first(where: { $0.time.date >= moment }) { return found.number }
             guard page.next > next else { break }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 internal import Glibc
 
 /// Parses MariaDB's client activity from the file of the `server_audit` plugin.
@@ -32,7 +33,7 @@ struct MariaActivity: ActivityReader {
     /// `20261220 14:03:00,HOST,app,10.0.0.7,12,345,QUERY,shop,'SELECT \'x\'',0`
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText) {
         let fields = record.split(separator: 44, maxSplits: 8, omittingEmptySubsequences: false)
-            .map { String(decoding: $0, as: UTF8.self) }
+            .map { String(decoding: $0, as: UTF8.self).boundingMarks }
         var event = ActivityEvent()
         event.kind = "MAIN"
         guard fields.count == 9, Int(fields[4]) != nil, let comma = fields[8].lastIndex(of: ",") else {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// Parses PostgreSQL's client activity from its log: statements from pgaudit's records, errors and connections from the
 /// server's.
 ///
@@ -99,13 +101,13 @@ struct PostgresActivity: ActivityReader {
 
     /// The original message, without the leading tabs of continuation lines.
     private static func joined(_ lines: ArraySlice<UInt8>) -> Substring {
-        guard lines.contains(10) else { return String(decoding: lines, as: UTF8.self)[...] }
+        guard lines.contains(10) else { return String(decoding: lines, as: UTF8.self).boundingMarks[...] }
         var last: UInt8 = 0
         let text = lines.filter { byte in
             defer { last = byte }
             return last != 10 || byte != 9
         }
-        return String(decoding: text, as: UTF8.self)[...]
+        return String(decoding: text, as: UTF8.self).boundingMarks[...]
     }
 
     mutating func finish(into text: inout ActivityText) {

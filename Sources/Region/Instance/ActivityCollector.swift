@@ -19,6 +19,8 @@ package final class ActivityCollector: Sendable {
     private static let batchBytesMax = 256 << 10
     /// How often an idle stream sends a heartbeat, as Aurora's does.
     private static let heartbeatInterval: Duration = .seconds(60)
+    /// On ext4, the engine could no longer append once the file is 16 TiB long, even if that is one hole.
+    private static let holeBytesMax: Int64 = 1 << 40
 
     private struct State {
         var reader: any ActivityReader
@@ -156,7 +158,9 @@ package final class ActivityCollector: Sendable {
             take(&state, isComplete: false)
         }
         let read = state.offset - Int64(state.held.count + state.reader.waitingBytes)
-        if let file = state.file, read > 0 { bx_punch_hole(file.fileDescriptor, 0, read) }
+        guard let file = state.file?.fileDescriptor, read > 0 else { return }
+        bx_punch_hole(file, 0, read)
+        if read > Self.holeBytesMax, bx_remove_start(file, Self.holeBytesMax) == 0 { state.offset -= Self.holeBytesMax }
     }
 
     private func log(_ lines: [UInt8]) throws {
