@@ -171,8 +171,8 @@ package protocol EngineAdapter: Sendable {
     /// Probes the engine as a client would, to see whether it accepts connections.
     func readiness(root: String, timeoutMilliseconds: Int) -> EngineReadiness
     /// Describes a runtime change that makes the engine acknowledge commits before they are durable. Nil if there is
-    /// none or the engine does not respond.
-    func weakness(timeoutMilliseconds: Int) -> String?
+    /// none.
+    func weakness(timeoutMilliseconds: Int) throws -> String?
     /// Whether the settings require TLS for TCP connections.
     var demandsTLS: Bool { get }
     /// A complete URL for clients, password included, that works as it is.

@@ -24,7 +24,12 @@ package struct MariaConfiguration: Sendable {
     private typealias Setting = EngineSetting
 
     /// Whether the cluster writes a binary log: for its readers, or on request.
-    package var hasBinlog: Bool { wantsBinlog || replication?.settings.hasReaders == true || isReplica }
+    package var hasBinlog: Bool { wantsBinlog || isReplicated }
+    /// Whether that log can feed readers.
+    var logsRows: Bool {
+        isReplicated || wantsBinlog && overrides["binlog_format", default: "ROW"].uppercased() == "ROW"
+    }
+    private var isReplicated: Bool { replication?.settings.hasReaders == true || isReplica }
     /// As in Aurora, choosing a `binlog_format` turns the binlog on.
     private var wantsBinlog: Bool { overrides["log_bin"].map { $0 == "on" } ?? (overrides["binlog_format"] != nil) }
     private var isReader: Bool { replication?.settings.isReader ?? false }
@@ -79,7 +84,7 @@ package struct MariaConfiguration: Sendable {
     private var pinnedSettings: [Setting] {
         Self.sharedPinned + (flavour == .mariadb ? Self.mariaPinned : Self.mysqlPinned)
             + serverSettings + (isReader ? Self.readerSettings : writerSettings)
-            + (isReplica ? Self.replicaPinned : [])
+            + (isReplica ? Self.replicaPinned : []) + (isReplicated ? [Self.rowFormat] : [])
             + (replication?.settings.isSecondary == true ? Self.secondaryPinned : [])
     }
 
@@ -216,11 +221,13 @@ package struct MariaConfiguration: Sendable {
         ),
     ]
 
+    private static let rowFormat = Setting(
+        name: "binlog_format", value: "ROW", reason: "replicas get the same rows as the writer for any statement")
+
     /// For a cluster with a binlog only.
     private static let sharedBinlogSettings = [
         Setting(name: "server_id", value: "1", reason: "each replica needs a different ID"),
-        Setting(
-            name: "binlog_format", value: "ROW", reason: "replicas get the same rows as the writer for any statement"),
+        rowFormat,
         Setting(
             name: "log_bin_trust_function_creators", value: "1",
             reason: "creating a trigger would require SUPER, which no user has; rows are logged, not statements"),

@@ -281,13 +281,14 @@ package struct MariaEngine: EngineAdapter {
             timeoutMilliseconds: timeoutMilliseconds)
     }
 
-    package func weakness(timeoutMilliseconds: Int) -> String? {
+    package func weakness(timeoutMilliseconds: Int) throws -> String? {
         // A reader acknowledges nothing.
-        guard !isReader, let session = try? ownSession(timeoutMilliseconds: timeoutMilliseconds) else { return nil }
+        guard !isReader else { return nil }
+        let session = try ownSession(timeoutMilliseconds: timeoutMilliseconds)
         defer { session.leave() }
         let names = MariaConfiguration.durabilityVariables
         let question = "SELECT " + names.map { "@@GLOBAL.\($0) AS \($0)" }.joined(separator: ", ")
-        guard let row = try? session.run(question).first else { return nil }
+        guard let row = try session.run(question).first else { return nil }
         return MariaConfiguration.weakness(names.compactMap { row[$0] })
     }
 
@@ -314,8 +315,8 @@ package struct MariaEngine: EngineAdapter {
     package func restartReason(from old: EngineSettings) -> String? {
         if let reason = demotion(from: old) { return reason }
         guard let new = settings.replication, !new.isReader else { return nil }
-        if new.hasReaders && !MariaEngine(old).configuration.hasBinlog {
-            return "readers need the binlog to be enabled"
+        if new.hasReaders && !MariaEngine(old).configuration.logsRows {
+            return "readers need the binlog to be enabled, in row format"
         }
         return new.account != old.replication?.account ? "the replication account has changed" : nil
     }

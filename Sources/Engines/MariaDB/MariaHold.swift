@@ -11,6 +11,8 @@ struct MariaHold {
     /// How many seconds the writer may take to quiesce while other statements queue behind the hold. A long statement
     /// on a non-transactional table is not waited for.
     private static let restSeconds = 1
+    /// The server ends the hold after this long, so that a frozen reader cannot block commits for hours.
+    private static let holdSecondsMax = 20
     /// How long to wait for the writer to start: it restarts to turn its binlog on when it gets its first reader.
     private static let startPatience: Duration = .seconds(5)
 
@@ -40,9 +42,12 @@ struct MariaHold {
                 let session = try MariaSession(
                     .remote(source.host, port: source.port, authority: authority), user: account.user,
                     password: account.password, timeoutMilliseconds: (Self.restSeconds + 3) * 1000)
-                if try session.variable("log_bin") == "1" { return session }
+                if try session.variable("log_bin") == "1", try session.variable("binlog_format") == "ROW" {
+                    return session
+                }
                 session.leave()
-                throw EngineError("the writer has no binlog yet", remedy: "it will restart automatically to enable it")
+                throw EngineError(
+                    "the writer has no binlog in row format yet", remedy: "it will restart automatically to enable it")
             } catch {
                 guard ContinuousClock.now < end else { throw error }
                 usleep(50_000)
@@ -53,7 +58,8 @@ struct MariaHold {
     /// Holds the writer. Returns the reason on failure, nil on success.
     private func stop(_ session: MariaSession) -> String? {
         do {
-            try session.run("SET SESSION lock_wait_timeout = \(Self.restSeconds)")
+            try session.run(
+                "SET SESSION lock_wait_timeout = \(Self.restSeconds), wait_timeout = \(Self.holdSecondsMax)")
             try session.run("BACKUP STAGE START")
             try session.run("BACKUP STAGE BLOCK_COMMIT")
             return nil

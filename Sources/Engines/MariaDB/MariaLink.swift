@@ -26,7 +26,7 @@ final class MariaLink: EngineLink {
     private let replication: MariaReplication
     /// The path of the writer's CA certificate: see `MariaReplication.following`.
     private let authority: String?
-    /// Reader: the time of the latest writer start that has been replayed.
+    /// Reader: the time of the latest writer start that has been replayed; empty if none was logged.
     private var writerStart: String?
     /// Reader: the latest heartbeat that has been replayed, and since when.
     private var replayed: (beat: Int64?, since: ContinuousClock.Instant)?
@@ -52,9 +52,17 @@ final class MariaLink: EngineLink {
     func checkpoint() throws -> UInt64? { nil }
 
     func beat() throws -> UInt64? {
-        try session.run(
-            "UPDATE \(MariaReplication.heartbeat) SET at = \(MariaReplication.now) WHERE id = \(MariaReplication.beatRow)"
-        )
+        let update = "UPDATE \(MariaReplication.heartbeat)"
+        do {
+            try session.run("\(update) SET at = \(MariaReplication.now) WHERE id = \(MariaReplication.beatRow)")
+        } catch let error as EngineError {
+            // A lock timeout shows that the engine responds, unless the row is held by a heartbeat that cannot commit.
+            let earlier = try session.run(
+                "SELECT id FROM information_schema.processlist WHERE NOT (\(Self.isClient)) AND info LIKE '\(update) %'"
+            )
+            guard earlier.isEmpty else { throw EngineSilence("an earlier heartbeat has not committed") }
+            throw error
+        }
         // A reader's pages differ from the writer's, so it cannot use later states of the volume.
         return nil
     }
@@ -69,13 +77,15 @@ final class MariaLink: EngineLink {
         guard settings.isReader else { return try secondary.follow(source) }
         if let now = try session.progress() {
             if now.isAt(source), now.isApplying, now.isReceiving || now.isTrying { return }
-            // The SQL thread stops after its current transaction. The source resends whatever was not yet applied.
+            // Replay stops after its current transactions, which a client's lock could delay indefinitely. The source
+            // resends whatever was not yet applied.
+            for id in try blockedWorkers() { _ = try? session.run("KILL \(id)") }
             try session.run("STOP SLAVE")
         } else if try problemOfRecovery() != nil {
             // `replicaState` reports the problem.
             return
         }
-        if writerStart == nil { writerStart = try heartbeat().start }
+        if writerStart == nil { writerStart = try heartbeat().start ?? "" }
         try session.run(MariaReplication.following(source, as: settings.account, authority: authority))
         try session.run("START SLAVE")
     }
@@ -86,7 +96,7 @@ final class MariaLink: EngineLink {
         var state = ReplicaState(
             replayedMicroseconds: beat == 0 ? nil : beat, isReceiving: now?.isReceiving ?? false, dead: nil)
         if replication.settings.isReader {
-            state.dead = try now.map { try $0.failure ?? problemOfChange(to: start) } ?? problemOfRecovery()
+            state.dead = try now.map { try $0.failure ?? problemOfChange(to: start ?? "") } ?? problemOfRecovery()
             if state.dead == nil, now?.isApplying == false { state.dead = "replay was stopped manually" }
             if state.dead == nil, try isLockedOut(at: beat) { state.dead = "a client's lock is blocking replay" }
         } else {
@@ -99,9 +109,20 @@ final class MariaLink: EngineLink {
     private func isLockedOut(at beat: Int64?) throws -> Bool {
         if replayed == nil || replayed?.beat != beat { replayed = (beat, .now) }
         guard let replayed, replayed.since.duration(to: .now) > Self.lockPatience else { return false }
-        return try !session.run(
-            "SELECT id FROM information_schema.processlist WHERE user = 'system user' AND state LIKE 'Waiting for % lock'"
-        ).isEmpty
+        // InnoDB refreshes its transaction list only if nobody has read it for 0.1 s.
+        self.replayed?.since = .now - Self.lockPatience + .seconds(1)
+        return try !blockedWorkers().isEmpty
+    }
+
+    /// The ids of the replay threads that are waiting for a lock.
+    private func blockedWorkers() throws -> [String] {
+        try session.run(
+            """
+            SELECT id
+            FROM information_schema.processlist LEFT JOIN information_schema.innodb_trx ON trx_mysql_thread_id = id
+            WHERE user = 'system user' AND (state LIKE 'Waiting for % lock' OR trx_state = 'LOCK WAIT')
+            """
+        ).compactMap { $0["id"] }
     }
 
     func users(besides readers: ReplicationAccount) throws -> Int {
@@ -157,7 +178,7 @@ final class MariaLink: EngineLink {
         return (at(MariaReplication.beatRow).flatMap { Int64($0) }, at(MariaReplication.startRow))
     }
 
-    private func problemOfChange(to start: String?) throws -> String? {
+    private func problemOfChange(to start: String) throws -> String? {
         guard start != writerStart else { return nil }
         if writerStart != nil, try !session.prepared().isEmpty {
             return "the writer restarted and may not have the transactions prepared on this reader"

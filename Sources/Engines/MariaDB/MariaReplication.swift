@@ -24,11 +24,10 @@ package struct MariaReplication: Sendable {
 
     /// Makes the instance's statements independent of user settings. They stay out of the general log: they would
     /// dominate it, and one contains the replication password. Waiting for a client's lock, such as a dump's, would
-    /// look like a frozen engine. Row lock waits are long, though: a heartbeat that cannot become durable holds its
-    /// row, and a timeout error there would count as a response.
+    /// look like a frozen engine.
     static let ownSettings = """
         SET SESSION sql_log_off = 1, sql_mode = '', sql_safe_updates = 0, autocommit = 1, max_statement_time = 0, \
-        lock_wait_timeout = 1, innodb_lock_wait_timeout = 60
+        lock_wait_timeout = 1, innodb_lock_wait_timeout = 1
         """
 
     let settings: ReplicationSettings
@@ -62,7 +61,7 @@ package struct MariaReplication: Sendable {
     }
 
     /// Readers log in over TCP to receive the binlog, and to block commits while they find the end of the log
-    /// (`MariaHold`), which requires RELOAD. CONNECTION ADMIN exempts them from `init_connect` and `max_connections`.
+    /// (`MariaHold`), which requires RELOAD. CONNECTION ADMIN exempts them from `init_connect`.
     private var readersAccount: String {
         let account = "'\(settings.account.user)'@'%'"
         let requirement = needsTLS ? " REQUIRE SSL" : ""

@@ -133,7 +133,9 @@ package final class MariaSession {
         let code = Int(packet[1]) | Int(packet[2]) << 8
         // After the login an error has a marker and five digits of SQLSTATE before its text.
         let text = String(decoding: packet.dropFirst(packet[3] == UInt8(ascii: "#") ? 9 : 3), as: UTF8.self)
-        return EngineError("\(title) refused \(what): \(text) [\(code)]", remedy: "see its log")
+        // Access denied (two codes), password expired, account locked.
+        let cause: EngineError.Cause? = [1045, 1698, 1820, 4151].contains(code) ? .loginRefused : nil
+        return EngineError("\(title) refused \(what): \(text) [\(code)]", remedy: "see its log", cause: cause)
     }
 }
 

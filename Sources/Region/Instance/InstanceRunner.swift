@@ -58,6 +58,8 @@ package final class InstanceRunner: Sendable {
         var created: Bool
         /// Whether the volume can never be filled, as after a creation that was interrupted.
         var isIncomplete = false
+        /// Whether the engine has refused the instance's account since the last successful durability check.
+        var isLockedOut = false
         var upgradeFailure: String?
         var backoff = Backoff()
         var isReleased = false
@@ -627,14 +629,26 @@ package final class InstanceRunner: Sendable {
         for _ in 0..<5 {
             for _ in 0..<10 where process.poll() == nil { usleep(100_000) }
             if process.poll() == nil { endIfStuck(process) }
-            guard process.poll() == nil, let text = engine.weakness(timeoutMilliseconds: 1000) else { continue }
+            guard process.poll() == nil, let text = weakness() else { continue }
             logger.warning(
-                "durability was turned off in the running engine: restarting it with its configured settings",
+                "durability was turned off or cannot be checked: restarting the engine with its configured settings",
                 metadata: ["instance": "\(role.id)", "found": "\(text)"])
             // A clean shutdown makes everything durable that was acknowledged until now.
             process.signal(engine.stopSignal)
             process.wait()
         }
+    }
+
+    /// Why the engine needs a restart to keep commits durable; nil if it does not, or does not respond.
+    private func weakness() -> String? {
+        do {
+            let found = try engine.weakness(timeoutMilliseconds: 1000)
+            state.withLock { $0.isLockedOut = false }
+            return found
+        } catch let error as EngineError where error.cause == .loginRefused && engine.settings.replication != nil {
+            // A restart recreates an account that a client has dropped or changed. If it did not, another will not.
+            return state.withLock { exchange(&$0.isLockedOut, with: true) } ? nil : error.problem
+        } catch { return nil }
     }
 
     /// Returns whether the instance has just become available.

@@ -7,7 +7,9 @@ from harness.cluster import wait_all
 from harness.region import until
 from maria_wire import Connection
 
-SETTINGS = ["autocommit=0", "sql_safe_updates=1", "default_password_lifetime=1", "init_connect=DELETE FROM shop.absent"]
+SETTINGS = [
+    "autocommit=0", "sql_safe_updates=1", "default_password_lifetime=1", "init_connect=DELETE FROM shop.absent",
+    "binlog_format=STATEMENT"]
 
 
 @pytest.fixture(scope="module")
@@ -49,21 +51,54 @@ def test_a_reader_whose_replay_is_killed_is_remounted(region):
 
 
 @pytest.mark.long
-def test_an_idle_transaction_does_not_stop_a_reader_for_good(region):
-    assert is_replicated(region, "locked")
+@pytest.mark.parametrize("table, lock, change", [
+    ("altered", "", "ALTER TABLE shop.altered ADD COLUMN more INT"),
+    ("filled", "LOCK IN SHARE MODE", "INSERT INTO shop.filled VALUES (1)")])
+def test_an_idle_transaction_does_not_stop_a_reader_for_good(region, table, lock, change):
+    assert is_replicated(region, table)
     before = reader(region)
     with Connection(before["url"]) as idle, region.connect() as connection:
         idle.execute("BEGIN")
-        idle.execute("SELECT * FROM shop.locked")
-        connection.execute("ALTER TABLE shop.locked ADD COLUMN more INT")
+        idle.execute(f"SELECT * FROM shop.{table} {lock}")
+        connection.execute(change)
+        connection.execute("COMMIT")
         region.wait("the reader remounts", lambda status: status["clusters"][0]["readers"][0]["pid"] not in (None, before["pid"]))
-    assert is_replicated(region, "unlocked")
+    assert is_replicated(region, f"after_{table}")
 
 
-def test_a_dump_lock_is_not_mistaken_for_a_frozen_writer(region):
+@pytest.mark.parametrize("lock", [
+    "FLUSH TABLES WITH READ LOCK", pytest.param("SELECT * FROM mysql.borealis_heartbeat LOCK IN SHARE MODE", marks=pytest.mark.long)])
+def test_a_client_s_lock_is_not_mistaken_for_a_frozen_writer(region, lock):
     """The lock is held for longer than the timeout for an unresponsive writer."""
+    reader(region)
     engine = region.writer_pid()
     with region.connect() as connection:
-        connection.execute("FLUSH TABLES WITH READ LOCK")
+        connection.execute(lock)
         connection.execute("DO SLEEP(7)")
-    assert is_replicated(region, "third") and region.writer_pid() == engine
+    assert is_replicated(region, f"after_{lock.split()[0]}") and region.writer_pid() == engine
+
+
+def test_readers_get_the_writer_s_rows_whatever_the_format(region):
+    url = reader(region)["url"]
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE shop.ids AS SELECT UUID() AS id")
+        written = connection.value("SELECT id FROM shop.ids")
+    assert is_replicated(region, "after_ids")
+    with Connection(url) as connection:
+        assert connection.value("SELECT id FROM shop.ids") == written
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("change", ["DROP USER {}", "ALTER USER {} ACCOUNT LOCK", "ALTER USER {} PASSWORD EXPIRE"])
+def test_the_instance_s_account_is_restored(make_maria, change):
+    """Without it, nothing would check that commits are still durable."""
+    region = make_maria(arguments=["--no-api"])
+    region.up()
+    engine, account = region.writer_pid(), "borealis_link@localhost"
+    with region.connect() as connection:
+        before = connection.execute(f"SHOW CREATE USER {account}")
+        connection.execute(change.format(account))
+    region.wait_engine(other_than=engine)
+    with region.connect() as connection:
+        assert connection.execute(f"SHOW CREATE USER {account}") == before
+    region.down()

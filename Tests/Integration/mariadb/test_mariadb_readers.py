@@ -252,3 +252,50 @@ def test_a_reader_evicts_what_it_has_not_changed(make_maria):
         until("the reader has the change", lambda: reading.execute("CHECKSUM TABLE t.wide") == expected)
         until("most of the table is evicted", lambda: region.cached_bytes("*/t/wide.ibd", reader["id"]) < 20 << 20)
         assert reading.execute("CHECKSUM TABLE t.wide") == expected
+
+
+def await_remounts(region, readers):
+    old = {None, *(reader["pid"] for reader in readers)}
+    region.wait("every reader has remounted", lambda status: all(r["pid"] not in old for r in status["clusters"][0]["readers"]))
+    available(region, len(readers))
+
+
+@pytest.mark.long
+def test_a_failover_does_not_strand_a_reader_whose_replay_is_blocked(make_maria):
+    region = make_maria(arguments=["--no-api"])
+    region.up("--set", "binlog_format=MIXED")
+    for _ in range(2):
+        region.command("instance", "add")
+    readers = available(region, 2)["readers"]
+    with region.connect() as writer, Connection(readers[0]["url"]) as a, Connection(readers[1]["url"]) as b:
+        log_format = writer.value("SELECT @@binlog_format")
+        writer.execute("CREATE DATABASE t")
+        writer.execute("CREATE TABLE t.t (n INT PRIMARY KEY)")
+        position = writer.value("SELECT @@gtid_binlog_pos")
+        for idle in a, b:
+            for statement in f"DO MASTER_GTID_WAIT('{position}')", "BEGIN", "SELECT * FROM t.t":
+                idle.execute(statement)
+        writer.execute("ALTER TABLE t.t ADD more INT")
+        blocked = "SELECT 1 FROM information_schema.processlist WHERE state LIKE '%metadata lock'"
+        until("replay is blocked", lambda: a.execute(blocked) and b.execute(blocked), 30)
+        region.command("failover")
+        await_remounts(region, readers)
+    assert log_format == "ROW", "the first reader restarted the writer"
+    region.down()
+
+
+@pytest.mark.long
+def test_the_first_logged_start_of_a_writer_counts_as_a_restart(make_maria):
+    """A writer that already has a binlog does not restart for its first reader."""
+    region = make_maria(arguments=["--no-api"])
+    region.up("--set", "log_bin=on")
+    with region.connect() as writer:
+        for statement in ("CREATE DATABASE t", "CREATE TABLE t.t (n INT PRIMARY KEY)", "XA START 'x'",
+                          "INSERT INTO t.t VALUES (1)", "XA END 'x'", "XA PREPARE 'x'"):
+            writer.execute(statement)
+    for _ in range(2):
+        region.command("instance", "add")
+    cluster = available(region, 2)
+    kill(cluster["writer"]["pid"])
+    await_remounts(region, cluster["readers"])
+    region.down()
