@@ -140,15 +140,17 @@ def test_one_leads_and_the_other_takes_over(etcd, etcd_api):
 
 
 class Cut:
-    """A relay to etcd that can drop the response to the next write."""
+    """A relay to etcd that can drop the response to the next write, or report that etcd is full."""
 
     def __init__(self, target):
         self.target, self.armed, self.lost = target, None, threading.Event()
-        cut = self
+        cut, self.full = self, None
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["content-length"]))
+                if cut.full == "refusing" and self.path == "/v3/kv/txn":
+                    return self.send_error(429)
                 with urllib.request.urlopen(urllib.request.Request(f"http://{cut.target}{self.path}", data=body)) as answer:
                     status, text = answer.status, answer.read()
                 if cut.armed and self.path == "/v3/kv/txn" and cut.armed in body:
@@ -156,7 +158,7 @@ class Cut:
                     cut.lost.set()
                     self.close_connection = True
                     return
-                self.send_response(status)
+                self.send_response(429 if cut.full and self.path == "/v3/kv/txn" else status)
                 self.send_header("content-length", str(len(text)))
                 self.end_headers()
                 self.wfile.write(text)
@@ -190,6 +192,28 @@ def test_a_change_whose_answer_is_lost(cut):
         api.wait_answers()
         assert api.rds.describe_db_subnet_groups(DBSubnetGroupName=name)["DBSubnetGroups"]
         refused(api.rds.create_db_subnet_group, "DBSubnetGroupAlreadyExists", **wish)
+
+
+def test_a_full_etcd_may_still_apply_a_change(cut):
+    with running("--no-demo", "--state", f"etcd://127.0.0.1:{cut.server.server_port}/full") as api:
+        rds, wish = api.client("rds", ONCE), {"DBSubnetGroupDescription": "d", "SubnetIds": ["subnet-1", "subnet-2"]}
+        cut.full = "applying"
+        rds.create_db_subnet_group(DBSubnetGroupName="applied", **wish)
+        cut.full = "refusing"
+        refused(rds.create_db_subnet_group, "InternalFailure", DBSubnetGroupName="refused", **wish)
+        names = {group["DBSubnetGroupName"] for group in rds.describe_db_subnet_groups()["DBSubnetGroups"]}
+        assert names - {"default"} == {"applied"}
+
+
+@pytest.mark.long
+def test_a_partitioned_leader_exits_with_its_lease(cut):
+    """Trying all members would take 150 s."""
+    members = ",".join([f"127.0.0.1:{cut.server.server_port}"] * 30)
+    with running("--no-demo", "--state", f"etcd://{members}/partitioned") as api:
+        old = api.region.process("control")
+        # It still listens, but does not answer.
+        cut.server.shutdown()
+        until("the leader exits", lambda: api.region.process("control") != old, 40)
 
 
 def test_a_large_change_whose_answer_is_lost(cut, etcd):

@@ -64,9 +64,25 @@ struct EtcdClient: Sendable {
         } catch let failure as Failure where !failure.isCertain {
             throw Ambiguity(cause: failure.error)
         } catch let failure as Failure {
-            throw failure.error
+            guard failure.isFull, let revision = try await revision(of: changes, after: failure) else {
+                throw failure.error
+            }
+            return revision
         }
         return answer.succeeded == true ? answer.header.number : nil
+    }
+
+    /// The write that exceeds etcd's quota may be applied although it fails (etcd's maintenance guide, "Space quota").
+    /// - Returns: nil if the changes were not applied
+    private func revision(of changes: [Change], after failure: Failure) async throws -> Int64? {
+        var revision: Int64?
+        for case .put(let key, let value, _) in changes {
+            let found: Pair?
+            do { found = try await get(key) } catch { throw Ambiguity(cause: failure.error) }
+            guard let found, found.value == value else { return nil }
+            revision = found.modRevision
+        }
+        return revision
     }
 
     func get(_ key: String) async throws -> Pair? {
@@ -229,15 +245,16 @@ struct EtcdClient: Sendable {
 
     // MARK: - HTTP
 
-    /// Statuses with which etcd rejects a call before executing it: invalid, not permitted, or out of space. Any other
+    /// Statuses with which etcd gives up on a call: invalid, not permitted, or out of space. Any other
     /// error, such as a timeout, can also occur during execution.
     private static let refusals: Set<Int> = [400, 401, 403, 404, 429]
 
     /// No server returned a valid response to a call.
     private struct Failure: Error, CustomStringConvertible {
         var error: ControlError
-        /// Whether it is certain that no server executed the call.
+        /// Whether it is certain that no server will still execute the call and, unless `isFull`, that none has.
         var isCertain: Bool
+        var isFull = false
         var description: String { "\(error)" }
     }
 
@@ -271,6 +288,7 @@ struct EtcdClient: Sendable {
                 last.error = ControlError(
                     "etcd rejected \(path): \(answer.status) \(text)", remedy: "check etcd's log, alarms and quota")
                 if !Self.refusals.contains(answer.status) { last.isCertain = false }
+                if answer.status == 429 { last.isFull = true }
                 continue
             }
             guard let value = try? JSONDecoder().decode(Answer.self, from: answer.body) else {

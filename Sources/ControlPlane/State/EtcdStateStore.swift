@@ -33,6 +33,7 @@ package final class EtcdStateStore: StateStore {
     /// The revision at which the leader's key was written.
     private let token: Int64
     private let isLost = Atomic<Bool>(false)
+    private let leaseEnd = Mutex(ContinuousClock.now + .seconds(EtcdStateStore.leaseSeconds))
 
     private init(client: EtcdClient, prefix: String, lease: Int64, token: Int64) {
         self.client = client
@@ -75,17 +76,22 @@ package final class EtcdStateStore: StateStore {
 
     /// Renews the lease for as long as that succeeds; returns when the leadership is lost.
     package func keepLeading() async {
-        var end = ContinuousClock.now + .seconds(Self.leaseSeconds)
-        while ContinuousClock.now < end, !isLost.load(ordering: .acquiring) {
+        // A renewal can hang beyond the end of the lease, and another control plane is the leader by then.
+        let renewal = Task { await renew() }
+        defer { renewal.cancel() }
+        while ContinuousClock.now < leaseEnd.withLock({ $0 }), !isLost.load(ordering: .acquiring) {
+            try? await Task.sleep(for: .milliseconds(100))
+        }
+    }
+
+    private func renew() async {
+        while !Task.isCancelled {
             let asked = ContinuousClock.now
             if let goesOn = try? await isLeading() {
-                guard goesOn else { return }
-                end = asked + .seconds(Self.leaseSeconds)
+                guard goesOn else { return isLost.store(true, ordering: .releasing) }
+                leaseEnd.withLock { $0 = asked + .seconds(Self.leaseSeconds) }
             }
-            let next = asked + Self.renewPause
-            while ContinuousClock.now < next, !isLost.load(ordering: .acquiring) {
-                try? await Task.sleep(for: .milliseconds(100))
-            }
+            try? await Task.sleep(until: asked + Self.renewPause)
         }
     }
 
