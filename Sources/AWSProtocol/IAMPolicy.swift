@@ -107,6 +107,9 @@ package struct IAMPolicy: Sendable {
         if matching.contains(where: { $0.forbids }) { return .forbidden }
         return matching.isEmpty ? .notAllowed : .allowed
     }
+
+    /// Whether a statement allows the request, even if another forbids it.
+    package func grants(_ request: Request) -> Bool { statements.contains { !$0.forbids && $0.applies(to: request) } }
 }
 
 extension Sequence<IAMPolicy> {

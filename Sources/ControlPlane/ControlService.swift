@@ -77,7 +77,7 @@ package struct ControlService: Sendable {
                 EC2Service(keeper: keeper, account: account, addresses: network?.range, ports: ports),
                 KinesisService(keeper: keeper, account: account, store: streams, box: secrets),
                 SNSService(keeper: keeper, account: account, box: secrets, led: topics),
-                ConfigService(keeper: keeper, plane: plane, trail: audit, account: account),
+                ConfigService(keeper: keeper, plane: plane, trail: audit, account: account, led: topics),
                 InsightsService(keeper: keeper, account: account, recorder: load),
                 LogsService(keeper: keeper, account: account, store: logStore, keys: plane),
                 AutoScalingService(keeper: keeper, account: account),

@@ -40,6 +40,7 @@ struct LocalDataPlane: DataPlane {
                     isListening: endpoint.isListening)
             }
             observed.backupDays = cluster.backupDays
+            observed.backupDamage = cluster.backupDamage
             observed.volume = cluster.volume
             observed.majorVersion = cluster.majorVersion
             (observed.upgradeID, observed.upgradeFailure) = (cluster.upgrade?.id, cluster.upgrade?.failure)

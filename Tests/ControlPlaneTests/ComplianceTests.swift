@@ -46,6 +46,8 @@ import Testing
         #expect(try Self.judge(rule, state, [observed], inDays: 2) == [false])
         observed.writer = nil
         #expect(try Self.judge(rule, state, [observed], inDays: 2) == [])
+        observed.backupDamage = "missing or damaged: layer-1"
+        #expect(try Self.judge(rule, state, [observed]) == [false])
     }
 
     @Test func `an unrestricted cluster is noncompliant if other machines can reach it`() async throws {
@@ -57,5 +59,47 @@ import Testing
         #expect(try Self.judge(rule, state, [observed]) == [false])
         observed.allowed = [.loopback]
         #expect(try Self.judge(rule, state, [observed]) == [true])
+    }
+
+    @Test func `a conditional deny does not hide an administrator`() async throws {
+        let fixture = try await ServiceFixture()
+        let policy = """
+            {"Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}, {"Effect": "Deny", "Action": "*",
+            "Resource": "*", "Condition": {"NotIpAddress": {"aws:SourceIp": "127.0.0.0/8"}}}]}
+            """
+        _ = try await fixture.iam.perform("CreateUser", ["UserName": "ada"])
+        _ = try await fixture.iam.perform(
+            "PutUserPolicy", ["UserName": "ada", "PolicyName": "p", "PolicyDocument": .string(policy)])
+        #expect(try Self.judge("iam-user-no-admin-access", fixture.keeper.state) == [false])
+    }
+
+    @Test(.mustEnd) func `an overdue rotation is noncompliant`() async throws {
+        let (fixture, rule) = (try await ServiceFixture(), "rds-cluster-master-password-rotated")
+        let managed: [String: AWSValue] = ["MasterUserPassword": "", "ManageMasterUserPassword": true]
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c").with(managed))
+        try await fixture.reconcile(ScriptedPlane()) { $0.clusters["c"]?.status == .available }
+        #expect(try Self.judge(rule, fixture.keeper.state, inDays: 6) == [true])
+        #expect(try Self.judge(rule, fixture.keeper.state, inDays: 30) == [false])
+    }
+
+    @Test func `a subscription without its topic covers nothing`() async throws {
+        let fixture = try await ServiceFixture()
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        _ = try await fixture.perform("CreateEventSubscription", ServiceFixture.subscription("s"))
+        #expect(try Self.judge("rds-cluster-event-notifications-configured", fixture.keeper.state) == [false])
+    }
+
+    @Test func `a reader that cannot start cannot take over`() async throws {
+        let (fixture, rule) = (try await ServiceFixture(), "rds-cluster-multi-az-enabled")
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        for id in ["a", "b"] {
+            let input = ServiceFixture.instance(id, "c").with(["AvailabilityZone": .string("us-east-1\(id)")])
+            _ = try await fixture.perform("CreateDBInstance", input)
+        }
+        var state = fixture.keeper.state
+        for id in ["a", "b"] { state.instances[id]?.status = .available }
+        #expect(try Self.judge(rule, state) == [true])
+        state.instances["b"]?.status = .incompatibleParameters
+        #expect(try Self.judge(rule, state) == [false])
     }
 }

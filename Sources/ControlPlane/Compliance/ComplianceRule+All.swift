@@ -94,6 +94,9 @@ extension ComplianceRule {
             guard let secret = cluster.masterSecret.flatMap({ facts.state.secrets[$0] }) else {
                 return (false, "its password is self-managed: run modify-db-cluster --manage-master-user-password")
             }
+            if let due = secret.nextRotation, facts.now.seconds - due.seconds > secondsADay {
+                return (false, "its rotation has been due since \(due.iso8601)")
+            }
             return either(
                 secret.rotationDays != nil,
                 "rotated every \(secret.rotationDays ?? 0) days, in the secret \(secret.id)",
@@ -114,9 +117,10 @@ extension ComplianceRule {
         ComplianceRule("iam-user-no-admin-access", "AC-6", "No user's policies allow everything.", of: .users) {
             user, facts in
             // Only a wildcard pattern matches a literal `*`.
-            let decision = facts.state.policies(of: user, facts.account).decide(IAMPolicy.Request("*:*", on: "*"))
+            let everything = IAMPolicy.Request("*:*", on: "*")
+            let isAdministrator = facts.state.policies(of: user, facts.account).contains { $0.grants(everything) }
             return either(
-                decision != .allowed, "no policy allows everything without a condition",
+                !isAdministrator, "no policy allows everything without a condition",
                 else: "a policy allows everything")
         },
     ]
@@ -131,6 +135,7 @@ extension ComplianceRule {
             "aurora-last-backup-recovery-point-created", "CP-9", "A recovery point from the last day exists.",
             of: .clusters
         ) { cluster, facts in
+            if let damage = facts.observed(cluster)?.backupDamage { return (false, "backup objects are \(damage)") }
             // A cluster that is not running has nothing new to back up.
             guard facts.observed(cluster)?.writer?.isAvailable == true else { return nil }
             guard let window = cluster.restorable else { return (false, "it has no backup") }
@@ -143,9 +148,13 @@ extension ComplianceRule {
         ComplianceRule(
             "rds-cluster-multi-az-enabled", "CP-10", "An instance in another zone can take over.", of: .clusters
         ) { cluster, facts in
-            let zones = Set(facts.state.members(of: cluster.id).map(\.zone)).sorted()
+            let usable = facts.state.members(of: cluster.id).filter {
+                ![.creating, .deleting, .incompatibleParameters].contains($0.status)
+            }
+            let zones = Set(usable.map(\.zone)).sorted()
             return (
-                zones.count > 1, "it has instances in " + (zones.isEmpty ? "no zone" : zones.joined(separator: ", "))
+                zones.count > 1,
+                "it has usable instances in " + (zones.isEmpty ? "no zone" : zones.joined(separator: ", "))
             )
         },
         ComplianceRule(
@@ -170,12 +179,12 @@ extension ComplianceRule {
             of: .clusters
         ) { cluster, facts in
             let subscriptions = facts.state.subscriptions.values.filter { subscription in
-                subscription.isEnabled
+                subscription.isEnabled && facts.state.hasTopic(subscription.topicARN, led: facts.led)
                     && ["failover", "failure"].allSatisfy { subscription.wants([$0], of: "db-cluster", cluster.id) }
             }
             return either(
                 !subscriptions.isEmpty, "covered by " + subscriptions.map(\.id).sorted().joined(separator: ", "),
-                else: "no subscription covers both categories: run create-event-subscription")
+                else: "no subscription sends both categories to an existing topic: run create-event-subscription")
         },
         ComplianceRule(
             "cloud-trail-log-file-validation-enabled", "AU-9",

@@ -28,6 +28,8 @@ package struct ComplianceRule: Sendable {
         var trail: AuditLog
         var account: Account
         var now: Timestamp
+        /// The topics of `borealis topic set`.
+        var led = Topics()
 
         package init(
             state: DesiredState, observed: [ObservedCluster], keys: [KeyFacts], trail: AuditLog, account: Account,

@@ -27,6 +27,7 @@ struct ConfigService: HandlerService {
     let plane: any DataPlane
     let trail: AuditTrail
     let account: Account
+    let led: TopicFile
 
     private func describeRules(_ input: Input) throws -> AWSValue {
         let rules = try rules(named: input.strings("ConfigRuleNames") ?? [])
@@ -97,10 +98,11 @@ struct ConfigService: HandlerService {
     }
 
     private func evaluate(_ rules: [ComplianceRule]) async throws -> [Evaluation] {
-        let facts = ComplianceRule.Facts(
+        var facts = ComplianceRule.Facts(
             state: keeper.state, observed: try await plane.observe(), keys: try await plane.answer(.describe(nil)).keys,
             trail: trail.log, account: account, now: .now)
-        return try await Blocking.run {
+        facts.led = led.current
+        return try await Blocking.run { [facts] in
             // If the flush fails, the older records can still be read.
             try? trail.flush()
             return try rules.flatMap { rule in try rule.findings(facts).map { (rule, $0) } }

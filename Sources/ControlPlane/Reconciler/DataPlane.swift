@@ -268,6 +268,8 @@ package struct ObservedCluster: Sendable {
     package var endpoints: [Endpoint] = []
     /// The backup retention period in effect, in days; nil if unknown.
     package var backupDays: Int?
+    /// Which backup objects are lost; nil if none is known to be.
+    package var backupDamage: String?
     /// The data plane's name for the cluster's volume. A backtrack changes it.
     package var volume = ""
     /// As in `InstalledEngine`; nil if unknown.
