@@ -91,4 +91,16 @@ import Testing
         #expect(await plane.passwords == ["c": second])
         #expect(try await status(fixture) == "active")
     }
+
+    @Test func `a rotation keeps a password that the engine may already have`() async throws {
+        let fixture = try await ServiceFixture()
+        _ = try await fixture.perform("CreateDBCluster", Self.cluster)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        _ = try await fixture.perform("ModifyDBCluster", Self.rotation)
+        // As during a scheduled rotation.
+        try await fixture.keeper.update { $0.clusters["c"]?.status = .available }
+        let staged = try #require(fixture.keeper.state.clusters["c"]?.password)
+        _ = try await fixture.perform("ModifyDBCluster", Self.rotation)
+        #expect(fixture.keeper.state.clusters["c"]?.password == staged)
+    }
 }

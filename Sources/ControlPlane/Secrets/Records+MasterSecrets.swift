@@ -18,6 +18,11 @@ extension DesiredState {
         of cluster: inout ClusterRecord, _ box: SecretBox, _ account: Account, version: String? = nil
     ) throws {
         var secret = cluster.masterSecret.flatMap { secrets[$0] } ?? SecretRecord(masterOf: cluster, account)
+        // The engine may already have the pending password, and replacing it would lock the region out.
+        guard secret.pending == nil || cluster.password == nil else {
+            if let version { secrets[secret.id]?.pending?.id = version }
+            return
+        }
         let login = SecretLogin(username: cluster.masterUsername, password: RandomText.letters(Self.passwordLength))
         let text = String(decoding: try JSONEncoder().encode(login), as: UTF8.self)
         let now = Timestamp.now
