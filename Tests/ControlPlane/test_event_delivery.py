@@ -22,7 +22,7 @@ class Receiver:
     without recording those requests."""
 
     def __init__(self, context=None, confirms=False):
-        receiver = self
+        receiver, self.page = self, b""
         self.received, self.answers, self.scheme = [], [], "https" if context else "http"
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -35,8 +35,9 @@ class Receiver:
                 else:
                     receiver.received.append((status, self.path, dict(self.headers.items()), message))
                 self.send_response(status)
-                self.send_header("content-length", "0")
+                self.send_header("content-length", str(len(receiver.page)))
                 self.end_headers()
+                self.wfile.write(receiver.page)
 
             def log_message(self, *_):
                 pass
@@ -175,6 +176,18 @@ def test_unwanted_events_are_not_delivered(api, receiver, topic, subscription, g
     rds.modify_event_subscription(SubscriptionName=subscription, Enabled=True)
     change(api, group, 5102)
     until("the message arrives", lambda: values(receiver) == ["5102"], 30)
+
+    # A wider subscription does not get earlier events. The witness shows that the event has been dispatched.
+    witness = api.name("witness")
+    rds.create_event_subscription(
+        SubscriptionName=witness, SnsTopicArn=topic, SourceType="db-parameter-group", SourceIds=[other])
+    change(api, other, 5103)
+    until("the witness has it", lambda: "5103" in values(receiver), 30)
+    rds.delete_event_subscription(SubscriptionName=witness)
+    rds.add_source_identifier_to_subscription(SubscriptionName=subscription, SourceIdentifier=other)
+    change(api, other, 5104)
+    until("the message arrives", lambda: "5104" in values(receiver), 30)
+    assert values(receiver) == ["5102", "5103", "5104"]
     rds.delete_db_parameter_group(DBParameterGroupName=other)
 
 

@@ -178,3 +178,11 @@ def test_who_may_publish(sns, topic, user):
 def test_invalid_requests_are_refused(sns, topic, call, parameters, said):
     with pytest.raises(ClientError, match=said):
         getattr(sns, call)(**{name: value or topic for name, value in parameters.items()})
+
+
+def test_a_long_response_is_a_success(sns, topic, receiver):
+    subscribe(sns, topic, receiver)
+    receiver.page = b"x" * 70_000
+    for text in "ab":
+        sns.publish(TopicArn=topic, Message=text)
+    until("each arrives once", lambda: texts(receiver) == ["a", "b"], 30)

@@ -17,9 +17,11 @@ extension DesiredState {
         where subscription.isEnabled && hasTopic(subscription.topicARN, led: led) {
             let after = max(
                 subscription.delivered ?? EventRecord.id(at: subscription.created), EventRecord.id(at: oldest))
-            for event in events.values.filter({ $0.id > after && subscription.wants($0) }).sorted(by: { $0.id < $1.id })
-            {
-                publish(try TopicMessage(event, of: account), in: subscription.topicARN, led: led)
+            // Unwanted events count as delivered, or widening the subscription would send them late.
+            for event in events.values.filter({ $0.id > after }).sorted(by: { $0.id < $1.id }) {
+                if subscription.wants(event) {
+                    publish(try TopicMessage(event, of: account), in: subscription.topicARN, led: led)
+                }
                 subscriptions[subscription.id]?.delivered = event.id
             }
         }

@@ -95,7 +95,7 @@ actor TopicDelivery {
         var tls = TLSConfiguration.makeClientConfiguration()
         // Read the file each time, since the certificates may have been renewed.
         if let file = route?.authority { tls.trustRoots = .certificates(try NIOSSLCertificate.fromPEMFile(file)) }
-        let call = HTTPCall(url: address.url, tls: tls, answerBytesMax: 1 << 16)
+        let call = HTTPCall(url: address.url, tls: tls, answerBytesMax: nil)
         let request = try waiting.message.request(in: waiting.topic, to: subscriber, endpoint: endpoint)
         let headers = request.headers + (address.authorization.map { [("authorization", $0)] } ?? [])
         switch try await call.post(headers: headers, body: request.body).status {

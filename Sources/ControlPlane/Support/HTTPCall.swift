@@ -25,8 +25,8 @@ struct HTTPCall: Sendable {
     var url: String
     /// For `https`; nil uses the system's trust store. The server's certificate must name the host or its IP address.
     var tls: TLSConfiguration?
-    /// Longer answers are refused.
-    var answerBytesMax: Int
+    /// Longer answers are refused. If nil, the answer's body is discarded.
+    var answerBytesMax: Int?
 
     struct Answer: Sendable {
         var status: Int
@@ -46,6 +46,19 @@ struct HTTPCall: Sendable {
         func take() -> Bool { !isTaken.exchange(true, ordering: .acquiringAndReleasing) }
     }
 
+    private final class StatusReceiver: HTTPClientResponseDelegate {
+        private let status = Atomic(0)
+
+        func didReceiveHead(task: HTTPClient.Task<Answer>, _ head: HTTPResponseHead) -> EventLoopFuture<Void> {
+            status.store(Int(head.status.code), ordering: .relaxed)
+            return task.eventLoop.makeSucceededVoidFuture()
+        }
+
+        func didFinishRequest(task: HTTPClient.Task<Answer>) -> Answer {
+            Answer(status: status.load(ordering: .relaxed), body: Data())
+        }
+    }
+
     /// - Parameter body: must not be empty, or the headers alone would form a complete request
     func post(headers: [(String, String)], body: Data) async throws -> Answer {
         let turn = Turn()
@@ -57,6 +70,11 @@ struct HTTPCall: Sendable {
             let request = try HTTPClient.Request(
                 url: url, method: .POST, headers: HTTPHeaders(headers + [("connection", "close")]), body: content,
                 tlsConfiguration: tls)
+            guard let answerBytesMax else {
+                return try await Self.client.execute(
+                    request: request, delegate: StatusReceiver(), deadline: .now() + Self.timeout
+                ).futureResult.get()
+            }
             let answer = try await Self.client.execute(
                 request: request, delegate: ResponseAccumulator(request: request, maxBodySize: answerBytesMax),
                 deadline: .now() + Self.timeout
