@@ -62,7 +62,7 @@ struct CBORParser {
         case (1, let number?): return Self.negative(number)
         case (2, _): return .blob(try string(start))
         case (3, _):
-            guard let text = String(validating: try string(start), as: UTF8.self) else {
+            guard let text = try String(received: string(start)) else {
                 throw Self.malformed("a text string is not valid UTF-8")
             }
             return .string(text)

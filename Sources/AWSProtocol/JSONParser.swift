@@ -115,7 +115,7 @@ struct JSONParser {
         while let byte = rest.popFirst() {
             switch byte {
             case UInt8(ascii: "\""):
-                guard let text = String(validating: bytes, as: UTF8.self) else {
+                guard let text = try String(received: bytes) else {
                     throw Self.malformed("it is not UTF-8")
                 }
                 return text

@@ -24,8 +24,7 @@ package enum QueryCodec {
                 throw .malformed("The request has more than \(QueryCodec.parametersMax) parameters.")
             }
             for (name, value) in PercentEncoding.form(bytes) {
-                guard let name = String(validating: name, as: UTF8.self),
-                    let value = String(validating: value, as: UTF8.self)
+                guard let name = try String(received: name), let value = try String(received: value)
                 else { throw .malformed("The request is not UTF-8.") }
                 let parts = name.split(separator: ".", maxSplits: QueryCodec.depthMax, omittingEmptySubsequences: false)
                     .map(String.init)

@@ -205,7 +205,8 @@ def test_samples_outlive_the_control_plane(api, watch):
     ({"ExtendedStatistic": "p99"}, "InvalidParameterCombination"), ({"DatapointsToAlarm": 2}, "InvalidParameterValue"),
     ({"ComparisonOperator": "GreaterThanUpperThreshold"}, "InvalidParameterValue"),
     ({"AlarmActions": ["arn:aws:automate:us-east-1:ec2:stop"]}, "InvalidParameterValue"),
-    ({"TreatMissingData": "good"}, "InvalidParameterValue"),
+    ({"TreatMissingData": "good"}, "InvalidParameterValue"), ({"Dimensions": of("x" * 1025)}, "InvalidParameterValue"),
+    ({"Dimensions": [{"Name": f"n{n}", "Value": "v"} for n in range(31)]}, "InvalidParameterValue"),
     ({"Metrics": [{"Id": "e", "Expression": "1 + 1"}]}, "InvalidParameterCombination")])
 def test_invalid_alarms_are_refused(api, watch, name, change, code):
     refused(lambda: put(watch, name, 0, "demo-1", **change), code)
@@ -236,3 +237,16 @@ def test_usage(api):
     assert own in api.region.command("usage", "--from", "2020-01-01").stdout
     for wrong in (["--from", "2026-02-30"], ["--from", "2020-03-01", "--to", "2020-02-01"]):
         assert "--from" in api.region.command("usage", *wrong, check=False).stderr
+
+
+def test_lists_are_limited(watch):
+    refused(lambda: datapoints(watch, "EngineUptime", of("demo-1"), *["Sum"] * 6), "InvalidParameterValue")
+    refused(watch.disable_alarm_actions, "InvalidParameterValue", AlarmNames=["padding"] * 101)
+
+
+def test_periods_begin_at_the_start_time(watch):
+    sampled(watch, "demo-1")
+    start = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=5)
+    assert watch.get_metric_statistics(
+        Namespace="AWS/RDS", MetricName="EngineUptime", Dimensions=of("demo-1"), Period=86400, Statistics=["Sum"],
+        StartTime=start, EndTime=start + datetime.timedelta(days=1))["Datapoints"] == []

@@ -225,6 +225,7 @@ def test_a_proxy_gets_only_secrets_that_its_owner_may_read(api, user):
     one.refusal(rds.modify_db_proxy, DBProxyName=wish["DBProxyName"], Auth=wish["Auth"])
     two = user(statement("Allow", "rds:*"), statement("Allow", "secretsmanager:GetSecretValue", arn))
     two.client("rds").create_db_proxy(**wish)
+    one.refusal(rds.register_db_proxy_targets, DBProxyName=wish["DBProxyName"], DBClusterIdentifiers=["mine"])
     api.rds.delete_db_proxy(DBProxyName=wish["DBProxyName"])
     secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
 
@@ -272,3 +273,24 @@ def test_bad_policies_are_refused(user):
             assert result.returncode != 0 and place in result.stderr, result
     assert "nobody" not in one.command("list").stdout
     one.refusal(one.client("rds").describe_db_clusters)
+
+
+def test_the_tags_of_a_target_group_count_in_conditions(api, user):
+    name = api.rds.create_db_proxy(**proxy(api.name("proxy")))["DBProxy"]["DBProxyName"]
+    arn = api.rds.describe_db_proxy_target_groups(DBProxyName=name)["TargetGroups"][0]["TargetGroupArn"]
+    locked = {**statement("Deny", "rds:*"), "Condition": {"StringEquals": {"aws:ResourceTag/locked": "yes"}}}
+    one = user(statement("Allow", "rds:*"), locked)
+    one.client("rds").add_tags_to_resource(ResourceName=arn, Tags=[{"Key": "locked", "Value": "yes"}])
+    one.refusal(one.client("rds").remove_tags_from_resource, ResourceName=arn, TagKeys=["locked"])
+    api.rds.delete_db_proxy(DBProxyName=name)
+
+
+def test_a_deny_covers_equivalent_spellings(api, user):
+    watch = api.client("cloudwatch")
+    for spelling in "caf\u00e9", "cafe\u0301":
+        watch.put_metric_alarm(
+            AlarmName=spelling, Namespace="AWS/RDS", MetricName="CPUUtilization", Statistic="Average", Period=60,
+            EvaluationPeriods=1, Threshold=1, ComparisonOperator="GreaterThanThreshold")
+    one = user(statement("Allow", "*"), statement("Deny", "*", "arn:aws:cloudwatch:*:*:alarm:caf\u00e9"))
+    one.refusal(one.client("cloudwatch").delete_alarms, AlarmNames=["cafe\u0301"])
+    watch.delete_alarms(AlarmNames=["caf\u00e9"])

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Signatures, shapes of answers and errors, as AWS's clients see them."""
 
+import contextlib
 import datetime
 import json
 import os
 import pathlib
 import re
+import select
+import socket
 import stat
 import subprocess
 import sys
@@ -20,6 +23,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from conftest import ONCE
+from harness.region import until
 
 
 def code(error):
@@ -181,3 +185,27 @@ def test_too_large(api):
     status, body = send(signed(api, b"Action=DescribeDBClusters&x=" + b"y" * (5 << 20), service="rds"))
     assert (status, error_code(body)) == (413, "RequestEntityTooLarge")
     assert 'xmlns="http://rds.amazonaws.com/doc/2014-10-31/"' in body and "<RequestId>" in body
+
+
+def test_unfinished_requests_share_a_memory_limit(api):
+    url = urllib.parse.urlsplit(api.environment["AWS_ENDPOINT_URL"])
+    with contextlib.ExitStack() as stack:
+        strangers = [stack.enter_context(socket.create_connection((url.hostname, url.port), 30)) for _ in range(20)]
+        for stranger in strangers:
+            stranger.sendall(b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 4194304\r\n\r\n" + bytes((4 << 20) - 1))
+        answered, _, _ = select.select(strangers, [], [], 30)
+        assert answered and answered[0].recv(100).startswith(b"HTTP/1.1 503")
+        assert send(signed(api))[0] == 200
+    large = signed(api, b"Action=GetCallerIdentity&Version=2011-06-15&x=" + b"y" * 4_000_000)
+    until("the memory is released", lambda: send(large)[0] != 503, 30)
+
+
+def test_long_runs_of_combining_marks_are_refused(api):
+    """Hashing such a string takes quadratic time, and a form is parsed even if its signature is wrong."""
+    marks = "a" + "\u0301" * 1000 + "\u0316" * 1000
+    assert "combining marks" in send(signed(api, f"Action=GetCallerIdentity&{marks}=1".encode()))[1]
+    with pytest.raises(ClientError, match="combining marks"):
+        api.client("secretsmanager").describe_secret(SecretId=marks)
+    request = signed(api)
+    request.headers["User-Agent"] = marks.encode()
+    assert send(request)[0] == 400

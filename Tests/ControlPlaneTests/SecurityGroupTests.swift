@@ -319,4 +319,12 @@ import Testing
             try await fixture.reconcile(plane, for: .milliseconds(50))
         }
     }
+
+    @Test func `a second tag specification is refused`() async {
+        let both = ["web", "shop"].map { team -> AWSValue in
+            ["ResourceType": "security-group", "Tags": [["Key": "team", "Value": .string(team)]]]
+        }
+        let input: AWSValue = ["GroupName": "g", "Description": "d", "TagSpecifications": .list(both)]
+        #expect(await refusal("CreateSecurityGroup", input) == "InvalidParameterValue")
+    }
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
+internal import ClientText
 internal import Engines
 internal import Foundation
 internal import HTTPTypes
@@ -36,6 +37,9 @@ struct HTTPEndpoint: Sendable {
         case vpcEndpoint(String, StateKeeper)
     }
 
+    /// For each listener. Further clients wait in the kernel's queue.
+    private static let connectionsMax = 2048
+
     let endpoint: APIEndpoint
     var role: Role
     let host: String
@@ -48,10 +52,13 @@ struct HTTPEndpoint: Sendable {
     func run(onListening: @escaping @Sendable () -> Void) async throws {
         let plain = HTTPServerBuilder.http1(
             configuration: .init(additionalChannelHandlers: filters(), idleTimeout: .minutes(2)))
+        let budget = BodyBudget()
         try await Application(
-            responder: CallbackResponder<CallContext> { try await respond(to: $0, from: $1.source) },
+            responder: CallbackResponder<CallContext> { try await respond(to: $0, from: $1.source, budget) },
             server: try place.map { try .tls(plain, tlsConfiguration: $0.tls()) } ?? plain,
-            configuration: ApplicationConfiguration(address: .hostname(host, port: port), serverName: "borealis"),
+            configuration: ApplicationConfiguration(
+                address: .hostname(host, port: port), serverName: "borealis",
+                availableConnectionsDelegate: MaximumAvailableConnections(Self.connectionsMax)),
             onServerRunning: { _ in onListening() }, logger: logger
         ).run()
     }
@@ -91,14 +98,16 @@ struct HTTPEndpoint: Sendable {
         return [filter]
     }
 
-    private func respond(to request: Request, from source: String) async throws -> Response {
+    private func respond(to request: Request, from source: String, _ budget: BodyBudget) async throws -> Response {
+        let texts = request.headers.map(\.value) + [request.head.path, request.head.authority].compactMap(\.self)
+        guard !texts.contains(where: \.hasExcessiveMarks) else { return Response(status: .badRequest) }
         var origin = CallOrigin(address: source)
         // No AWS operation uses these paths.
         switch role {
         case .local(let plane) where request.method == .get && request.head.path == "/metrics":
             return await Self.metrics(of: plane, endpoint.audit)
         case .network(let regions) where request.method == .post && request.head.path == RegionMessage.path:
-            return try await Self.tell(regions, request, from: source)
+            return try await Self.tell(regions, request, budget.collect(request.body), from: source)
         case .network(let regions) where request.method == .get && request.head.path == RegionMessage.volumePath:
             return await volume(of: regions, request)
         case .vpcEndpoint(let id, let keeper):
@@ -107,7 +116,7 @@ struct HTTPEndpoint: Sendable {
             origin.endpoint = record
         case .local, .network: break
         }
-        return await call(request, from: origin)
+        return await call(request, from: origin, budget)
     }
 
     private static func metrics(of plane: any DataPlane, _ audit: AuditTrail) async -> Response {
@@ -123,10 +132,10 @@ struct HTTPEndpoint: Sendable {
         }
     }
 
-    private static func tell(_ regions: RegionLink, _ request: Request, from source: String) async throws -> Response {
-        let body = try await request.body.collect(upTo: APIEndpoint.bodyBytesMax)
-        let answer = try await regions.answer(
-            Data(body.readableBytesView), request.headers[.authorization] ?? "", from: source)
+    private static func tell(_ regions: RegionLink, _ request: Request, _ body: [UInt8], from source: String)
+        async throws -> Response
+    {
+        let answer = try await regions.answer(Data(body), request.headers[.authorization] ?? "", from: source)
         guard let answer else { return Response(status: .forbidden) }
         return Response(
             status: .ok, headers: [.contentType: "application/json"],
@@ -148,7 +157,7 @@ struct HTTPEndpoint: Sendable {
         }
     }
 
-    private func call(_ request: Request, from origin: CallOrigin) async -> Response {
+    private func call(_ request: Request, from origin: CallOrigin, _ budget: BodyBudget) async -> Response {
         let target = request.head.path ?? "/"
         let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         var headers = request.headers.map { (name: $0.name.canonicalName, value: $0.value) }
@@ -159,10 +168,12 @@ struct HTTPEndpoint: Sendable {
         message.isSecure = place != nil
         let answer: HTTPResponseMessage
         do {
-            message.body = Array(try await request.body.collect(upTo: APIEndpoint.bodyBytesMax).readableBytesView)
+            message.body = try await budget.collect(request.body)
             answer = await endpoint.answer(message, from: origin)
         } catch {
-            answer = endpoint.refuse(message, .requestTooLarge, from: origin)
+            answer = endpoint.refuse(
+                message, error as? AWSError ?? AWSError("IncompleteBody", "The request body is incomplete."),
+                from: origin)
         }
         var fields = HTTPFields()
         fields[.contentType] = answer.contentType

@@ -66,6 +66,13 @@ struct Input: Sendable {
         return text.lowercased()
     }
 
+    /// A list's items; empty if the member is absent.
+    func strings(_ name: String, countMax: Int) throws(AWSError) -> [String] {
+        let items = strings(name) ?? []
+        guard items.count <= countMax else { throw .invalidValue("\(name) must have at most \(countMax) items.") }
+        return items
+    }
+
     func integer(_ name: String, in range: ClosedRange<Int>) throws(AWSError) -> Int? {
         guard let number = integer(name) else { return nil }
         guard range.contains(number) else {

@@ -166,7 +166,7 @@ package struct AutoScalingService: HandlerService {
 
     private func policy(_ input: Input) throws(AWSError) -> Target.Policy {
         let name = try input.required("PolicyName")
-        guard name.count <= 256 else { throw .invalidValue("PolicyName must have at most 256 characters.") }
+        try input.limit(["PolicyName": 256])
         try input.refuse("PolicyType", otherThan: Self.tracking)
         guard let wanted = input.structure("\(Self.tracking)PolicyConfiguration") else {
             throw .missingParameter("\(Self.tracking)PolicyConfiguration")

@@ -30,6 +30,8 @@ extension CloudWatchService {
                 // An updated alarm keeps its tags, and keeps its state until the next evaluation.
                 (alarm.state, alarm.reason, alarm.reasonData) = (old.state, old.reason, old.reasonData)
                 (alarm.updated, alarm.changed, alarm.tags) = (old.updated, old.changed, old.tags)
+                // The request may have used an equivalent Unicode spelling.
+                alarm.id = old.id
             } else if state.alarms.count >= Quota.alarms {
                 throw fault("LimitExceededFault", "The quota of \(Quota.alarms) alarms has been reached.")
             }
@@ -109,7 +111,7 @@ extension CloudWatchService {
     }
 
     private func deleteAlarms(_ input: Input) async throws -> AWSValue {
-        let names = input.strings("AlarmNames") ?? []
+        let names = try input.strings("AlarmNames", countMax: 100)
         try await keeper.update { state in
             for name in names {
                 guard state.alarms.removeValue(forKey: name) != nil else { throw unknown(name) }
@@ -136,7 +138,7 @@ extension CloudWatchService {
     }
 
     private func setActions(_ input: Input, isEnabled: Bool) async throws -> AWSValue {
-        let names = input.strings("AlarmNames") ?? []
+        let names = try input.strings("AlarmNames", countMax: 100)
         try await keeper.update { state in
             for name in names { state.alarms[name]?.hasActions = isEnabled }
         }
@@ -154,7 +156,7 @@ extension CloudWatchService {
         var answer: AWSValue = ["MetricAlarms": []]
         let types = input.strings("AlarmTypes") ?? []
         if types.isEmpty || types.contains("MetricAlarm") {
-            let names = input.strings("AlarmNames") ?? []
+            let names = try input.strings("AlarmNames", countMax: 100)
             let (prefix, action) = (input.string("AlarmNamePrefix") ?? "", input.string("ActionPrefix"))
             let state = input.string("StateValue")
             let found = keeper.state.alarms.values.filter { alarm in

@@ -54,7 +54,7 @@ extension CloudWatchService {
         /// Minutes.
         var period: Int64
         var unit: String?
-        /// Minutes since 1970, starting at a period boundary.
+        /// Minutes since 1970.
         var range: Range<Int64>
 
         var periods: Int { Int((range.upperBound - range.lowerBound + period - 1) / period) }
@@ -71,7 +71,7 @@ extension CloudWatchService {
             throw .invalidValue("The parameter StartTime must be less than the parameter EndTime.")
         }
         let name = try metric.required("MetricName")
-        let first = start.seconds / 60 / period * period
+        let first = start.seconds / 60
         return Question(
             metric: MetricName(
                 name, namespace: try metric.required("Namespace"), dimensions: try metric.dimensions()),
@@ -104,7 +104,8 @@ extension CloudWatchService {
 
     private func metricStatistics(_ input: Input) async throws -> AWSValue {
         let question = try question(input, period: input.integer("Period"), unit: input.string("Unit"), input)
-        let names = (input.strings("Statistics") ?? []) + (input.strings("ExtendedStatistics") ?? [])
+        let names = try input.strings("Statistics", countMax: 5) + input.strings("ExtendedStatistics", countMax: 10)
+        try input.limit(["Statistics": 100, "ExtendedStatistics": 100])
         guard !names.isEmpty else {
             throw AWSError.missingParameter("Statistics or ExtendedStatistics")
         }

@@ -59,6 +59,8 @@ extension Input {
     func dimensions() throws(AWSError) -> [String: String] {
         var found: [String: String] = [:]
         for dimension in structures("Dimensions") ?? [] {
+            guard found.count < 30 else { throw .invalidValue("Dimensions must have at most 30 items.") }
+            try dimension.limit(["Name": 255, "Value": 1024])
             let name = dimension.string("Name") ?? ""
             guard found.updateValue(dimension.string("Value") ?? "", forKey: name) == nil else {
                 throw .invalidValue("The dimension \(name.prefix(100)) is specified more than once.")

@@ -32,7 +32,10 @@ extension EC2Service {
                         + "use \(type.rawValue)."
                 )
             }
-            tags += try specification.tags()
+            guard tags.isEmpty else {
+                throw .invalidValue("A resource type can appear only once in TagSpecifications.")
+            }
+            tags = try specification.tags()
         }
         return tags
     }

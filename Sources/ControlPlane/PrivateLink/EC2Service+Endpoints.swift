@@ -115,7 +115,7 @@ extension EC2Service {
     /// Unknown endpoints are listed in the response and do not fail the call.
     private func deleteEndpoints(_ input: Input) async throws -> AWSValue {
         try await keeper.update { state in
-            let unknown = (input.strings("VpcEndpointIds") ?? []).filter {
+            let unknown = try input.strings("VpcEndpointIds", countMax: 100).filter {
                 state.vpcEndpoints.removeValue(forKey: $0) == nil
             }
             let failures = unknown.map { id -> AWSValue in

@@ -75,14 +75,14 @@ extension RDSService {
             let owner = clusters.first { $0.resourceID.lowercased() == id }
             found.append(CallResource(arn: account.arn("cluster", owner?.id ?? id), tags: owner?.tags ?? []))
         }
-        // Tag operations accept the ARN of any resource.
-        if let arn = input.string("ResourceName") {
-            let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
-            found.append(parts.count == 7 ? resource(parts[5], inARN: parts[6], in: state) : CallResource(arn: arn))
-        }
+        if let arn = input.string("ResourceName") { found.append(resource(tagged: arn, in: state)) }
         if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
         // A proxy presents its secrets to servers that the caller may control, and no role limits which it can read.
-        for arn in (input.structures("Auth") ?? []).compactMap({ $0.string("SecretArn") }) where !arn.isEmpty {
+        var secrets = (input.structures("Auth") ?? []).compactMap { $0.string("SecretArn") }
+        if operation == "RegisterDBProxyTargets", let proxy = try? proxy(input.required("DBProxyName"), in: state) {
+            secrets = proxy.logins.compactMap(\.secret)
+        }
+        for arn in secrets where !arn.isEmpty {
             var secret = CallResource(secret: arn, in: state, of: account)
             secret.action = "secretsmanager:GetSecretValue"
             found.append(secret)
@@ -90,13 +90,12 @@ extension RDSService {
         return try await found + keyResources(of: operation, input)
     }
 
-    /// The ARN of a proxy or proxy endpoint ends in its resource ID, which another may have as its name.
-    private func resource(_ type: String, inARN text: String, in state: DesiredState) -> CallResource {
-        if type == "db-proxy" { return resource(type, account.arn(type, text), in: state) }
-        guard type == "db-proxy-endpoint" else { return resource(type, text, in: state) }
-        let id = text.lowercased()
-        let tags = state.proxyEndpoints.values.first { $0.resourceID == id }?.tags
-        return CallResource(arn: account.arn(type, id), tags: tags ?? [])
+    /// Tag operations accept the ARN of any resource.
+    private func resource(tagged arn: String, in state: DesiredState) -> CallResource {
+        let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
+        guard parts.count == 7 else { return CallResource(arn: arn) }
+        guard let found = try? tagged(arn, in: state) else { return resource(parts[5], parts[6], in: state) }
+        return CallResource(arn: account.arn(parts[5], found.name), tags: found.tags)
     }
 
     /// Resolves a resource as the operations do, so that no alternative name bypasses a policy.

@@ -10,13 +10,15 @@ extension RDSService {
         "ListTagsForResource": { try $0.listTags($1) },
     ]
 
-    private struct Tagged {
+    struct Tagged {
+        /// The last part of the resource's canonical ARN.
+        var name: String
         var tags: [Tag]
         /// Nil for an automated snapshot, which is derived from its cluster and not stored.
         var set: (@Sendable (inout DesiredState, [Tag]) -> Void)?
     }
 
-    private func tagged(_ arn: String, in state: DesiredState) throws -> Tagged {
+    func tagged(_ arn: String, in state: DesiredState) throws -> Tagged {
         let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
         guard parts.count == 7, parts[0...4].joined(separator: ":") == "arn:aws:rds:\(account.region):\(account.id)"
         else {
@@ -26,33 +28,37 @@ extension RDSService {
         switch parts[5] {
         case "cluster":
             let record = try cluster(name, in: state)
-            return Tagged(tags: record.tags) { $0.clusters[record.id]?.tags = $1 }
+            return Tagged(name: record.id, tags: record.tags) { $0.clusters[record.id]?.tags = $1 }
         case "cluster-snapshot":
             let record = try snapshot(name, in: state)
-            guard state.snapshots[record.id] != nil else { return Tagged(tags: record.tags) }
-            return Tagged(tags: record.tags) { $0.snapshots[record.id]?.tags = $1 }
+            guard state.snapshots[record.id] != nil else { return Tagged(name: record.id, tags: record.tags) }
+            return Tagged(name: record.id, tags: record.tags) { $0.snapshots[record.id]?.tags = $1 }
         case "db":
             let record = try instance(name, in: state)
-            return Tagged(tags: record.tags) { $0.instances[record.id]?.tags = $1 }
+            return Tagged(name: record.id, tags: record.tags) { $0.instances[record.id]?.tags = $1 }
         case "cluster-pg", "pg":
             let record = try parameterGroup(parts[5] == "pg" ? .instance : .cluster, name, in: state)
-            return Tagged(tags: record.tags) { $0.parameterGroups[record.id, default: record].tags = $1 }
+            return Tagged(name: record.name, tags: record.tags) {
+                $0.parameterGroups[record.id, default: record].tags = $1
+            }
         case "subgrp":
             let record = try subnetGroup(name, in: state)
-            return Tagged(tags: record.tags) { $0.subnetGroups[record.id, default: record].tags = $1 }
+            return Tagged(name: record.id, tags: record.tags) { $0.subnetGroups[record.id, default: record].tags = $1 }
         case "cluster-endpoint":
             let record = try endpoint(name, in: state)
-            return Tagged(tags: record.tags) { $0.endpoints[record.id]?.tags = $1 }
+            return Tagged(name: record.id, tags: record.tags) { $0.endpoints[record.id]?.tags = $1 }
         case "db-proxy":
             let record = try proxy(account.arn("db-proxy", name), in: state)
-            return Tagged(tags: record.tags) { $0.proxies[record.id]?.tags = $1 }
+            return Tagged(name: record.resourceID, tags: record.tags) { $0.proxies[record.id]?.tags = $1 }
         case "db-proxy-endpoint": return try taggedEndpoint(name, in: state)
         case "target-group":
             let record = try taggedProxy(name, in: state, fault: "DBProxyTargetGroupNotFoundFault")
-            return Tagged(tags: record.groupTags ?? []) { $0.proxies[record.id]?.groupTags = $1 }
+            return Tagged(name: name.lowercased(), tags: record.groupTags ?? []) {
+                $0.proxies[record.id]?.groupTags = $1
+            }
         case "es":
             let record = try subscription(name, in: state)
-            return Tagged(tags: record.tags) { $0.subscriptions[record.id]?.tags = $1 }
+            return Tagged(name: record.id, tags: record.tags) { $0.subscriptions[record.id]?.tags = $1 }
         default: throw AWSError.invalidValue("Invalid resource name: \(arn.prefix(200))")
         }
     }
@@ -60,10 +66,12 @@ extension RDSService {
     /// Looks up a proxy's additional or default endpoint.
     private func taggedEndpoint(_ name: String, in state: DesiredState) throws(AWSError) -> Tagged {
         if let record = state.proxyEndpoints.values.first(where: { $0.resourceID == name.lowercased() }) {
-            return Tagged(tags: record.tags) { $0.proxyEndpoints[record.id]?.tags = $1 }
+            return Tagged(name: record.resourceID, tags: record.tags) { $0.proxyEndpoints[record.id]?.tags = $1 }
         }
         let record = try taggedProxy(name, in: state, fault: "DBProxyEndpointNotFoundFault")
-        return Tagged(tags: record.endpointTags ?? []) { $0.proxies[record.id]?.endpointTags = $1 }
+        return Tagged(name: name.lowercased(), tags: record.endpointTags ?? []) {
+            $0.proxies[record.id]?.endpointTags = $1
+        }
     }
 
     /// The proxy that owns a default target group or endpoint, whose id is the proxy's resource ID plus `-default`.
