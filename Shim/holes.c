@@ -51,7 +51,13 @@ uint32_t bx_evictions(struct bx_fd *file) {
 ssize_t bx_pwrite_all(int fd, const char *from, size_t length, off_t offset) {
     size_t done = 0;
     while (done < length) {
-        ssize_t n = bx_real.pwrite(fd, from + done, length - done, offset + (off_t)done);
+        const off_t at = offset + (off_t)done;
+        const size_t count = bx_within_block(at, length - done);
+        // Fault the source in. ext4 reserves the block first, and leaves zeros there if we are killed during the fault.
+        const volatile char *source = from + done;
+        (void)source[0];
+        (void)source[count - 1];
+        ssize_t n = bx_real.pwrite(fd, from + done, count, at);
         if (n < 0 && errno == EINTR) continue;
         if (n < 0) return done > 0 ? (ssize_t)done : -1;
         done += (size_t)n;

@@ -243,6 +243,13 @@ void bx_unlock_span(const struct bx_lock_set *set);
 
 #define BX_HOLE 4096u
 
+// How much of a write lies in its first block. Holes are written one block per call: when a longer write runs out of
+// space, ext4 with large folios leaves zeros in the blocks that it had reserved, and those would pass for present.
+static inline size_t bx_within_block(off_t offset, size_t length) {
+    const size_t room = BX_HOLE - (size_t)offset % BX_HOLE;
+    return length < room ? length : room;
+}
+
 // Whether blocks of the file can be absent. The driver may evict at any time, so the answer holds only under a range
 // lock, or for as long as `bx_evictions` stays even and unchanged.
 bool bx_may_have_holes(struct bx_fd *file);

@@ -83,6 +83,10 @@ uint32_t bx_thread_id(void) {
 static void refresh_ids(void) {
     bx.pid = (uint32_t)getpid();
     thread_id = 0;
+    // From another namespace, the owners of locks and ring entries would all look dead.
+    const pid_t driver = (pid_t)bx_load(&bx.ring->driver_pid);
+    if (driver && getpgid(driver) < 0 && errno == ESRCH)
+        refuse("the driver has exited, or is in another PID namespace", bx.root);
 }
 
 void bx_start(void) {

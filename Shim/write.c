@@ -119,10 +119,12 @@ struct piece {
 
 // Writes it all, or sets errno and returns how much was written.
 static size_t store(const struct piece *piece) {
+    const bool fills = bx_shipping() ? piece->forced : bx_may_lack_blocks(piece->file);
     size_t done = 0;
     while (done < piece->length) {
         const char *from = piece->buffers->copy + done;
         size_t left = piece->length - done;
+        if (BX_UNLIKELY(fills)) left = bx_within_block(piece->offset + (off_t)done, left);
         ssize_t n = piece->positioned ? bx_real.pwrite(piece->fd, from, left, piece->offset + (off_t)done)
                                       : bx_real.write(piece->fd, from, left);
         if (n < 0 && errno == EINTR) continue;
@@ -135,19 +137,27 @@ static size_t store(const struct piece *piece) {
     return done;
 }
 
+// Punches a block that may have been absent. Others are rewritten if possible, because readers take no lock.
+static bool restore_block(const struct piece *piece, size_t at, size_t length) {
+    const char *old = piece->buffers->old + at;
+    const off_t offset = piece->offset + (off_t)at;
+    const bool covered = offset % BX_HOLE == 0 && (length == BX_HOLE || offset + (off_t)length == piece->old_end);
+    const bool present = !covered || old[0] != 0 || memcmp(old, old + 1, length - 1) != 0;
+    if (present && bx_pwrite_all(piece->fd, old, length, offset) == (ssize_t)length) return true;
+    return bx_real.fallocate(piece->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset & ~(off_t)(BX_HOLE - 1), BX_HOLE) == 0;
+}
+
 // Restores the old content after a failed write. False if the local file no longer matches the volume.
 static bool restore(const struct piece *piece, size_t done) {
     int error = errno;
     bool well = true;
     size_t before = done < piece->old ? done : piece->old;
     if (piece->forced) {
-        // What was absent becomes absent again, and with it blocks whose last write may still be in the ring.
+        // A block of zeros is punched even if it was present, and its last write may still be in the ring.
         bx_raise_barrier();
-        for (size_t i = 0; i < piece->count && well; i++) {
-            off_t from = (piece->offset + piece->buffers->ranges[i].at) & ~(off_t)(BX_HOLE - 1);
-            off_t to = (piece->offset + piece->buffers->ranges[i].at + piece->buffers->ranges[i].length + BX_HOLE - 1) &
-                       ~(off_t)(BX_HOLE - 1);
-            well = bx_real.fallocate(piece->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, to - from) == 0;
+        for (size_t at = 0, length; at < before && well; at += length) {
+            length = bx_within_block(piece->offset + (off_t)at, piece->old - at);
+            well = restore_block(piece, at, length);
         }
     } else if (before > 0) {
         // An append never gets here with before > 0, so the offset is honoured.

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <arpa/inet.h>
 #include <dirent.h>
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -321,6 +322,37 @@ static void check_shortage(void) {
     MUST(pwrite(fd, zeros, sizeof zeros, 8192) == sizeof zeros && fsync(fd) == 0);
 }
 
+// A fetch or a write that runs out of space leaves no zeros in place of absent blocks.
+static void check_full_disk(void) {
+    enum { CHUNK = BX_FETCH_BYTES };
+    int fd = open("mapped", O_RDWR), ballast = open("ballast.tmp", O_WRONLY | O_CREAT | O_APPEND, 0600);
+    MUST(fd >= 0 && ballast >= 0);
+    while (write(ballast, page, 4096) == 4096) continue;
+    MUST(ftruncate(ballast, size_of("ballast.tmp") - 8 * 4096) == 0);
+    for (size_t i = 0; i < CHUNK; i++) other[i] = mapped_at(i);
+    FAILS((getenv("IS_WRITING") ? pwrite(fd, other, CHUNK, 0) : pread(fd, other, CHUNK, 0)) < 0, ENOSPC);
+    MUST(ftruncate(ballast, 0) == 0 && pread(fd, other, CHUNK, 0) == CHUNK);
+    for (size_t i = 0; i < CHUNK; i++) MUST(other[i] == mapped_at(i));
+}
+
+// Neither does a process that is killed while it stores what it has fetched.
+static void check_killed_fetches(void) {
+    int (*evict)(int, int, off_t, off_t) = dlsym(dlopen("libc.so.6", RTLD_NOW), "fallocate");
+    int fd = open("mapped", O_RDWR);
+    for (int round = 0; round < 1000; round++) {
+        MUST(evict(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, BX_FETCH_BYTES) == 0);
+        struct stat before, now;
+        MUST(fstat(fd, &before) == 0);
+        const pid_t child = fork();
+        MUST(child >= 0);
+        if (child == 0) _exit(pread(fd, other, BX_FETCH_BYTES, 0) < 0);
+        while (fstat(fd, &now) == 0 && now.st_blocks <= before.st_blocks + round % 16 * 8) sched_yield();
+        MUST(kill(child, SIGKILL) == 0 && waitpid(child, NULL, 0) == child);
+        MUST(pread(fd, other, BX_FETCH_BYTES, 0) == BX_FETCH_BYTES);
+        for (size_t i = 0; i < BX_FETCH_BYTES; i++) MUST(other[i] == mapped_at(i));
+    }
+}
+
 // Truncated data does not reappear when the file grows again.
 static void check_regrowth(void) {
     int fd = open("mapped", O_RDWR);
@@ -348,7 +380,8 @@ int main(int count, char **arguments) {
         const char *option;
         void (*check)(void);
     } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth},
-                 {"--deserted", check_deserters}, {"--commands", check_commands}};
+                 {"--deserted", check_deserters}, {"--commands", check_commands}, {"--full", check_full_disk},
+                 {"--killed", check_killed_fetches}};
     for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
         if (strcmp(arguments[1], alone[i].option)) continue;
         alone[i].check();

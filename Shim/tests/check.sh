@@ -33,10 +33,13 @@ fresh() { # user directory ...
         chmod 700 "$work/$dir"
     done
 }
+skipped=77
 run() {
     local name=$1 from=$SECONDS
     if "test_$name" >"$work/$name.log" 2>&1; then
         echo "ok   $name ($((SECONDS - from)) s)  $(grep -h '^mirror: status' "$work/$name.log" | tail -1 | cut -d';' -f1-2)"
+    elif [ $? = $skipped ]; then
+        echo "skip $name ($(tail -1 "$work/$name.log"))"
     else
         echo "FAIL $name ($((SECONDS - from)) s)"
         tail -40 "$work/$name.log" | sed 's/^/     /'
@@ -112,6 +115,13 @@ test_linked() { # the path to the root contains a symbolic link, as /var/lib/bor
     (cd "$work/calls" && mirror nobody link --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls")
 }
 
+test_sandboxed() { # a program in a PID namespace of its own is refused
+    fresh nobody calls
+    sandboxed() { (cd "$work/calls" && mirror nobody calls --local-mode --mirror "$work/sandboxed.mirror" -- "$@" unshare -Urpf true); }
+    sandboxed env -u LD_PRELOAD || { echo "needs user namespaces" && return $skipped; }
+    sandboxed 2>&1 | grep "another PID namespace"
+}
+
 test_watch() { # when flushes outlast the spin limit, waiters sleep immediately
     fresh nobody calls
     rm -rf "$work/calls.mirror"
@@ -150,9 +160,22 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     on_holes -- "$out/calls" --regrown
 }
 on_holes() { # options ... -- command ...
-    fresh nobody mapped
-    (cd "$work/mapped" && mirror nobody mapped --attach holes --mirror "$work/calls.mirror" --local '*.tmp' "$@")
+    local place=${place:-mapped}
+    fresh nobody "$place"
+    (cd "$work/$place" && mirror nobody "$place" --attach holes --mirror "$work/calls.mirror" --local '*.tmp' "$@")
 }
+
+test_ext4() ( # where a write that does not complete can leave zeros in a hole
+    fresh nobody calls disk
+    mkfs.ext4 -q -b 4096 "$work/disk.img" 16M && mount -o loop "$work/disk.img" "$work/disk" ||
+        { echo "needs root and a loop device" && exit $skipped; }
+    trap 'umount -l "$work/disk"' EXIT
+    rm -rf "$work/calls.mirror"
+    (cd "$work/calls" && mirror nobody calls --mirror "$work/calls.mirror" --local '*.tmp' -- "$out/calls") || exit 1
+    local place=disk/mapped
+    on_holes -- "$out/calls" --full && on_holes -- env IS_WRITING=1 "$out/calls" --full &&
+        on_holes --local-mode -- env IS_WRITING=1 "$out/calls" --full && on_holes -- "$out/calls" --killed
+)
 
 test_interrupted() {
     fresh nobody interrupted
@@ -227,7 +250,7 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked watch requests mapped interrupted"
+    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 interrupted"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else

@@ -98,6 +98,9 @@ int bx_sync_file_system(const char *directory);
 int bx_preallocate(int fd, int64_t offset, int64_t length);
 /* Whether the file has a writeback error that has not been reported yet. Flushes nothing. */
 _Bool bx_has_lost_writes(int fd);
+/* Keeps XFS from rounding up allocations for whatever is created in a directory (ioctl_xfs_fsgetxattr(2)). Returns
+   whether it has changed anything. */
+_Bool bx_allocate_exactly(int directory);
 /* Opens a file for direct I/O, or for buffered I/O if the file system lacks support. Returns the descriptor, or -1 with
    errno. */
 int bx_open_direct(const char *path, int flags);

@@ -53,6 +53,7 @@ extension VolumeDriver {
         let nextFile = FileID(max(1, namespace.maximumFileID.value + 1))
         let ring = try makeRing(mode: mode, nextFile: nextFile, fileCount: namespace.fileCount)
         try asOwner {
+            try allocateExactly()
             // The engine may have left names that are not text, or paths that are too long.
             do { try keepInodes(of: namespace) } catch { try empty(root) }
             var linked: [FileID: String] = [:]
@@ -63,11 +64,21 @@ extension VolumeDriver {
         return adopt(ring, isEmpty: namespace.fileCount == 0)
     }
 
+    /// XFS allocates more than a write needs if it has a hint, or after `cp` has cloned the file. The surplus would
+    /// pass for present blocks.
+    private func allocateExactly() throws {
+        let fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard fd >= 0 else { throw failed("open", root) }
+        defer { close(fd) }
+        // Only new files inherit the setting.
+        if bx_allocate_exactly(fd) { try empty(root) }
+    }
+
     /// ZFS and many network file systems do not reliably distinguish a hole from adjacent or recently written data. On
     /// those, an engine would read zeros for an absent block.
     private func checkHoles() throws(DriverError) {
         let path = "\(root)/.holes-\(UInt64.random(in: 0 ... .max))"
-        let block = [UInt8](repeating: 1, count: 4096)
+        var block = [UInt8](repeating: 1, count: 4096)
         // A tmpfs may have huge pages, of 2 MiB, for files that are longer than one.
         let start = off_t(1024 * block.count)
         let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o600)
@@ -77,9 +88,18 @@ extension VolumeDriver {
         guard ftruncate(fd, 2 * start) == 0, pwrite(fd, block, block.count, start) == block.count else {
             throw failed("write", path)
         }
-        guard bx_next_data(fd, 0) == start, bx_next_hole(fd, Int64(start)) == start + off_t(block.count) else {
+        // Space that was allocated in advance counts as data once it has been read.
+        let end = start + off_t(block.count)
+        _ = pread(fd, &block, 1, end)
+        // With smaller blocks, a write to a full disk can fill a part of a hole.
+        var system = statvfs()
+        guard fstatvfs(fd, &system) == 0 else { throw failed("examine", path) }
+        guard system.f_frsize >= block.count, bx_next_data(fd, 0) == start, bx_next_hole(fd, Int64(start)) == end else {
             throw DriverError(
-                "the file system of \(root) lacks the 4 KiB holes that the local cache needs; use ext4, XFS or btrfs"
+                """
+                the file system of \(root) lacks the 4 KiB holes that the local cache needs; use ext4, XFS or btrfs \
+                with 4 KiB blocks
+                """
             )
         }
     }
@@ -96,13 +116,19 @@ extension VolumeDriver {
                 guard case .file(let id) = item.entry else { return }
                 var info = stat()
                 let path = "\(root)/\(item.path)"
-                guard lstat(path, &info) == 0 else { throw DriverError("the cache lacks \(item.path)") }
+                let fd = open(path, Self.inspecting)
+                defer { if fd >= 0 { close(fd) } }
+                guard fd >= 0, fstat(fd, &info) == 0, info.st_mode & S_IFMT == S_IFREG else {
+                    throw DriverError("the cache lacks \(item.path)")
+                }
+                // The keeper's first inspection would come after the engine's first writes.
+                guard !bx_has_lost_writes(fd) else { throw DriverError("the disk has lost writes to \(item.path)") }
                 if let note, UInt64(info.st_size) != namespace.size(of: id) || info.st_ctim.nanoseconds > note.written {
                     throw DriverError("the cached copy of \(item.path) has changed")
                 }
                 let isWhole = note?.sparse.contains(id.value) ?? false
                 let hadHoles =
-                    old?.hasHoles(inode: UInt64(info.st_ino)) ?? (!isWhole && hasHole(path, size: info.st_size))
+                    old?.hasHoles(inode: UInt64(info.st_ino)) ?? (!isWhole && hasHole(fd, 0, UInt64(info.st_size)))
                 try ring.enter(inode: UInt64(info.st_ino), file: id, holes: hadHoles || doubted.contains(id))
                 for doubt in inDoubt where doubt.file == id { try punch(path, doubt) }
             }
@@ -127,8 +153,11 @@ extension VolumeDriver {
         return found
     }
 
+    /// The engine's account could have put a link or a FIFO in a file's place.
+    private static let inspecting = O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK
+
     private func hasHole(_ path: String, size: off_t) -> Bool {
-        let fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW)
+        let fd = open(path, Self.inspecting)
         guard fd >= 0 else { return true }
         defer { close(fd) }
         return hasHole(fd, 0, UInt64(size))
@@ -139,12 +168,13 @@ extension VolumeDriver {
         let from = doubt.offset / block * block
         let to = (doubt.offset + doubt.length + block - 1) / block * block
         let fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW)
+        defer { if fd >= 0 { close(fd) } }
         guard fd >= 0, bx_punch_hole(fd, Int64(from), Int64(to - from)) == 0 else {
             throw DriverError("cannot drop in-doubt blocks of \(path): \(String(cString: strerror(errno)))")
         }
         // A write that was cut short may not have grown the file yet.
-        if let size = core.withLock({ $0.builder?.namespace.size(of: doubt.file) }) { ftruncate(fd, off_t(size)) }
-        close(fd)
+        guard let size = core.withLock({ $0.builder?.namespace.size(of: doubt.file) }) else { return }
+        guard ftruncate(fd, off_t(size)) == 0 else { throw failed("resize", path) }
     }
 
     /// Sets whether future rings belong to this process's account, for a program with more privileges than an engine.

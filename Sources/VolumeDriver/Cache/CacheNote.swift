@@ -13,6 +13,8 @@ internal import VolumeModel
 /// disk may have torn it. A copied cache is not trusted either: many tools fill holes with zeros, and only a hole marks
 /// a block as absent.
 struct CacheNote: Codable, Equatable {
+    /// Raised when the caches of earlier versions cannot be trusted.
+    var version = 1
     var volume: String
     var vdl: UInt64
     /// Account that owns the files.

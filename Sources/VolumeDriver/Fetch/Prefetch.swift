@@ -141,17 +141,17 @@ extension VolumeDriver {
         var bytes: UInt64 = 0
         var at = offset
         while let hole = nextHole(fd, at, limit) {
-            let part = UnsafeRawBufferPointer(
-                rebasing: buffer[Int(hole.lowerBound - offset)..<Int(hole.upperBound - offset)])
-            let written = pwrite(fd, part.baseAddress, part.count, off_t(hole.lowerBound))
-            guard written == part.count else {
-                // A partly written block would pass for a complete one. Complete blocks stay: the engine may be about
-                // to read them.
-                let whole = max(0, written) / Self.holeBytes * Self.holeBytes
-                _ = bx_punch_hole(fd, Int64(hole.lowerBound) + Int64(whole), Int64(part.count - whole))
-                return nil
+            // One block per call: see `bx_within_block` in the shim.
+            for start in stride(from: hole.lowerBound, to: hole.upperBound, by: Self.holeBytes) {
+                let count = min(Self.holeBytes, Int(hole.upperBound - start))
+                guard pwrite(fd, buffer.baseAddress?.advanced(by: Int(start - offset)), count, off_t(start)) == count
+                else {
+                    // A partly written block would pass for a complete one.
+                    _ = bx_punch_hole(fd, Int64(start), Int64(Self.holeBytes))
+                    return nil
+                }
             }
-            bytes += UInt64(part.count)
+            bytes += UInt64(hole.count)
             at = hole.upperBound
         }
         return bytes

@@ -4,6 +4,7 @@
 This reaches error paths that a full or broken disk does not, because there the first call of a sequence always fails.
 """
 
+import contextlib
 import os
 import subprocess
 
@@ -26,6 +27,19 @@ FAILURES = [
     ("%%stat,getdents64", ["EIO", "ENOMEM"]),
     ("socket,accept4,pipe2", ["EMFILE"]),
 ]
+
+
+@contextlib.contextmanager
+def failing(pid, call, paths):
+    """Makes one kind of call fail with EIO whenever a process applies it to one of the files."""
+    line = ["strace", "-f", "--detach-on=execve", "-o", "/dev/null", f"--trace={call}", f"--inject={call}:error=EIO"]
+    with subprocess.Popen([*line, f"-p{pid}", *(f"-P{path}" for path in paths)], stderr=subprocess.PIPE, text=True) as tracer:
+        try:
+            assert "attached" in tracer.stderr.readline()
+            yield
+        finally:
+            tracer.terminate()
+            tracer.communicate()
 
 
 class FailingCalls:

@@ -31,7 +31,7 @@ class Image:
         with open(self.path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as content:
             return content.find(text.encode()) >= 0
 
-    def create(self, megabytes):
+    def create(self, megabytes, *options):
         """Makes an empty file system and mounts it."""
         mkfs = f"mkfs.{self.file_system}"
         if os.geteuid() != 0 or not shutil.which(mkfs):
@@ -39,8 +39,8 @@ class Image:
         self.directory.mkdir(parents=True, exist_ok=True)
         with open(self.path, "wb") as file:
             file.truncate(megabytes << 20)
-        options = ["-b", "4096"] if self.file_system == "ext4" else []
-        subprocess.run([mkfs, "-q", *options, self.path], capture_output=True, check=True)
+        defaults = ["-b", "4096"] if self.file_system == "ext4" else []
+        subprocess.run([mkfs, "-q", *defaults, *options, self.path], capture_output=True, check=True)
         self.mount()
 
     def cut_power(self):

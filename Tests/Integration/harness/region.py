@@ -245,6 +245,10 @@ class Region:
         return self.wait(
             f"the reason is given: {text}", lambda s: any(text in (c.get("reason") or "") for c in s["clusters"]))
 
+    def wait_logged(self, role, text):
+        path = self.directory / f"logs/{role}.log"
+        until(f"{role} has logged: {text}", lambda: text in path.read_text(errors="replace"), 60)
+
     def wait_engine(self, other_than):
         """Waits until an engine other than the process `other_than` is available."""
         def is_there(status):

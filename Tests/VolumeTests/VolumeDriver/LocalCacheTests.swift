@@ -176,4 +176,13 @@ import VolumeDriver
         return try VolumeDriver(
             configuration, storage: .inProcess(host), keys: FixedVolumeKey(key), logger: Logger(label: "test"))
     }
+
+    @Test func `a FIFO in place of a cached file is not kept`() throws {
+        try withFiles { driver, root, _ in
+            try #require(unlink(root + "/second") == 0 && mkfifo(root + "/second", 0o600) == 0)
+            _ = try driver.reattachAfterEngineExit()
+            let type = try FileManager.default.attributesOfItem(atPath: root + "/second")[.type]
+            #expect(type as? FileAttributeType == .typeRegular)
+        }
+    }
 }
