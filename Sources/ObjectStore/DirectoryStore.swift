@@ -104,7 +104,11 @@ package struct DirectoryStore: ObjectStore {
         let outer = Self.folder(of: folder)
         try make(outer)
         guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw ObjectStoreError.system("create", folder) }
-        try sync(outer)
+        do { try sync(outer) } catch {
+            // A retry would take it for durable.
+            rmdir(folder)
+            throw error
+        }
     }
 
     /// Makes the creations and renames in a directory durable.

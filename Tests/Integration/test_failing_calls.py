@@ -12,7 +12,7 @@ import pytest
 
 from harness.bank import SETTINGS
 from harness.chaos import Torture
-from harness.failing_calls import FailingCalls, needs_tracing
+from harness.failing_calls import FailingCalls, failing, needs_tracing
 from harness.region import free_port, until
 
 
@@ -76,3 +76,28 @@ def test_failing_calls(make_region, layout, seed, is_long):
             torture.bank.check(connection)
     finally:
         torture.end()
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_node_stays_out_while_its_journal_is_unreadable(make_region):
+    region = make_region()
+    region.up()
+    region.fault("kill-node", "a1")
+    with failing(region.process("storage"), "pread64", region.directory.glob("storage/*/journal/journal-*")):
+        region.command("fault", "heal", check=False)
+        region.wait_nodes("failed", ["a1"], 20)
+    region.wait_nodes("up")
+    region.wait_caught_up()
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_cache_with_lost_writes_is_not_reused(make_region):
+    region = make_region()
+    region.up()
+    control = region.directory / "instances/demo-1/volume/pgdata/global/pg_control"
+    with failing(region.process("storage"), "sync_file_range", [control]):
+        region.fault("crash-writer")
+        region.wait_logged("storage", "cannot reuse the local cache")
+    region.wait_available()

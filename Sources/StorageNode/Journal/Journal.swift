@@ -109,7 +109,7 @@ package final class Journal {
     package static func scan(
         _ file: Extent, into report: inout ReplayReport, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
-        guard let content = try readFresh(file.path, count: file.bytes, isPatched: true) else { return }
+        guard let content = try readFresh(file.path, count: file.bytes, patching: .few) else { return }
         _ = scan(content, of: file, into: &report, body)
     }
 
@@ -336,7 +336,8 @@ package final class Journal {
     package static func read(
         _ extent: Extent, skipsUnreadable: Bool = true, includesDamaged: Bool = false, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
-        guard let content = try readFresh(extent.path, count: extent.bytes, isPatched: skipsUnreadable) else { return }
+        let patching: Patching = skipsUnreadable ? .all : .never
+        guard let content = try readFresh(extent.path, count: extent.bytes, patching: patching) else { return }
         walk(content, sequence: extent.sequence) { parsed, _ in
             switch parsed {
             case .entry(let entry, _, _): body(entry)

@@ -30,7 +30,12 @@ final class SpareFiles: Sendable {
         guard let spare = state.withLock({ $0.popLast() }) else {
             throw StorageFailure("create a journal file", path: path, errno: ENOSPC)
         }
-        guard rename(spare, path) == 0 else { throw StorageFailure("rename a journal file", path: path, errno: errno) }
+        guard rename(spare, path) == 0 else {
+            let reason = errno
+            // A full disk has no room for another.
+            if reason != ENOENT { state.withLock { $0.insert(spare, at: 0) } }
+            throw StorageFailure("rename a journal file", path: path, errno: reason)
+        }
     }
 
     /// Creates a spare if there is none, unless the disk is nearly full. Filling a file takes as long as many commits,

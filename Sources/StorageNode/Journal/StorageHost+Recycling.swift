@@ -26,7 +26,7 @@ extension StorageHost {
             } catch {
                 logger.error("cannot copy old entries to the end of the journal", metadata: ["error": "\(error)"])
             }
-            device.withLock { device in
+            let trim = device.withLock { device in
                 let (out, released) = state.withLock { state in
                     let isSettled = !state.queue.contains(where: \.record.isFloor)
                     return (
@@ -35,10 +35,10 @@ extension StorageHost {
                         isSettled ? state.segments.mapValues(\.machine.released) : nil
                     )
                 }
-                guard let released else { return }
+                guard let released else { return device.journal.trimming }
                 device.journal.recycle(before: out.map { carried[$0]?.lowerBound ?? 0 }.min() ?? .max) { released[$0] }
+                return device.journal.trimming
             }
-            let trim = device.withLock { $0.journal.trimming }
             trim()
         }
     }

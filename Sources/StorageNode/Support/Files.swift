@@ -11,13 +11,32 @@ func makeDirectory(_ path: String) throws(StorageFailure) {
     var parent = path.hasPrefix("/") ? "/" : "./"
     for part in path.split(separator: "/") {
         let child = parent + part
-        let error = mkdir(child, 0o700) == 0 ? syncDirectory(parent) : errno
+        let isNew = mkdir(child, 0o700) == 0
+        let error = isNew ? syncDirectory(parent) : errno
+        // A retry would take it for durable.
+        if isNew, error != 0 { rmdir(child) }
         guard error == 0 || error == EEXIST else { throw StorageFailure("create directory", path: child, errno: error) }
         parent = child + "/"
     }
 }
 
-/// The whole file, as it is on the device.
+/// How many of the blocks that a device cannot read are replaced with zeros. More are an error.
+enum Patching {
+    case never
+    /// Up to 1 MiB and half of the file. A device with more is failing as a whole, and may come back.
+    case few
+    case all
+
+    fileprivate func blocksMax(of bytes: Int) -> Int {
+        switch self {
+        case .never: 0
+        case .few: min(1 << 20, bytes / 2) / unreadableBytes
+        case .all: .max
+        }
+    }
+}
+
+/// The whole file, as it is on the device, with zeros for a few unreadable blocks.
 func readFile(_ path: String) throws(StorageFailure) -> ByteBuffer {
     let fd = open(path, O_RDONLY | O_CLOEXEC)
     guard fd >= 0 else { throw StorageFailure("open", path: path, errno: errno) }
@@ -25,25 +44,24 @@ func readFile(_ path: String) throws(StorageFailure) -> ByteBuffer {
     // A killed process's unflushed writes may be only in the page cache, but the caller treats what it reads as
     // durable.
     guard fdatasync(fd) == 0 else { throw StorageFailure("sync", path: path, errno: errno) }
-    return try readDevice(fd, path, count: .max, isPatched: true)
+    return try readDevice(fd, path, count: .max, patching: .few)
 }
 
 /// The first `count` bytes (or all, if there are fewer) as they are on the device; nil if the file is gone by the end.
-/// - Parameter isPatched: whether blocks that the device cannot read are zeros; else they are an error
-func readFresh(_ path: String, count: Int, isPatched: Bool) throws(StorageFailure) -> ByteBuffer? {
+func readFresh(_ path: String, count: Int, patching: Patching) throws(StorageFailure) -> ByteBuffer? {
     let fd = open(path, O_RDONLY | O_CLOEXEC)
     guard fd >= 0 else {
         if errno == ENOENT { return nil }
         throw StorageFailure("open", path: path, errno: errno)
     }
     defer { close(fd) }
-    let buffer = try readDevice(fd, path, count: count, isPatched: isPatched)
+    let buffer = try readDevice(fd, path, count: count, patching: patching)
     return PrivateFile.isAbsent(path) ? nil : buffer
 }
 
 /// Reads from the device, after dropping the file's cached pages.
 private func readDevice(
-    _ fd: Int32, _ path: String, count: Int, isPatched: Bool
+    _ fd: Int32, _ path: String, count: Int, patching: Patching
 ) throws(StorageFailure) -> ByteBuffer {
     var info = stat()
     guard fstat(fd, &info) == 0 else { throw StorageFailure("stat", path: path, errno: errno) }
@@ -51,7 +69,7 @@ private func readDevice(
     let length = min(count, Int(info.st_size))
     var buffer = ByteBuffer()
     buffer.reserveCapacity(length)
-    var most = 1 << 20
+    var (most, failures, patches) = (1 << 20, 0, 0)
     while buffer.writerIndex < length {
         let (at, left) = (buffer.writerIndex, length - buffer.writerIndex)
         var failure: Int32 = 0
@@ -60,14 +78,14 @@ private func readDevice(
             failure = got < 0 ? errno : 0
             return max(0, got)
         }
+        if got > 0 { failures = 0 }
         if got > 0 || failure == EINTR { continue }
-        guard failure == EIO, isPatched else { break }
-        // One bad block must not take the others with it.
-        if most > unreadableBytes {
-            most = unreadableBytes
-        } else {
-            buffer.writeRepeatingByte(0, count: min(unreadableBytes - at % unreadableBytes, left))
-        }
+        guard failure == EIO, patches < patching.blocksMax(of: length) else { break }
+        // One bad block must not take the others with it, and a transient error must not take any.
+        (most, failures) = (unreadableBytes, failures + 1)
+        guard failures == 3 else { continue }
+        (failures, patches) = (0, patches + 1)
+        buffer.writeRepeatingByte(0, count: min(unreadableBytes - at % unreadableBytes, left))
     }
     guard buffer.readableBytes == length else { throw StorageFailure("read", path: path, errno: EIO) }
     return buffer

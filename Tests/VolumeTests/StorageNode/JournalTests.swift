@@ -306,4 +306,17 @@ import VolumeModel
             #expect(try FileManager.default.contentsOfDirectory(atPath: directory).count == 9)
         }
     }
+
+    @Test func `a spare survives a failed rename`() throws {
+        try Self.withDirectory { directory in
+            let (spare, next) = ("\(directory)/spare-0", "\(directory)/journal-0000000000000001")
+            try FileManager.default.createDirectory(atPath: next, withIntermediateDirectories: true)
+            try Data(count: Self.fileBytes).write(to: URL(fileURLWithPath: spare))
+            let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            #expect(throws: StorageFailure.self) { try journal.rotate(checkpoint: []) }
+            rmdir(next)
+            try journal.rotate(checkpoint: [])
+            #expect(!FileManager.default.fileExists(atPath: spare))
+        }
+    }
 }
