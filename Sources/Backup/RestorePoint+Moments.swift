@@ -17,6 +17,22 @@ extension RestorePoint {
         return max(timeline.place(of: moment, before: LSN(lsn)) ?? LSN(from), LSN(from))
     }
 
+    /// Records the time of a backup, given when `from` was written. That is later if the clock was set back.
+    package mutating func date(_ now: UInt64, from start: UInt64) {
+        (time, fromTime, originalFromTime) = (now, min(now, start), start > now ? start : nil)
+    }
+
+    /// Like `date(_:from:)`, for a point with the same `from` as `last`.
+    ///
+    /// A clock that was set back for good passes the original time again in small steps. One that was only briefly
+    /// behind leaps past it, and the times in between belong to older points.
+    package mutating func date(_ now: UInt64, after last: RestorePoint) {
+        guard let original = last.originalFromTime else { return date(now, from: last.fromTime) }
+        let hasLeapt = now >= original && now > last.time + 900_000_000
+        date(now, from: hasLeapt ? original : last.fromTime)
+        if now < original { originalFromTime = original }
+    }
+
     /// The start of the restorable history, given that every LSN from `oldest` on is readable. It lies on a batch
     /// boundary, so that no write is split.
     ///

@@ -26,6 +26,8 @@ package struct RestorePoint: Codable, Sendable, Equatable {
     /// The total size of its layers, including those shared with other restore points.
     package var bytes: UInt64
     package var groups: [Group]
+    /// The time at which `from` was written, if the clock has since been set back to before it.
+    package var originalFromTime: UInt64?
 }
 
 extension RestorePoint {

@@ -150,7 +150,7 @@ package final class VolumeBackup: Sendable {
         state.owner = try catalog.owner(of: volume)
         if var last, last.lsn == tail.lsn.value, state.unfinished.broken.isEmpty {
             // No writes since the last restore point. The clock may have been set back.
-            last.time = max(time, last.fromTime)
+            last.date(max(time, last.fromTime), after: last)
             try catalog.save(last, of: volume)
             return last
         }
@@ -160,17 +160,18 @@ package final class VolumeBackup: Sendable {
         }
         let first = last?.first ?? tail.lsn.value
         let oldest = LSN(groups.reduce(first) { max($0, $1.from) })
-        var begin = TimelinePoint(microseconds: time, lsn: tail.lsn)
+        var point = RestorePoint(
+            from: tail.lsn.value, lsn: tail.lsn.value, fromTime: time, time: time, first: first,
+            bytes: groups.reduce(0) { $0 + $1.bytes }, groups: groups)
         if let last, last.from == oldest.value {
-            begin = TimelinePoint(microseconds: last.fromTime, lsn: oldest)
+            point.from = last.from
+            point.date(time, after: last)
         } else if oldest < tail.lsn,
             let found = RestorePoint.beginning(of: oldest, in: reader.timeline(around: oldest)), found.lsn < tail.lsn
         {
-            begin = found
+            point.from = found.lsn.value
+            point.date(time, from: found.microseconds)
         }
-        let point = RestorePoint(
-            from: begin.lsn.value, lsn: tail.lsn.value, fromTime: min(time, begin.microseconds), time: time,
-            first: first, bytes: groups.reduce(0) { $0 + $1.bytes }, groups: groups)
         // If another region claimed the volume or the store was emptied meanwhile, this point's objects may be gone.
         guard try catalog.owner(of: volume) == state.owner else {
             throw ObjectStoreError("the backups of \(volume) were modified externally", remedy: "the backup will retry")

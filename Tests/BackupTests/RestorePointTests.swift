@@ -104,4 +104,23 @@ import VolumeModel
 
     @Test(arguments: ["", "1a", "-a", "a-", "a--b", "A", "a_b", "a/b", String(repeating: "a", count: 64)])
     func `invalid snapshot names are refused`(name: String) { #expect(!Snapshot.isName(name)) }
+
+    @Test(arguments: [([540, 545, 730], 660), ([640, 650, 659, 664, 900], 640)] as [([UInt64], UInt64)])
+    func `the start of a point follows a clock only if it stays behind`(minutes: [UInt64], start: UInt64) throws {
+        let minute: UInt64 = 60_000_000
+        var point = try Self.point(200, 300, times: 660 * minute...720 * minute)
+        for now in minutes {
+            point.date(now * minute, after: point)
+            #expect(point.holds(time: now * minute))
+        }
+        #expect(point.fromTime == start * minute && point.originalFromTime == nil)
+    }
+
+    @Test func `a clock that leaps ahead expires nothing for a day`() {
+        var clock = ExpiryClock()
+        let start = ContinuousClock.now
+        let readings = [(5, 0), (1 << 50, 1), (1 << 50, 86400), (7, 86401)] as [(UInt64, Int)]
+        let times = readings.map { clock.read($0, at: start + .seconds($1)) }
+        #expect(times == [5, 1_000_005, 1 << 50, 7])
+    }
 }

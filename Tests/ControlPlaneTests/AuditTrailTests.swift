@@ -336,4 +336,12 @@ import Testing
         record.refuse(.invalidValue("no"), request, to: .sts)
         #expect(try Self.json(record).utf8.count < 4 << 10)
     }
+
+    @Test func `records are found after the clock was ahead`() throws {
+        let trail = Trail()
+        for time in ["2027-01-20T00:00:00Z", "2026-12-20T01:00:00Z"] { try trail.add(at: time) }
+        var query = AuditQuery()
+        query.end = ISO8601DateFormatter().date(from: "2026-12-21T00:00:00Z")
+        #expect(try trail.log.newest(9, query).count == 1)
+    }
 }

@@ -96,6 +96,11 @@ import Testing
         return fixture.keeper.state.instances.count - 1
     }
 
+    @Test func `a clock that is set back does not prolong the cooldown`() async throws {
+        #expect(try await readers(at: -600) == 1)
+        #expect(try await readers(at: -595, connections: 25, alarm: "High") == 3)
+    }
+
     @Test func `readers are added and removed with load, but not during the cooldown`() async throws {
         #expect(try await readers(at: 4, connections: 25, alarm: "High") == 1)
         #expect(try await readers(at: 5, connections: 25, alarm: "High") == 3)

@@ -63,4 +63,11 @@ import Testing
         #expect(try await values(store, of: "other") == [])
         #expect(try await store.note("place") == nil)
     }
+
+    @Test func `chunks keep their order if the clock is set back`() async throws {
+        let store = try store()
+        try await store.update(series, at: Int64(Date().timeIntervalSince1970 + 60) * 1000, under: nil) { _ in "a" }
+        try await store.append("b", to: series, under: nil)
+        #expect(try await values(store) == ["a", "b"])
+    }
 }

@@ -186,4 +186,13 @@ import X509
         defer { impostor.stop() }
         #expect(try !isAnswered(security(try ours.identity(role: "driver", hosts: [])), by: address))
     }
+
+    @Test func `a start with a clock far ahead does not block later starts`() throws {
+        try Self.withDirectory { directory in
+            for days in [0.0, 7168, 0] {
+                _ = try LocalAuthority(directory: directory) { Date() + days * 86400 }.identity(
+                    role: "storage", hosts: [])
+            }
+        }
+    }
 }

@@ -107,9 +107,12 @@ package struct AuditLog: Sendable {
     func page(_ query: AuditQuery, from place: Place? = nil, count: Int, filesMax: Int = .max) throws -> Page {
         var page = Page()
         var read = 0
-        for file in try files().reversed() where place.map({ file <= $0.file }) ?? true {
+        let files = try files()
+        // If the clock was set back, the next day's files have earlier records too.
+        let lastDay = files.first { query.ends(before: $0.day) }?.day
+        for file in files.reversed() where place.map({ file <= $0.file }) ?? true {
             if query.begins(after: file.day) { return page }
-            if query.ends(before: file.day) { continue }
+            if let lastDay, file.day > lastDay { continue }
             guard read < filesMax else {
                 page.next = Place(file: file, lines: .max)
                 return page

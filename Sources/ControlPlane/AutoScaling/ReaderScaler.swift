@@ -70,6 +70,10 @@ package struct ReaderScaler: Sendable {
             }
             return
         }
+        // A clock that was set back must not prolong the cooldown.
+        if let last, let ended = last.ended, ended > now {
+            return try await end(last, of: id, failure: last.failure, now: now)
+        }
         let restSeconds = last?.ended.map { Int(now.seconds - $0.seconds) } ?? .max
         guard isSettled, last?.failure == nil || restSeconds >= Self.retrySeconds else { return }
         var demands: [TargetTracking.Demand] = []

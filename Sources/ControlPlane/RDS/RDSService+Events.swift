@@ -101,6 +101,8 @@ extension RDSService {
             id: try input.identifier("SubscriptionName", lengthMax: 255), topicARN: "", sourceType: nil,
             sources: (input.strings("SourceIds") ?? []).map { $0.lowercased() }, categories: [], isEnabled: true,
             created: .now, tags: try input.tags())
+        // Unlike the time of creation, this holds if the clock is set back.
+        record.delivered = state.events.keys.max() ?? ""
         _ = try input.required("SnsTopicArn")
         try change(&record, input)
         guard record.sources.isEmpty || record.sourceType != nil else {

@@ -100,7 +100,10 @@ package final class SealedStore: Sendable {
         try await write { db in
             // Read the clock in the transaction, so that no chunk sorts before one that a reader has already seen.
             let now = Int64(Date().timeIntervalSince1970 * 1000)
-            try Self.insert(value, in: series, at: now, master, key, db)
+            // That also holds if the clock was set back by up to an hour.
+            let sql = "SELECT max(time) FROM chunk WHERE grp = ? AND time BETWEEN ? AND ?"
+            let time = try Int64.fetchOne(db, sql: sql, arguments: [series.group, now, now + 3_600_000]) ?? now
+            try Self.insert(value, in: series, at: time, master, key, db)
             guard let note else { return }
             try db.execute(sql: "INSERT OR REPLACE INTO note VALUES (?, ?)", arguments: [note.name, note.value])
         }

@@ -13,6 +13,10 @@ internal import VolumeModel
 extension Backups {
     /// The pause after backups were removed for lack of space, so that they do not refill the disk over and over.
     private static let pauseWithoutRoom: Duration = .seconds(3600)
+    private static let expiryClock = Mutex(ExpiryClock())
+
+    /// Microseconds since 1970.
+    static var expiryTime: UInt64 { expiryClock.withLock { $0.read(now) } }
 
     /// Pins a restore point that the caller is about to refer to. Returns false if it is gone or being removed.
     func promise(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
@@ -98,12 +102,16 @@ extension Backups {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
         let since = onlyNewest ? .max : Self.moment(daysAgo: former.backupDays)
-        guard try expire(former.id, nil, since: former.keptUntil > Self.now ? since : nil).isEmpty else { return }
+        guard try expire(former.id, nil, since: former.keptUntil > Self.expiryTime ? since : nil).isEmpty else {
+            return
+        }
         try setup.metadata.forget(former)
         state.withLock { $0.volumes[former.id] = nil }
     }
 
-    private static func moment(daysAgo days: Int) -> UInt64 { now - UInt64(days) * 86_400_000_000 }
+    private static func moment(daysAgo days: Int) -> UInt64 {
+        UInt64(clamping: Int(expiryTime) - days * 86_400_000_000)
+    }
 
     /// - Parameters:
     ///   - backup: the volume's backup task; nil if it is no longer backed up
@@ -157,7 +165,7 @@ extension Backups {
             try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey.masterKey))
         found.formUnion(try readSnapshots().values.map(\.cluster.dataKey.masterKey))
         // Only snapshots remain of these volumes.
-        let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= Self.now }.map(\.id)
+        let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= Self.expiryTime }.map(\.id)
         for volume in try catalog.volumes() where !over.contains(volume) {
             if let note = try catalog.note(of: volume) { found.insert(note.dataKey.masterKey) }
         }

@@ -47,7 +47,8 @@ package struct LocalAuthority {
         let old = isUsed ? try Self.load(base).certificate : nil
         if old.map({ Self.isDue($0, now: now()) }) ?? true {
             let name = try old?.subject ?? Self.newName()
-            try Self.save(Self.makeAuthority(name, key: Self.loadKey(base), now: now()), to: base)
+            try Self.save(
+                Self.makeAuthority(name, key: Self.loadKey(base), from: old?.notValidBefore, now: now()), to: base)
         }
         try self.init(existingIn: directory, now: now)
     }
@@ -134,12 +135,13 @@ package struct LocalAuthority {
         }
     }
 
+    /// - Parameter start: that of the certificate being renewed, which may only be due because the clock is far ahead
     private static func makeAuthority(
-        _ name: DistinguishedName, key: Certificate.PrivateKey, now: Date
+        _ name: DistinguishedName, key: Certificate.PrivateKey, from start: Date?, now: Date
     ) throws -> Certificate {
         try Certificate(
             version: .v3, serialNumber: Certificate.SerialNumber(), publicKey: key.publicKey,
-            notValidBefore: now.addingTimeInterval(-Double(authorityDays) * 86400),
+            notValidBefore: start ?? now.addingTimeInterval(-Double(authorityDays) * 86400),
             notValidAfter: now.addingTimeInterval(Double(authorityDays) * 86400), issuer: name, subject: name,
             signatureAlgorithm: .ecdsaWithSHA256,
             extensions: try Certificate.Extensions {

@@ -20,7 +20,8 @@ extension Supervisor {
         var announced: Set<VolumeID> = []
         while !isEnding {
             do {
-                try setup.metadata.expireFormerVolumes()
+                try setup.metadata.expireFormerVolumes(
+                    now: Date(timeIntervalSince1970: Double(Backups.expiryTime) / 1e6))
                 for volume in try setup.metadata.removedVolumes()
                 where isForgotten(volume, &announced) && removeFromNodes(volume) {
                     CrashPoint.pass("volume-told")
