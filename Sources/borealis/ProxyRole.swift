@@ -27,6 +27,10 @@ struct ProxyRole: ParsableCommand {
         guard let yaml = try? String(contentsOfFile: path, encoding: .utf8) else {
             throw ValidationError("cannot read \(path)")
         }
+        return try parse(yaml, of: path)
+    }
+
+    private static func parse(_ yaml: String, of path: String) throws -> ProxyConfiguration {
         do { return try ProxyConfiguration(yaml: yaml) } catch {
             throw ValidationError("\(path) is not a valid proxy configuration: \(error)")
         }
@@ -78,12 +82,26 @@ struct ProxyRole: ParsableCommand {
             let source = DispatchSource.makeSignalSource(signal: SIGHUP, queue: .global())
             let path = config
             source.setEventHandler {
-                do { continuation.yield(try ProxyRole.load(path)) } catch {
+                do { continuation.yield(try ProxyRole.parse(Self.content(of: path, logger), of: path)) } catch {
                     logger.error("reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
                 }
             }
             source.activate()
             return (stream, source)
+        }
+
+        /// Waits until the file can be read. A proxy that is out of descriptors gets no second signal, and must not go
+        /// on admitting users who were removed.
+        private static func content(of path: String, _ logger: Logger) -> String {
+            var isReported = false
+            while true {
+                if let text = try? String(contentsOfFile: path, encoding: .utf8) { return text }
+                if !isReported {
+                    logger.error("cannot read the configuration; retrying", metadata: ["file": "\(path)"])
+                }
+                isReported = true
+                sleep(1)
+            }
         }
     }
 

@@ -108,10 +108,14 @@ struct Up: ParsableCommand {
         let pacer = StatusPacer()
         var last = ""
         while true {
-            let report = supervisor.status()
-            if report.hasStarted { return report }
-            if report.progressText != last && !quiet { Terminal.note(report.progressText) }
-            last = report.progressText
+            var text: String
+            do {
+                let report = try supervisor.status()
+                if report.hasStarted { return report }
+                text = report.progressText
+            } catch { text = "\(error)" }
+            if text != last && !quiet { Terminal.note(text) }
+            last = text
             pacer.pause()
         }
     }

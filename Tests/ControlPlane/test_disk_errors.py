@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import random
+import sqlite3
 import time
 
 import botocore.exceptions
@@ -73,3 +74,22 @@ def test_what_the_api_acknowledged_survives_failing_calls():
             assert calls.injected > 0
             work.check()
         api.region.command("audit", "verify")
+
+
+@pytest.mark.long
+def test_unreadable_metadata_deletes_no_instance():
+    with running("--no-demo") as api:
+        cluster, tags = api.create(), [{"Key": "a", "Value": "b"}]
+        api.rds.add_tags_to_resource(ResourceName=api.instance(f"{cluster}-1")["DBInstanceArn"], Tags=tags)
+        with contextlib.closing(sqlite3.connect(api.region.directory / "metadata.sqlite", isolation_level=None)) as metadata:
+            metadata.execute("UPDATE instance SET settings = 'x' || settings")
+            # Any write makes the supervisor read again.
+            api.rds.modify_db_cluster(DBClusterIdentifier=cluster, BackupRetentionPeriod=3, ApplyImmediately=True)
+
+            def is_reported():
+                assert api.instance(f"{cluster}-1")["TagList"] == tags
+                return api.region.status() is None
+            until("the status reports an error", is_reported, 30)
+            metadata.execute("UPDATE instance SET settings = substr(settings, 2)")
+        api.wait("db_cluster_available", DBClusterIdentifier=cluster)
+        assert api.instance(f"{cluster}-1")["TagList"] == tags

@@ -91,3 +91,14 @@ def test_the_case_of_table_names_is_fixed_at_creation(api):
         ]:
             with pytest.raises(api.rds.exceptions.ClientError, match="lower_case_table_names"):
                 change()
+
+
+def test_a_parameter_is_applied_once_the_engines_files_can_be_written(api):
+    with cluster_with(api, "aurora-postgresql", "15", {"work_mem": "5120"}) as name, connect(api, name) as client:
+        obstacle = api.region.directory / f"instances/{name}-1/engine/pg_ident.conf"
+        obstacle.unlink()
+        obstacle.mkdir()
+        modify(api, name, {"work_mem": "7168"})
+        api.region.wait_logged("region", str(obstacle))
+        obstacle.rmdir()
+        until("it is applied", lambda: client.execute("SHOW work_mem").fetchone() == ("7MB",), 20)

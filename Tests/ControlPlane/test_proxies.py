@@ -2,6 +2,7 @@
 """DB proxies through boto3: creation, target registration, use, modification, deletion and errors."""
 
 import json
+import resource
 
 import botocore.exceptions
 import psycopg
@@ -391,3 +392,20 @@ def test_users_of_mariadb_come_from_secrets_and_tokens(api, maria):
     finally:
         rds.delete_db_proxy(DBProxyName=name)
     until("the proxy is gone", lambda: gone(api, name), 30)
+
+
+@pytest.mark.long
+def test_a_proxy_without_descriptors_reloads_later(api, postgres):
+    made = create(api)
+    name, process = made["DBProxyName"], "proxy-" + made["DBProxyArn"].split(":")[-1]
+    api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[postgres])
+    host = available(api, name)["Endpoint"]
+    until("it answers", lambda: answers(host, sslmode="disable"), 30)
+    pid = api.region.process(process)
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+    api.rds.modify_db_proxy(DBProxyName=name, RequireTLS=True)
+    api.region.wait_logged(process, f"{process}.json")
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    until("TLS is required", lambda: answers(host) and not answers(host, sslmode="disable"), 20)
+    api.rds.delete_db_proxy(DBProxyName=name)

@@ -88,7 +88,12 @@ def test_security_groups_cannot_be_bypassed_to_reach_an_engine(machines):
                     heard.add(b"")
         return heard
     assert answers() == {b"S"}
+    # The first attempt to pass the change on fails.
+    obstacle = machines.region.directory / f"run/instance-demo-1.json.{machines.region.supervisor()}.new"
+    obstacle.mkdir()
     ec2.revoke_security_group_ingress(**everybody)
+    machines.region.wait_logged("control", "instance-demo-1.json")
+    obstacle.rmdir()
     until("the client is refused", lambda: answers() == {b""}, 20)
     ec2.authorize_security_group_ingress(**everybody)
     until("the client is admitted again", lambda: answers() == {b"S"}, 20)

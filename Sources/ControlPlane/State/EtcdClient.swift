@@ -67,6 +67,8 @@ struct EtcdClient: Sendable {
             guard failure.isFull, let revision = try await revision(of: changes, after: failure) else {
                 throw failure.error
             }
+            // The same value was there before, possibly under another lease.
+            for case .revision(_, revision) in conditions { throw failure.error }
             return revision
         }
         return answer.succeeded == true ? answer.header.number : nil

@@ -44,6 +44,8 @@ package final class InstanceRunner: Sendable {
         var progress: String?
         var process: ChildProcess?
         var enginePid: Int32?
+        /// Whether an error has kept the current settings from the engine's files.
+        var isOutdated = false
         var ring: String?
         var driver: VolumeDriver?
         var driverFailure: String?
@@ -245,7 +247,7 @@ package final class InstanceRunner: Sendable {
             if state.tending.lost != nil { state.tending.mayGoOn = true }
             if old.replication != new.replication || old.overrides != new.overrides { state.tending.hasNews = true }
         }
-        if isNew { try tellEngine(changesSince: old) }
+        if isNew || state.withLock({ $0.isOutdated }) { try tellEngine(changesSince: old) }
     }
 
     /// Applies the settings to the running engine. `runEngine` does so for an engine that is still being launched.
@@ -259,8 +261,10 @@ package final class InstanceRunner: Sendable {
                 metadata: ["instance": "\(role.id)", "reason": "\(reason)"])
             return restartEngine("restarting: \(reason)")
         }
+        state.withLock { $0.isOutdated = true }
         try engine.prepare()
         try engine.writeGuestList()
+        state.withLock { $0.isOutdated = false }
         if let signal = engine.reloadSignal, state.withLock({ $0.phase }) == .available { process.signal(signal) }
     }
 

@@ -135,7 +135,8 @@ package final class MetadataCopies: Sendable {
             try Self.put(MetadataStore(path: best.path, isReadOnly: true).database, in: directory.metadata)
             return best.path
         }
-        let used = storageRoles().map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
+        let roles = try Directory.namesIfPresent(in: "\(directory.path)/storage")
+        let used = roles.map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
         guard let used else { return nil }
         throw RegionError(
             "\(directory.metadata) is missing or empty, but \(used) holds volumes",

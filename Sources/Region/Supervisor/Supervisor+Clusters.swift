@@ -30,13 +30,11 @@ extension Supervisor {
                 try setup.saveCopies()
                 break
             }
-            try setup.saveRoles()
-            try tellInstances(of: id)
+            try saveAndTellInstances(of: id)
         case .setLogins:
             let id = try named(command.cluster)
             try setup.setLogins(command.logins, of: id)
-            try setup.saveRoles()
-            try tellInstances(of: id)
+            try saveAndTellInstances(of: id)
         case .setPause:
             try setup.metadata.setPause(after: command.pauseSeconds ?? 0, cluster: try named(command.cluster))
             try setup.saveCopies()
@@ -171,6 +169,13 @@ extension Supervisor {
                 try adopt(instance, keyKnown: true)
             }
         }
+    }
+
+    /// Like `tellInstances`, after saving the settings files. A repeated command may find nothing left to change in the
+    /// metadata, so it is `retell` that makes up for a failure.
+    func saveAndTellInstances(of cluster: String) throws {
+        try retellingOnError(cluster) { try setup.saveRoles() }
+        try tellInstances(of: cluster)
     }
 
     private func retellingOnError(_ cluster: String, _ body: () throws -> Void) throws {
@@ -363,6 +368,7 @@ extension Supervisor {
             logger.info(
                 "cannot send settings to a process", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
             if !keeper.client.isListening { tell(adoption, onceReady: keeper, as: pid) }
+            if error is RemoteError, let instance = adoption.instance { outdated.insert(instance.cluster) }
         }
     }
 

@@ -112,7 +112,8 @@ extension Supervisor {
             try setup.metadata.save(record)
             try setup.assignNetworkHosts()
             try setup.saveCopies()
-            if known == nil { try tellAddresses(of: cluster) }
+            // Instances need their cluster's addresses for their certificates, and to check IAM tokens.
+            if known == nil { try saveAndTellInstances(of: cluster.id) }
         }
         return try shownHost(id, orElse: record.host)
     }
@@ -123,14 +124,8 @@ extension Supervisor {
         try setup.metadata.removeEndpoint(id)
         try setup.saveCopies()
         if let cluster = try setup.metadata.clusters().first(where: { $0.id == known?.cluster }) {
-            try tellAddresses(of: cluster)
+            try saveAndTellInstances(of: cluster.id)
         }
-    }
-
-    /// Instances need their cluster's addresses for their certificates, and to check IAM tokens.
-    private func tellAddresses(of cluster: ClusterRecord) throws {
-        try setup.saveRoles()
-        try tellInstances(of: cluster.id)
     }
 
     /// The latest reports of all machines' endpoint processes.

@@ -21,12 +21,15 @@ extension Supervisor {
         let encoder = JSONEncoder()
         encoder.outputFormatting = .sortedKeys
         try ConfigurationFile.write(try encoder.encode(command.targets), to: targetsFile(role))
-        let isNew = try ConfigurationFile.write(try configuration(command, role), to: directory.configuration(role))
-        if let keeper = keepers.first(where: { $0.role == role }) {
-            if isNew { keeper.signal(SIGHUP) }
-        } else {
-            startService(role, subcommand: "proxy")
+        let (settings, keeper) = (try configuration(command, role), keepers.first { $0.role == role })
+        do {
+            if try ConfigurationFile.write(settings, to: directory.configuration(role)) { keeper?.signal(SIGHUP) }
+        } catch {
+            // The file may have been replaced nevertheless, and a retry would find it unchanged.
+            keeper?.signal(SIGHUP)
+            throw error
         }
+        if keeper == nil { startService(role, subcommand: "proxy") }
         guard let port = Self.port(of: command.configuration) else { return false }
         return keepers.contains { $0.role == role && $0.pid != nil }
             && command.hosts.allSatisfy { !Ports.isFree(port, host: $0) }

@@ -15,10 +15,11 @@ extension Supervisor {
     private static let frozenAfter: Duration = .seconds(2)
 
     /// Combines each process's own status with the supervisor's view of those that do not answer.
-    package func status() -> StatusReport {
+    /// - Throws: if the metadata cannot be read, because the control plane takes what is missing for deleted
+    package func status() throws -> StatusReport {
         let answers = processes()
         var report = StatusReport(
-            clusters: clusters(answers), nodes: nodes(answers),
+            clusters: try clusters(answers), nodes: nodes(answers),
             processes: ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
             faults: faults.withLock { $0.texts }, network: network(), failedDisks: failedDisks)
@@ -64,11 +65,11 @@ extension Supervisor {
 
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }
 
-    private func clusters(_ answers: [String: ProcessStatus]) -> [StatusReport.Cluster] {
-        guard let records = try? setup.metadata.clusters().filter(setup.isWanted) else { return [] }
+    private func clusters(_ answers: [String: ProcessStatus]) throws -> [StatusReport.Cluster] {
+        let records = try setup.metadata.clusters().filter(setup.isWanted)
         let instances = answers.values.flatMap(\.instances)
-        let known = (try? setup.metadata.instances()) ?? []
-        let volumes = (try? setup.metadata.volumes()) ?? []
+        let known = try setup.metadata.instances()
+        let volumes = try setup.metadata.volumes()
         return records.map { record in
             let own = known.filter { $0.cluster == record.id }
             let writer = instances.first { $0.cluster == record.id && $0.id == record.writer }

@@ -357,7 +357,7 @@ package final class Supervisor: Sendable {
     private func answer(_ request: AdminRequest, emit: (AdminReply) -> Bool) throws -> AdminReply {
         var reply = AdminReply(ok: true)
         switch request.command {
-        case .status: reply.region = status()
+        case .status: reply.region = try status()
         case .stop:
             isDownRequested.store(true, ordering: .releasing)
             SignalWaiter.requestStop()
