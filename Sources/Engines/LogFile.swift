@@ -56,7 +56,7 @@ package enum LogFile {
         defer { close(kept) }
         fchown(kept, status.st_uid, status.st_gid)
         var offset = max(0, status.st_size - keptBytesMax)
-        // Also copies what is appended in the meantime.
-        while sendfile(kept, log, &offset, bytesMax) > 0 {}
+        // Also copies what is appended in the meantime, within a limit: the engine could extend the file at no cost.
+        while offset - status.st_size < bytesMax, sendfile(kept, log, &offset, bytesMax) > 0 {}
     }
 }

@@ -172,11 +172,24 @@ package struct DataDirectory: Sendable {
                     remedy: "choose another directory with --data")
             }
         }
+        guard !Self.isSquatted(path) else {
+            throw RegionError(
+                "\(path) belongs to another account", remedy: "run as its owner, or choose another directory")
+        }
         guard chmod(path, mode) == 0, access(path, R_OK | W_OK | X_OK) == 0 else {
             throw RegionError(
                 "cannot use \(path): \(String(cString: strerror(errno)))",
                 remedy: "run as its owner, or choose another --data")
         }
+    }
+
+    /// Whether another account has created `path` in a place such as `/tmp`. It could replace the libraries in it.
+    private static func isSquatted(_ path: String) -> Bool {
+        let parent = (path as NSString).deletingLastPathComponent + "/."
+        guard let owner = try? FileManager.default.attributesOfItem(atPath: path)[.ownerAccountID] as? UInt,
+            let mode = try? FileManager.default.attributesOfItem(atPath: parent)[.posixPermissions] as? UInt
+        else { return false }
+        return owner != geteuid() && owner != 0 && mode & 0o002 != 0
     }
 
     /// Checks that the longest socket path that the region needs fits in a Unix socket address.

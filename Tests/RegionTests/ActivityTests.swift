@@ -251,4 +251,10 @@ import Testing
             decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
         #expect(statements.map { events.ranges(of: $0).count } == [1, 1, 1, 1])
     }
+
+    @Test func `a syntax error does not reveal a password`() throws {
+        let lines = ["ERROR:  syntax error at or near \"secret\"", "STATEMENT:  alter role x password secret"]
+        let (events, _) = try read(.postgres, Self.arrival + lines.map { Self.line($0, state: "42601") })
+        #expect(events.last?["errorMessage"] as? String == "syntax error")
+    }
 }

@@ -125,4 +125,14 @@ import Testing
             #expect(try FileManager.default.destinationOfSymbolicLink(atPath: metadata) == metadata)
         }
     }
+
+    @Test(.enabled(if: geteuid() == 0)) func `a directory that another account made in a public place is refused`()
+        throws
+    {
+        let path = "/tmp/data-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try #require(mkdir(path, 0o755) == 0 && chown(path, 65534, 65534) == 0)
+        #expect(throws: RegionError.self) { try DataDirectory(path: path).prepare() }
+        #expect(try FileManager.default.contentsOfDirectory(atPath: path).isEmpty)
+    }
 }

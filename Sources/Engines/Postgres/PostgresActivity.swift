@@ -239,5 +239,7 @@ struct PostgresActivity: ActivityReader {
         let start = text.firstRange(of: /(?i)\b(?:create|alter)\b/.wordBoundaryKind(.simple))?.upperBound
         let keyword = start.flatMap { text[$0...].firstRange(of: /(?i)password\b/.wordBoundaryKind(.simple)) }
         failed?.text = keyword.map { "\(text[..<$0.upperBound]) <REDACTED>" } ?? text
+        // A syntax error quotes the offending token, which may be the password.
+        if keyword != nil, failed?.exitCode == "42601" { failed?.error = "syntax error" }
     }
 }

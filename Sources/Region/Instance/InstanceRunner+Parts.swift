@@ -177,7 +177,7 @@ extension InstanceRunner {
         let size = (try? file.seekToEnd()) ?? 0
         // A log that is shorter than `start` has been rotated.
         try? file.seek(toOffset: max(start <= size ? start : 0, size > 4096 ? size - 4096 : 0))
-        let text = String(decoding: (try? file.readToEnd()) ?? Data(), as: UTF8.self)
+        let text = String(decoding: (try? file.read(upToCount: 8192)) ?? Data(), as: UTF8.self)
         let lines = text.split(separator: "\n").filter { !$0.allSatisfy(\.isWhitespace) }
         // MariaDB logs `ERROR: 1396` for a failed startup statement; PostgreSQL logs `ERROR:  ` for any failed
         // statement.

@@ -16,10 +16,11 @@ extension DatabaseQueue {
     func copy(to path: String) throws {
         let new = path + ".new"
         unlink(new)
-        try writeWithoutTransaction { try $0.execute(sql: "VACUUM INTO ?", arguments: [new]) }
-        let fd = open(new, O_RDWR | O_CLOEXEC)
+        // SQLite would create a file that everyone can read.
+        let fd = open(new, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         defer { if fd >= 0 { Glibc.close(fd) } }
-        guard fd >= 0, fchmod(fd, 0o600) == 0, fsync(fd) == 0, rename(new, path) == 0 else {
+        if fd >= 0 { try writeWithoutTransaction { try $0.execute(sql: "VACUUM INTO ?", arguments: [new]) } }
+        guard fd >= 0, fsync(fd) == 0, rename(new, path) == 0 else {
             throw RegionError(
                 "cannot write \(path): \(String(cString: strerror(errno)))",
                 remedy: "check its owner and the free space")
