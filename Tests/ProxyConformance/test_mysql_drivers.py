@@ -220,6 +220,13 @@ def test_local_infile_is_refused_unless_allowed(maria, tmp_path):
             with c.cursor() as cursor:
                 cursor.execute(f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li;" * 2)
             assert one(c, "SELECT count(*) FROM li") == 60000
+        with maria.connect(local_infile=True, read_timeout=20) as c:
+            c._execute_command(pymysql.constants.COMMAND.COM_QUERY, f"LOAD DATA LOCAL INFILE '{file}' INTO TABLE li")
+            assert c._read_packet().is_load_local_packet()
+            # A packet that is out of order, and whose content looks like the start of a command.
+            c._write_bytes(b"\x04\0\0\x09" + b"\0\0\x10\0")
+            c._rfile.read()  # until the proxy closes the connection
+        with maria.connect(local_infile=True, read_timeout=20) as c:
             c.cursor().execute("DROP TABLE li")
         # Allowed here, but this client has not asked for it.
         with maria.connect() as c:

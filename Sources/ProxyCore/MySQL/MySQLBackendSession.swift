@@ -400,6 +400,7 @@ public final class MySQLBackendSession {
             if first == 0xfb {
                 phase = .file
                 client?.fileEnded = false
+                client?.answerSequence = lastSequence &+ 1
                 return
             }
             var rest = payload

@@ -23,7 +23,7 @@ extension MySQLClientSession {
         toBackend: inout RelayOutput, toClient: inout RelayOutput
     ) throws(MySQLWireError) -> Need {
         while true {
-            if !passBody(&toBackend) { return .bytes }
+            if try !passBody(&toBackend) { return .bytes }
             if let fileError {
                 guard dropFile(fileError, &toClient) else { return .bytes }
                 continue
@@ -42,12 +42,15 @@ extension MySQLClientSession {
     }
 
     /// Forwards or drops the rest of a command; false if more bytes are needed.
-    private func passBody(_ out: inout RelayOutput) -> Bool {
+    private func passBody(_ out: inout RelayOutput) throws(MySQLWireError) -> Bool {
         while bodyRemaining > 0 || bodyContinues {
             guard var input = pending else { return false }
             if bodyRemaining == 0 {
                 guard let header = MySQLPacket.header(input, at: input.readerIndex) else { return false }
-                if !bodyDropped { out.append(input, from: input.readerIndex, to: input.readerIndex + 4) }
+                if !bodyDropped {
+                    try checkOrder(header.sequence)
+                    out.append(input, from: input.readerIndex, to: input.readerIndex + 4)
+                }
                 input.moveReaderIndex(forwardBy: 4)
                 bodyRemaining = header.length
                 bodyContinues = header.length == MySQLPacket.largestPayload
@@ -67,13 +70,20 @@ extension MySQLClientSession {
     /// One packet of a file the server asked for; the empty one is the last.
     private func passFile(_ out: inout RelayOutput) throws(MySQLWireError) -> Bool {
         guard var input = pending, let header = MySQLPacket.header(input, at: input.readerIndex) else { return false }
+        try checkOrder(header.sequence)
         out.append(input, from: input.readerIndex, to: input.readerIndex + 4)
         input.moveReaderIndex(forwardBy: 4)
         pending = input.readableBytes > 0 ? input : nil
         bodyRemaining = header.length
+        bodyContinues = header.length == MySQLPacket.largestPayload
         fileEnded = header.length == 0
         answerSequence = header.sequence &+ 1
         return true
+    }
+
+    /// After a packet that is out of order, a server reads the rest of a file as commands.
+    private func checkOrder(_ sequence: UInt8) throws(MySQLWireError) {
+        guard sequence == answerSequence else { throw .outOfOrder(expected: answerSequence, got: sequence) }
     }
 
     /// Drops one packet of a file whose backend was lost; false if the packet has not arrived yet.
