@@ -4,7 +4,7 @@ internal import AWSProtocol
 
 /// The AWS managed policies that are relevant here. They exist in every account, and modules refer to them by ARN.
 ///
-/// They match AWS's policies for the services that this endpoint offers, and omit other services.
+/// They approximate AWS's policies for the services that this endpoint offers, and omit other services.
 struct AWSManagedPolicy: Sendable {
     let arn: String
     let description: String
@@ -53,7 +53,10 @@ struct AWSManagedPolicy: Sendable {
         ),
         (
             "AmazonRDSFullAccess", "Provides full access to Amazon RDS.",
-            ["rds:*", "pi:*", "application-autoscaling:*"] + looks + streamLooks + networkLooks
+            looks + streamLooks + networkLooks + [
+                "rds:*", "pi:*", "application-autoscaling:*", "cloudwatch:PutMetricAlarm", "cloudwatch:DeleteAlarms",
+                "sns:ListSubscriptions", "sns:ListTopics", "sns:Publish",
+            ]
         ),
         (
             "AmazonRDSReadOnlyAccess", "Provides read only access to Amazon RDS.",
@@ -73,7 +76,10 @@ struct AWSManagedPolicy: Sendable {
         ("SecretsManagerReadWrite", "Provides read/write access to AWS Secrets Manager.", ["secretsmanager:*"]),
         ("AmazonSNSFullAccess", "Provides full access to Amazon SNS.", ["sns:*"]),
         ("AmazonSNSReadOnlyAccess", "Provides read only access to Amazon SNS.", topicLooks),
-        ("CloudWatchFullAccess", "Provides full access to CloudWatch.", ["cloudwatch:*", "logs:*"]),
+        (
+            "CloudWatchFullAccess", "Provides full access to CloudWatch.",
+            ["cloudwatch:*", "logs:*", "sns:*", "iam:GetPolicy", "iam:GetPolicyVersion", "iam:GetRole"]
+        ),
         ("CloudWatchReadOnlyAccess", "Provides read only access to CloudWatch.", looks + logLooks),
         ("CloudWatchLogsReadOnlyAccess", "Provides read only access to CloudWatch Logs.", logLooks),
         ("IAMFullAccess", "Provides full access to IAM.", ["iam:*"]),
