@@ -19,6 +19,15 @@ extension String {
         }
     }
 
-    /// Two strings have equal keys only if they have the same bytes.
+    package var exact: ExactText { ExactText(text: self) }
+
+    /// Like `exact`, for use in a longer string.
     package var exactKey: String { isASCII ? self : "¤" + hexUTF8 }
+}
+
+/// Text that equals only text with the same bytes.
+package struct ExactText: Hashable, Sendable {
+    fileprivate let text: String
+
+    package static func == (left: Self, right: Self) -> Bool { left.text.utf8.elementsEqual(right.text.utf8) }
 }

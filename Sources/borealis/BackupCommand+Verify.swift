@@ -33,8 +33,12 @@ extension BackupCommand {
         }
 
         private func check() throws -> [BackupCheck.Volume] {
+            // A region that has just started has no cached report.
+            let store =
+                try backups ?? (try? BackupCommand.report(region, isFresh: false))?.store
+                ?? BackupCommand.report(region, isFresh: true).store
             let check = try BackupCheck(
-                store: backups ?? BackupCommand.report(region, isFresh: true).store,
+                store: store,
                 keyring: keyring ?? region.directory.keyring, environment: ProcessInfo.processInfo.environment)
             let files = FileManager.default
             let staging = files.temporaryDirectory.appending(path: "borealis-verify-\(UUID())")

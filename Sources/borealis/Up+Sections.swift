@@ -255,7 +255,9 @@ extension Up {
             help: ArgumentHelp(
                 """
                 Make the region reachable from other machines, at an unused address range of their network, such as \
-                192.168.1.224/28, or at an address of this machine. `none` turns this off. Remembered. Default: none.
+                192.168.1.224/28, or at an address of this machine. `machines` serves each writer at the addresses of \
+                the region's machines, and `none` turns this off. Remembered. Default: machines if there are several, \
+                otherwise none.
                 """,
                 valueName: "range"))
         var network: String?

@@ -100,7 +100,10 @@ struct HTTPEndpoint: Sendable {
 
     private func respond(to request: Request, from source: String, _ budget: BodyBudget) async throws -> Response {
         let texts = request.headers.map(\.value) + [request.head.path, request.head.authority].compactMap(\.self)
-        guard !texts.contains(where: \.hasExcessiveMarks) else { return Response(status: .badRequest) }
+        guard !texts.contains(where: \.hasExcessiveMarks) else {
+            let text = "a header or the URL has more than \(String.marksMax) combining marks in a row\n"
+            return Response(status: .badRequest, text: text)
+        }
         var origin = CallOrigin(address: source)
         // No AWS operation uses these paths.
         switch role {
@@ -122,13 +125,9 @@ struct HTTPEndpoint: Sendable {
     private static func metrics(of plane: any DataPlane, _ audit: AuditTrail) async -> Response {
         do {
             let text = try await plane.metrics() + audit.metrics
-            return Response(
-                status: .ok, headers: [.contentType: "text/plain; version=0.0.4"],
-                body: ResponseBody(byteBuffer: ByteBuffer(string: text)))
+            return Response(status: .ok, text: text, type: "text/plain; version=0.0.4")
         } catch {
-            return Response(
-                status: .serviceUnavailable, headers: [.contentType: "text/plain"],
-                body: ResponseBody(byteBuffer: ByteBuffer(string: "\(error)\n")))
+            return Response(status: .serviceUnavailable, text: "\(error)\n")
         }
     }
 
@@ -183,5 +182,12 @@ struct HTTPEndpoint: Sendable {
         return Response(
             status: HTTPResponse.Status(code: answer.status), headers: fields,
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: answer.body)))
+    }
+}
+
+extension Response {
+    fileprivate init(status: HTTPResponse.Status, text: String, type: String = "text/plain") {
+        self.init(
+            status: status, headers: [.contentType: type], body: ResponseBody(byteBuffer: ByteBuffer(string: text)))
     }
 }

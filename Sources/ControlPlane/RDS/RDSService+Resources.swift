@@ -110,18 +110,9 @@ extension RDSService {
     /// The resource's name as it appears in its ARN, and its tags.
     private func find(_ type: String, _ text: String, in state: DesiredState) -> (name: String, tags: [Tag])? {
         switch type {
-        case "cluster": return (try? cluster(text, in: state)).map { ($0.id, $0.tags) }
-        case "global-cluster": return (try? globalCluster(text, in: state)).map { ($0.name, $0.tags) }
-        case "db": return (try? instance(text, in: state)).map { ($0.id, $0.tags) }
-        case "cluster-snapshot": return (try? snapshot(text, in: state)).map { ($0.id, $0.tags) }
-        case "cluster-pg": return (try? parameterGroup(.cluster, text, in: state)).map { ($0.name, $0.tags) }
-        case "pg": return (try? parameterGroup(.instance, text, in: state)).map { ($0.name, $0.tags) }
-        case "subgrp": return (try? subnetGroup(text, in: state)).map { ($0.id, $0.tags) }
-        case "cluster-endpoint": return (try? endpoint(text, in: state)).map { ($0.id, $0.tags) }
-        case "db-proxy": return (try? proxy(text, in: state)).map { ($0.resourceID, $0.tags) }
-        case "db-proxy-endpoint": return state.proxyEndpoints[text.lowercased()].map { ($0.resourceID, $0.tags) }
-        case "es": return (try? subscription(text, in: state)).map { ($0.id, $0.tags) }
-        default: return nil
+        case "global-cluster": (try? globalCluster(text, in: state)).map { ($0.name, $0.tags) }
+        case "db-proxy-endpoint": state.proxyEndpoints[text.lowercased()].map { ($0.resourceID, $0.tags) }
+        default: (try? tagged(type, text, in: state)).map { ($0.name, $0.tags) }
         }
     }
 }

@@ -24,8 +24,13 @@ extension RDSService {
         else {
             throw AWSError.invalidValue("Invalid resource name: \(arn.prefix(200))")
         }
-        let name = parts[6]
-        switch parts[5] {
+        // A proxy's ARN holds its resource ID instead of its name.
+        return try tagged(parts[5], parts[5] == "db-proxy" ? arn : parts[6], in: state)
+    }
+
+    /// - Parameter type: the resource type, as in an ARN
+    func tagged(_ type: String, _ name: String, in state: DesiredState) throws -> Tagged {
+        switch type {
         case "cluster":
             let record = try cluster(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.clusters[record.id]?.tags = $1 }
@@ -37,7 +42,7 @@ extension RDSService {
             let record = try instance(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.instances[record.id]?.tags = $1 }
         case "cluster-pg", "pg":
-            let record = try parameterGroup(parts[5] == "pg" ? .instance : .cluster, name, in: state)
+            let record = try parameterGroup(type == "pg" ? .instance : .cluster, name, in: state)
             return Tagged(name: record.name, tags: record.tags) {
                 $0.parameterGroups[record.id, default: record].tags = $1
             }
@@ -48,7 +53,7 @@ extension RDSService {
             let record = try endpoint(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.endpoints[record.id]?.tags = $1 }
         case "db-proxy":
-            let record = try proxy(account.arn("db-proxy", name), in: state)
+            let record = try proxy(name, in: state)
             return Tagged(name: record.resourceID, tags: record.tags) { $0.proxies[record.id]?.tags = $1 }
         case "db-proxy-endpoint": return try taggedEndpoint(name, in: state)
         case "target-group":
@@ -59,7 +64,7 @@ extension RDSService {
         case "es":
             let record = try subscription(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.subscriptions[record.id]?.tags = $1 }
-        default: throw AWSError.invalidValue("Invalid resource name: \(arn.prefix(200))")
+        default: throw AWSError.invalidValue("Invalid resource name: \(account.arn(type, name).prefix(200))")
         }
     }
 

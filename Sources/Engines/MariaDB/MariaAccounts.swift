@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 internal import Crypto
 
 /// The SQL that creates a new cluster's accounts before any client is admitted.

@@ -28,8 +28,8 @@ final class MariaLink: EngineLink {
     private let authority: String?
     /// Reader: the time of the latest writer start that has been replayed; empty if none was logged.
     private var writerStart: String?
-    /// Reader: the latest heartbeat that has been replayed, and since when.
-    private var replayed: (beat: Int64?, since: ContinuousClock.Instant)?
+    /// Reader: the latest heartbeat that has been replayed, and when to look for locks if no other follows.
+    private var replayed: (beat: Int64?, due: ContinuousClock.Instant)?
     /// How long a client's lock may hold up a reader's replay. Aurora restarts a reader that is this far behind.
     private static let lockPatience = Duration.seconds(60)
     private var secondary: MariaSecondary
@@ -107,10 +107,10 @@ final class MariaLink: EngineLink {
 
     /// Whether replay has stood still for too long and is waiting for a lock, which an idle transaction can hold.
     private func isLockedOut(at beat: Int64?) throws -> Bool {
-        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now) }
-        guard let replayed, replayed.since.duration(to: .now) > Self.lockPatience else { return false }
+        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now + Self.lockPatience) }
+        guard let replayed, replayed.due < .now else { return false }
         // InnoDB refreshes its transaction list only if nobody has read it for 0.1 s.
-        self.replayed?.since = .now - Self.lockPatience + .seconds(1)
+        self.replayed?.due = .now + .seconds(1)
         return try !blockedWorkers().isEmpty
     }
 

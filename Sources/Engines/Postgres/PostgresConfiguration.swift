@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// The settings PostgreSQL runs with on a volume, each with the reason why it is safe.
 ///
 /// Three kinds: `pinned` ones carry durability or keep the engine inside the shim's view and cannot be changed;

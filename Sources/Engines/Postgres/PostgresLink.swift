@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 internal import Glibc
 
 /// A session with a PostgreSQL server over its Unix socket: simple queries, one at a time, text results.

@@ -20,8 +20,8 @@ struct PoolKey: Hashable {
 
     /// Ignores the password, which may change while clients stay connected.
     static func == (left: PoolKey, right: PoolKey) -> Bool {
-        (left.role, left.credentials.user, left.database.exactKey, left.flags, left.isSplit)
-            == (right.role, right.credentials.user, right.database.exactKey, right.flags, right.isSplit)
+        (left.role, left.credentials.user.exact, left.database.exact, left.flags, left.isSplit)
+            == (right.role, right.credentials.user.exact, right.database.exact, right.flags, right.isSplit)
     }
 
     func hash(into hasher: inout Hasher) {

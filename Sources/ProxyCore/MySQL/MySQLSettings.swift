@@ -21,9 +21,9 @@ public final class MySQLSettings: Sendable, Equatable {
         public init() {}
 
         public static func == (left: Self, right: Self) -> Bool {
-            (left.database?.exactKey, left.multiStatements, left.names, left.variables, left.prepared)
-                == (right.database?.exactKey, right.multiStatements, right.names, right.variables, right.prepared)
-                && left.prepared.allSatisfy { $1.exactKey == right.prepared[$0]?.exactKey }
+            (left.database?.exact, left.multiStatements, left.names, left.variables, left.prepared)
+                == (right.database?.exact, right.multiStatements, right.names, right.variables, right.prepared)
+                && left.prepared.allSatisfy { $1.exact == right.prepared[$0]?.exact }
         }
 
         /// NAMES and the four variables it stands for overrule each other.
@@ -85,7 +85,7 @@ public final class MySQLSettings: Sendable, Equatable {
         if self == applied { return [] }
         var steps: [Step] = []
         let (old, new) = (applied.content, content)
-        let isOtherDatabase = new.database?.exactKey != old.database?.exactKey
+        let isOtherDatabase = new.database?.exact != old.database?.exact
         if let database = new.database, isOtherDatabase { steps.append(.initDatabase(database)) }
         if new.multiStatements != old.multiStatements { steps.append(.multiStatements(new.multiStatements)) }
         var parts: [String] = []
@@ -110,7 +110,7 @@ public final class MySQLSettings: Sendable, Equatable {
             let assignments = parts.filter { $0.hasPrefix("@") == isUser }
             if !assignments.isEmpty { steps.append(.query("SET " + assignments.joined(separator: ","))) }
         }
-        func differs(_ name: String) -> Bool { new.prepared[name]?.exactKey != old.prepared[name]?.exactKey }
+        func differs(_ name: String) -> Bool { new.prepared[name]?.exact != old.prepared[name]?.exact }
         for name in old.prepared.keys.sorted() where differs(name) {
             steps.append(.query("DEALLOCATE PREPARE \(MySQLText.identifier(name))"))
         }
@@ -151,10 +151,7 @@ public final class MySQLSettings: Sendable, Equatable {
 
 /// Quoting for SQL that the proxy generates.
 public enum MySQLText {
-    public static func identifier(_ name: String) -> String {
-        // By scalars, because a backtick can form a single `Character` with its neighbor.
-        "`" + name.unicodeScalars.map { $0 == "`" ? "``" : String($0) }.joined() + "`"
-    }
+    public static func identifier(_ name: String) -> String { name.quoted(by: "`") }
 
     /// A system variable's value, as the server reports it, in a form SET takes: numbers bare, everything else as a
     /// string without characters that would need escapes.

@@ -146,7 +146,7 @@ extension PostgresClientSession {
             } else if last != nil || (committed.resetsAll && key != "session_authorization") {
                 // Either the default has changed, or a function has set the parameter after the RESET.
                 if observed[name] != nil, defaults[name] != value { needsAudit = true }
-            } else if let previous = observed[name], previous.exactKey != value.exactKey {
+            } else if let previous = observed[name], previous.exact != value.exact {
                 values[key] = .value(value)
             }
         }

@@ -260,7 +260,7 @@ extension PostgresClientSession {
         } else if effects != .plain || !namedPortalEffects.isEmpty,
             let name = input.getString(at: start, length: end - start)?.boundingMarks
         {
-            namedPortalEffects[name.exactKey] = effects
+            namedPortalEffects[name.exact] = effects
         }
     }
 
@@ -270,7 +270,7 @@ extension PostgresClientSession {
         if input.getInteger(at: start, as: UInt8.self) != 0 {
             if namedPortalEffects.isEmpty { return nil }
             guard let (name, _) = input.postgresString(at: start, limit: limit) else { return nil }
-            effects = namedPortalEffects[name.exactKey] ?? .plain
+            effects = namedPortalEffects[name.exact] ?? .plain
         }
         guard case .statements(let list) = effects else { return nil }
         let detail = ExpectationDetail()

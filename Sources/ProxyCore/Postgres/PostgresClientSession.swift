@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
 public import NIOCore
 public import PostgresWire
 
@@ -113,7 +114,7 @@ public final class PostgresClientSession {
     /// How many transactions have ended.
     var transactions: UInt64 = 0
     var portalEffects: ScriptEffects = .plain
-    var namedPortalEffects: [String: ScriptEffects] = [:]
+    var namedPortalEffects: [ExactText: ScriptEffects] = [:]
 
     // MARK: Requests in flight
 

@@ -25,7 +25,7 @@ public final class SessionSettings: Sendable, Equatable {
         public static func == (left: Self, right: Self) -> Bool {
             switch (left, right) {
             case (.text(let left), .text(let right)), (.value(let left), .value(let right)):
-                left.utf8.elementsEqual(right.utf8)
+                left.exact == right.exact
             default: false
             }
         }
@@ -134,17 +134,7 @@ struct SettingChanges {
 public enum SQLText {
     /// A string constant; the E'' form is used where a backslash would mean different things.
     public static func literal(_ text: String) -> String {
-        var quoted = ""
-        var escapes = false
-        for character in text.unicodeScalars {
-            if character == "'" { quoted.unicodeScalars.append("'") }
-            if character == "\\" {
-                quoted.unicodeScalars.append("\\")
-                escapes = true
-            }
-            quoted.unicodeScalars.append(character)
-        }
-        return (escapes ? " E'" : "'") + quoted + "'"
+        (text.utf8.contains(UInt8(ascii: "\\")) ? " E" : "") + text.quoted(by: "'", doublingBackslashes: true)
     }
 
     /// An expression for a string that means the same under any `client_encoding`.
@@ -153,14 +143,7 @@ public enum SQLText {
         return "pg_catalog.convert_from(pg_catalog.decode('\(text.hexUTF8)','hex'),'UTF8')"
     }
 
-    public static func identifier(_ name: String) -> String {
-        var quoted = "\""
-        for character in name.unicodeScalars {
-            if character == "\"" { quoted.unicodeScalars.append("\"") }
-            quoted.unicodeScalars.append(character)
-        }
-        return quoted + "\""
-    }
+    public static func identifier(_ name: String) -> String { name.quoted(by: "\"") }
 
     /// Quotes each dot-separated part of a parameter name.
     static func parameter(_ name: String) -> String {

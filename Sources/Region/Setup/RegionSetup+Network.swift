@@ -22,7 +22,7 @@ extension RegionSetup {
         guard let range = AddressRange(text) else {
             throw RegionError(
                 "`\(text)` is not an address range",
-                remedy: "write it as 192.168.1.224/28; or give an address of this machine, or none")
+                remedy: "write it as 192.168.1.224/28; or give an address of this machine, `machines` or `none`")
         }
         if let obstacle = MachineNetwork.read().obstacle(to: range) { throw obstacle }
         guard text.prefix(while: { $0 != "/" }) == range.address(at: 0) else {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import Engines
+import ClientText
 import Testing
 
 @Suite struct QuotingTests {
