@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import random
 import subprocess
 import threading
 
@@ -95,19 +96,20 @@ class CacheTorture(Torture):
             connection.execute(f"INSERT INTO wide SELECT generate_series(1, {self.ROWS}), 0, ''")
         threading.Thread(target=self.churn, daemon=True).start()
 
-    def move(self):
+    def move(self, rng):
         """Updates random rows without changing their sum. A failure is acceptable, but not a missing row."""
         with contextlib.suppress(psycopg.OperationalError), self.region.connect(deadline=60) as connection:
             for _ in range(50):
-                rows = self.rng.sample(range(1, self.ROWS), 2)
+                rows = rng.sample(range(1, self.ROWS), 2)
                 moved = connection.execute(
                     "UPDATE wide SET n = n + CASE i WHEN %s THEN 1 ELSE -1 END WHERE i = ANY(%s)", [rows[0], rows])
                 assert moved.rowcount == 2
 
     def churn(self):
+        rng = random.Random(self.seed)
         try:
             while not self.ended.is_set():
-                self.move()
+                self.move(rng)
         except Exception as error:
             self.wrong.append(error)
 
