@@ -19,8 +19,9 @@ public enum ChunkKind: UInt8, Sendable, CaseIterable {
 
 /// A chunk before it is sealed, or after it was opened.
 public struct PlainChunk: Sendable {
-    /// Chunks are cut at about this size; one with a single large entry may be longer. With a whole block on top it is
-    /// still under 64 KiB, which matters because a `ByteBuffer` rounds its capacity up to a power of two.
+    /// Chunks are cut at about this size, or earlier (`Chunker`); one with a single large entry may be longer. With a
+    /// whole block on top it is still under 64 KiB, which matters because a `ByteBuffer` rounds its capacity up to a
+    /// power of two.
     public static let target = 55 << 10
     /// No chunk is longer: the target, and the longest record or entry on top.
     public static let longest = 8 << 20
@@ -44,9 +45,14 @@ public struct PlainChunk: Sendable {
 ///
 /// Entries must come in order. A block's versions stay in one chunk unless they alone are longer than a chunk.
 public struct Chunker {
+    /// A chunk with this many blocks is already cut at this length. Random updates leave small entries in many deltas,
+    /// and a read has to decrypt and decompress a chunk of each.
+    private static let early = (blocks: 32, bytes: PlainChunk.target / 4)
+
     private let kind: ChunkKind
     private var first: BlockKey?
     private var last: BlockKey?
+    private var blocks = 0
     private var continues = false
     private var bytes = ByteBuffer()
 
@@ -60,11 +66,13 @@ public struct Chunker {
         _ key: BlockKey = .lowest, emit: (PlainChunk) throws -> Void, write: (inout ByteBuffer) -> Void
     ) throws {
         let size = bytes.readableBytes
-        if size >= PlainChunk.target, last != key || size >= 4 * PlainChunk.target || kind != .entries {
+        let target = kind == .entries && blocks >= Self.early.blocks ? Self.early.bytes : PlainChunk.target
+        if size >= target, last != key || size >= 4 * PlainChunk.target || kind != .entries {
             try flush(emit)
             continues = kind == .entries && last == key
         }
         if first == nil { first = key }
+        if last != key { blocks += 1 }
         last = key
         write(&bytes)
     }
@@ -73,9 +81,10 @@ public struct Chunker {
         guard let start = first else { return }
         try emit(PlainChunk(kind: kind, first: start, continues: continues, bytes: bytes))
         first = nil
+        blocks = 0
         continues = false
-        bytes = ByteBuffer()
-        bytes.reserveCapacity(PlainChunk.target)
+        // A layer's chunks may all be in memory at once, and neighbours are of similar length.
+        bytes = ByteBufferAllocator().buffer(capacity: min(bytes.readableBytes, PlainChunk.target))
     }
 }
 
