@@ -14,7 +14,7 @@
 static int fetch_file(const char *path) {
     struct bx_place place;
     if (bx_place_following(AT_FDCWD, path, &place) != 0) return -1;
-    return place.where == BX_VOLUME ? bx_make_whole(place.path) : 0;
+    return place.where == BX_VOLUME ? bx_make_whole(place.path, false) : 0;
 }
 
 // Among the files that match `pattern`, fetches those whose name occurs in the command, and their successors.

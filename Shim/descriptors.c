@@ -30,7 +30,6 @@ static int track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t 
     file->streak = 0;
     file->inode = inode;
     file->id = id;
-    if (kind == BX_KIND_FILE && (bx_load(&bx.files[slot].flags) & BX_FILE_HOLES)) file->flags |= BX_FD_HOLES;
     __atomic_store_n(&file->kind, (uint8_t)kind, __ATOMIC_RELEASE);
     if (BX_UNLIKELY(fd <= STDERR_FILENO) && kind == BX_KIND_FILE) bx_replace_standard_stream(fd);
     return 0;
@@ -79,8 +78,9 @@ static int open_despite_mode(int fd, const char *link) {
     return made >= 0 ? made : bx_real.open(link, O_RDONLY | O_CLOEXEC, 0);
 }
 
-// A separate open file description, because SEEK_DATA on the program's descriptor would move its offset.
-int bx_private_descriptor(int fd, struct bx_fd *file) {
+int bx_writing_descriptor(int fd, struct bx_fd *file) {
+    // With O_APPEND, Linux ignores the offset of a pwrite.
+    if ((file->flags & (BX_FD_WRITABLE | BX_FD_APPEND)) == BX_FD_WRITABLE) return fd;
     int held = __atomic_load_n(&file->private_fd, __ATOMIC_ACQUIRE) - 1;
     if (held >= 0) return held;
     char link[40];
@@ -506,7 +506,7 @@ int fcntl64(int fd, int command, ...) {
     return control(fd, command, argument);
 }
 
-// A reflink would change a volume file without a write, or copy its holes as content. Programs fall back to copying.
+// A reflink would change a volume file without a write, or copy absent blocks as content. Programs fall back to copying.
 int ioctl(int fd, unsigned long request, ...) {
     BX_POINTER_ARGUMENT(request)
     if (request == FIONBIO) bx_make_ordinary(fd);

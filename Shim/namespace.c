@@ -30,7 +30,8 @@ static int hold(struct named *named, int dir, const char *path) {
 static void let_go(struct named *named, bool removed) {
     if (named->fd < 0) return;
     const int error = errno;
-    if (removed && S_ISREG(named->st.st_mode) && named->st.st_nlink == 1) bx_table_remove(named->st.st_ino, named->id);
+    if (removed && S_ISREG(named->st.st_mode) && named->st.st_nlink == 1 && bx_prepare_removal(named->fd, &named->st))
+        bx_table_remove(named->st.st_ino, named->id);
     bx_real.close(named->fd);
     errno = error;
 }
@@ -53,10 +54,10 @@ static int cross(const char *what, const char *path) {
     return -1;
 }
 
-// Fetches all of a file that is about to move out of the volume, where a hole would be read as zeros. If the
-// cache cannot hold it, EXDEV makes programs such as mv copy it instead.
+// Fetches all of a file that is about to move out of the volume, where an absent block would be read as zeros. If
+// that races with an eviction, EXDEV makes programs such as mv copy it instead.
 static int make_whole(const char *path) {
-    const int status = bx_make_whole(path);
+    const int status = bx_make_whole(path, true);
     return status != 0 && errno == EAGAIN ? cross("rename", path) : status;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reading and mapping. For a file with nothing absent, a `pread` costs a few loads more than the real call.
+// Reading and mapping. For a block that is present, a `pread` costs a few loads more than the real call.
 #include "exports.h"
 
 // Runs `call` (which assigns `n`) with [at, at + size) present. If the driver evicts from the file in the meantime, the
@@ -125,12 +125,9 @@ static int advise(int fd, off_t offset, off_t length, int advice) {
 int posix_fadvise(int fd, off_t offset, off_t length, int advice) { return advise(fd, offset, length, advice); }
 int posix_fadvise64(int fd, off64_t offset, off64_t length, int advice) { return advise(fd, offset, length, advice); }
 
-// Makes [offset, offset + length) present permanently, because reads through a mapping bypass the shim. The driver
-// marks an eviction and then checks the flag; we do the reverse, so at least one side sees the other.
+// Makes [offset, offset + length) present permanently, because reads through a mapping bypass the shim.
 static int hold_present(int fd, struct bx_fd *file, off_t offset, size_t length) {
-    uint32_t slot;
-    // An unlinked file is never evicted, because the driver opens files by path.
-    if (bx_table_find(file->inode, &slot) == file->id) __atomic_fetch_or(&bx.files[slot].flags, BX_FILE_MAPPED, __ATOMIC_SEQ_CST);
+    bx_pin(file);
     int present;
     BX_GUARDED_READ(fd, file, offset, length, present, 0);
     return present;

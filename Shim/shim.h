@@ -19,6 +19,7 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+#include "borealis_absent.h"
 #include "borealis_ring.h"
 
 #define BX_LIKELY(x) __builtin_expect(!!(x), 1)
@@ -63,6 +64,7 @@ struct bx_state {
     bx_ring *ring;
     uint8_t *usage;
     bx_file *files;
+    bx_maps maps;
     bx_fetch *fetches;
     char *fetch_data;
     char *log;
@@ -113,7 +115,7 @@ int bx_path_of_descriptor(int fd, char *to, size_t room);
 // ---- Descriptors (descriptors.c).
 
 enum bx_kind { BX_KIND_NONE = 0, BX_KIND_FILE = 1, BX_KIND_DIRECTORY = 2, BX_KIND_PRIVATE = 3, BX_KIND_CLIENT = 4 };
-enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4, BX_FD_HOLES = 8 };
+enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4 };
 
 #define BX_DESCRIPTORS 65536
 
@@ -137,9 +139,9 @@ struct bx_fd {
     uint8_t kind;
     uint8_t flags;
     bool synced;        // atomic: the last operation other than a read was a sync
-    uint8_t streak;     // atomic: consecutive chunks read in ascending order, capped at the read-ahead
-    int32_t private_fd; // companion descriptor plus one, closed with this one: a separate description for SEEK_DATA
-                        // and fills, or a client's knock; for BX_KIND_PRIVATE, the owner plus one
+    uint8_t streak;     // atomic: how steadily chunks are read in ascending order, capped at the read-ahead
+    int32_t private_fd; // companion descriptor plus one, closed with this one: a separate description for storing
+                        // fetched blocks, or a client's knock; for BX_KIND_PRIVATE, the owner plus one
     uint32_t slot;      // in the file table
     uint32_t last_chunk; // atomic: the chunk read last, if blocks may be absent
     uint32_t last_extent; // atomic: the extent used last, plus one
@@ -168,7 +170,8 @@ void bx_classify_inherited(void);
 void bx_forget_descriptor(int fd);
 // Routes stdin, stdout or stderr through the shim (stream.c).
 void bx_replace_standard_stream(int fd);
-int bx_private_descriptor(int fd, struct bx_fd *file);
+// A descriptor of the file that can write at any offset: `fd` itself, or its companion. -1 with errno.
+int bx_writing_descriptor(int fd, struct bx_fd *file);
 // The file's size, or -1 with errno.
 off_t bx_size(int fd);
 int bx_open_any(int dir, const char *path, int flags, mode_t mode);
@@ -191,8 +194,6 @@ static inline bool bx_failed(void) { return __atomic_load_n(&bx.ring->state, __A
 // Claims room for an entry with `body` bytes after the header. NULL with errno EIO when the volume has failed.
 bx_entry *bx_reserve(uint16_t op, uint32_t body);
 void bx_publish(bx_entry *entry);
-// Makes later fetches wait for all entries reserved so far. Call before content is removed from a local file.
-static inline void bx_raise_barrier(void) { bx_max64(&bx.ring->barrier, bx_load(&bx.ring->tail)); }
 // BX_COMMITTED or BX_ABANDONED. A null entry (nothing is shipped) is allowed.
 void bx_finish(bx_entry *entry, uint32_t state);
 // An entry that names one or two paths, published. `*entry` is NULL when nothing is shipped. -1 with errno on failure.
@@ -239,32 +240,32 @@ void bx_unlock_names(void);
 void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64_t to);
 void bx_unlock_span(const struct bx_lock_set *set);
 
-// ---- Absent blocks (holes.c).
+// ---- Absent blocks (absent.c). The driver may evict at any time, so an answer holds only under the chunk's range lock,
+// or for as long as `bx_evictions` stays even and unchanged.
 
-#define BX_HOLE 4096u
-
-// How much of a write lies in its first block. Holes are written one block per call: when a longer write runs out of
-// space, ext4 with large folios leaves zeros in the blocks that it had reserved, and those would pass for present.
-static inline size_t bx_within_block(off_t offset, size_t length) {
-    const size_t room = BX_HOLE - (size_t)offset % BX_HOLE;
-    return length < room ? length : room;
-}
-
-// Whether blocks of the file can be absent. The driver may evict at any time, so the answer holds only under a range
-// lock, or for as long as `bx_evictions` stays even and unchanged.
-bool bx_may_have_holes(struct bx_fd *file);
-// Like `bx_may_have_holes`, but false once all absent blocks have been fetched. Any hole is then a run of zeros.
+// False if all of the file's blocks are present.
 bool bx_may_lack_blocks(struct bx_fd *file);
+// The mask of the chunk that holds `offset`, or BX_REST_PRESENT if no block is absent from that chunk on.
+#define BX_REST_PRESENT (-1)
+int bx_absent(int fd, struct bx_fd *file, off_t offset);
+// Marks the blocks that [from, to) touches as present. The caller holds their range locks.
+void bx_mark_present(struct bx_fd *file, off_t from, off_t to);
 uint32_t bx_evictions(struct bx_fd *file);
+bool bx_was_evicted_from(struct bx_fd *file);
+// Lets no further eviction from the file begin.
+void bx_pin(struct bx_fd *file);
 // Counts a read or write towards keeping its extent in the cache.
 void bx_note_use(struct bx_fd *file, off_t offset);
-// Finds the first hole in [from, to). Returns 1, 0 if there is none, or -1 with errno. Everything past the end of the
-// file counts as a hole. Moves the descriptor's offset.
-int bx_find_hole(int fd, off_t from, off_t to, off_t *begin, off_t *end);
+bool bx_is_removed(struct bx_fd *file);
+// Call when a file has lost its last name. False if it must stay in the file table. `fd` may be an O_PATH descriptor.
+bool bx_prepare_removal(int fd, const struct stat *info);
+
+// ---- Fetching (fetch.c).
+
 // Makes [offset, offset + length) present. `locked`: the caller holds the range locks.
 int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, bool locked);
-// Makes all of a file present. Fails with EAGAIN if blocks were evicted meanwhile.
-int bx_make_whole(const char *path);
+// Makes all of a file present. Fails with EAGAIN if blocks were evicted meanwhile. `pin`: keep it so.
+int bx_make_whole(const char *path, bool pin);
 // Tells the driver that [offset, offset + length) is about to be read. Does not wait, and the hint may be lost. A
 // length of 0 means to the end of the file.
 void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length);
@@ -280,6 +281,5 @@ ssize_t bx_read_plain(int fd, void *to, size_t length);
 ssize_t bx_pread_plain(int fd, void *to, size_t length, off_t offset);
 // Ships everything in a file that the volume does not know yet, under its new id.
 int bx_ship_content(int fd, uint64_t id, uint64_t size);
-ssize_t bx_pwrite_all(int fd, const char *from, size_t length, off_t offset);
 
 #endif

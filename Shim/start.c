@@ -47,16 +47,18 @@ static void map_ring(const char *path) {
                 ring->file_table_offset + ring->file_table_slots * sizeof(bx_file) <= total &&
                 ring->fetch_offset + ring->fetch_slots * sizeof(bx_fetch) <= total &&
                 ring->fetch_data_offset + ring->fetch_slots * BX_FETCH_BYTES <= total &&
-                ring->log_offset + ring->log_bytes <= total;
+                ring->log_offset + ring->log_bytes <= total &&
+                ring->maps_offset + ring->maps_places * sizeof(bx_section) <= total;
     bool shaped = ring->log_bytes >= 4 * BX_WRITE_MAX && (ring->log_bytes & (ring->log_bytes - 1)) == 0 &&
                   ring->file_table_slots >= BX_FILE_PROBE &&
                   (ring->file_table_slots & (ring->file_table_slots - 1)) == 0 && ring->fetch_slots > 0;
     if (!fits || !shaped) refuse("invalid ring layout", path);
     // Where the system allows it, fewer and larger pages: every process takes its own faults on the ring.
-    madvise(map, total, MADV_HUGEPAGE);
+    madvise(map, ring->log_offset + ring->log_bytes, MADV_HUGEPAGE);
     bx.ring = ring;
     bx.usage = (uint8_t *)map + ring->usage_offset;
     bx.files = (bx_file *)((char *)map + ring->file_table_offset);
+    bx.maps = (bx_maps){(bx_section *)((char *)map + ring->maps_offset), ring->maps_places};
     bx.fetches = (bx_fetch *)((char *)map + ring->fetch_offset);
     bx.fetch_data = (char *)map + ring->fetch_data_offset;
     bx.log = (char *)map + ring->log_offset;

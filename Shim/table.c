@@ -29,7 +29,7 @@ uint64_t bx_table_find(uint64_t inode, uint32_t *slot) {
 
 int bx_table_insert(uint64_t inode, uint64_t id, uint32_t *slot) {
     uint32_t at = slot_of(inode);
-    // A slot that is there already was left by a process that died between its unlink and the removal; the kernel
+    // A slot that is there already was left by a process that could not remove it after its unlink; the kernel
     // has given the inode to us since. Otherwise claim a free one.
     for (uint64_t step = 0; at == BX_NO_SLOT && step < BX_FILE_PROBE; step++) {
         uint64_t try = place_of(inode, step);
@@ -47,7 +47,7 @@ int bx_table_insert(uint64_t inode, uint64_t id, uint32_t *slot) {
         return -1;
     }
     bx_store(&bx.files[at].flags, 0);
-    bx_store(&bx.files[at].evictions, 0);
+    bx_store(&bx.files[at].map, 0);
     bx_store(&bx.files[at].id, id);
     *slot = at;
     return 0;

@@ -48,35 +48,30 @@ static void return_buffers(struct buffers *buffers) {
     else munmap(buffers, sizeof *buffers);
 }
 
-// ---- The end of a file. It moves only under the range lock of the chunk that it is in.
-
-static bool write_zeros(int fd, struct bx_fd *file, off_t from, off_t to) {
-    static const char zeros[65536];
-    // With O_APPEND, Linux ignores the offset of a pwrite.
-    if ((file->flags & BX_FD_APPEND) && (fd = bx_private_descriptor(fd, file)) < 0) return false;
-    while (from < to) {
-        size_t n = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
-        if (bx_pwrite_all(fd, zeros, n, from) != (ssize_t)n) return false;
-        from += (off_t)n;
+// Writes it all, or sets errno.
+static bool write_all(int fd, const char *from, size_t length, off_t offset) {
+    for (size_t done = 0; done < length;) {
+        const ssize_t n = bx_real.pwrite(fd, from + done, length - done, offset + (off_t)done);
+        if (n == 0) errno = ENOSPC;
+        if (n > 0) done += (size_t)n;
+        else if (errno != EINTR) return false;
     }
     return true;
 }
 
 // Makes the block present that `at` cuts in two, if any. The caller holds its range lock.
 static int complete_block(int fd, struct bx_fd *file, off_t at) {
-    return bx_make_present(fd, file, at & ~(off_t)(BX_HOLE - 1), at & (BX_HOLE - 1), true);
+    return bx_make_present(fd, file, at - at % BX_BLOCK, (uint64_t)at % BX_BLOCK, true);
 }
+
+// ---- The end of a file. It moves only under the range lock of the chunk that it is in.
 
 // Call before the end moves from `old` to `size`, with the range between them locked.
 static int prepare_end(int fd, struct bx_fd *file, off_t old, off_t size) {
-    // btrfs zeroes the rest of a partial last block. If the block was absent, it would then pass for present.
     if (complete_block(fd, file, old < size ? old : size) != 0) return -1;
-    // A mount's truncations never reach the volume, so a fetch would fill a new hole with stale content.
-    if (bx_shipping() || !bx_may_have_holes(file) || write_zeros(fd, file, old, size)) return 0;
-    int error = errno;
-    bx_real.ftruncate(fd, old);
-    errno = error;
-    return -1;
+    // A process that was killed during a truncation may have left bits beyond the end.
+    bx_mark_present(file, old, size);
+    return 0;
 }
 
 // Locks [from, to), starting earlier if the file ends before it. Returns the size, or -1; the caller unlocks either way.
@@ -109,22 +104,18 @@ struct piece {
     size_t length;
     off_t offset;
     bool positioned; // pwrite rather than write
-    bool holes;      // some of the old content may be absent
     bool awaited;    // a sync is likely to follow
     size_t old;      // number of bytes before the old end of the file
     off_t old_end;   // the old end of the file
     size_t count;    // number of ranges
-    bool forced;     // some ranges are included because the old content is absent
 };
 
 // Writes it all, or sets errno and returns how much was written.
 static size_t store(const struct piece *piece) {
-    const bool fills = bx_shipping() ? piece->forced : bx_may_lack_blocks(piece->file);
     size_t done = 0;
     while (done < piece->length) {
         const char *from = piece->buffers->copy + done;
         size_t left = piece->length - done;
-        if (BX_UNLIKELY(fills)) left = bx_within_block(piece->offset + (off_t)done, left);
         ssize_t n = piece->positioned ? bx_real.pwrite(piece->fd, from, left, piece->offset + (off_t)done)
                                       : bx_real.write(piece->fd, from, left);
         if (n < 0 && errno == EINTR) continue;
@@ -134,34 +125,31 @@ static size_t store(const struct piece *piece) {
         }
         done += (size_t)n;
     }
+    if (BX_LIKELY(done == piece->length)) bx_mark_present(piece->file, piece->offset, piece->offset + (off_t)done);
     return done;
 }
 
-// Punches a block that may have been absent. Others are rewritten if possible, because readers take no lock.
-static bool restore_block(const struct piece *piece, size_t at, size_t length) {
-    const char *old = piece->buffers->old + at;
-    const off_t offset = piece->offset + (off_t)at;
-    const bool covered = offset % BX_HOLE == 0 && (length == BX_HOLE || offset + (off_t)length == piece->old_end);
-    const bool present = !covered || old[0] != 0 || memcmp(old, old + 1, length - 1) != 0;
-    if (present && bx_pwrite_all(piece->fd, old, length, offset) == (ssize_t)length) return true;
-    return bx_real.fallocate(piece->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset & ~(off_t)(BX_HOLE - 1), BX_HOLE) == 0;
+// Where the block that holds the piece's byte `at` ends in the piece, or `limit` if that comes first.
+static size_t block_end(const struct piece *piece, size_t at, size_t limit) {
+    const size_t end = at + BX_BLOCK - ((size_t)piece->offset + at) % BX_BLOCK;
+    return end < limit ? end : limit;
+}
+
+static bool is_absent(const struct piece *piece, size_t at) {
+    const uint64_t offset = (uint64_t)piece->offset + at;
+    const int absent = bx_absent(piece->fd, piece->file, (off_t)offset);
+    return absent != BX_REST_PRESENT && (absent & bx_mask_of(offset, offset + 1));
 }
 
 // Restores the old content after a failed write. False if the local file no longer matches the volume.
 static bool restore(const struct piece *piece, size_t done) {
     int error = errno;
+    const size_t before = done < piece->old ? done : piece->old;
     bool well = true;
-    size_t before = done < piece->old ? done : piece->old;
-    if (piece->forced) {
-        // A block of zeros is punched even if it was present, and its last write may still be in the ring.
-        bx_raise_barrier();
-        for (size_t at = 0, length; at < before && well; at += length) {
-            length = bx_within_block(piece->offset + (off_t)at, piece->old - at);
-            well = restore_block(piece, at, length);
-        }
-    } else if (before > 0) {
-        // An append never gets here with before > 0, so the offset is honoured.
-        well = bx_pwrite_all(piece->fd, piece->buffers->old, before, piece->offset) == (ssize_t)before;
+    // An append has no old content, so the offsets are honoured.
+    for (size_t at = 0, end; at < before && well; at = end) {
+        end = block_end(piece, at, before);
+        well = is_absent(piece, at) || write_all(piece->fd, piece->buffers->old + at, end - at, piece->offset + (off_t)at);
     }
     if (done > piece->old && bx_size(piece->fd) == piece->offset + (off_t)done)
         well = bx_real.ftruncate(piece->fd, piece->old_end) == 0 && well;
@@ -180,31 +168,21 @@ static int complete_edges(struct piece *piece) {
     return end < size ? complete_block(piece->fd, piece->file, end) : 0;
 }
 
+// Finds the changed ranges. The old content of an absent block is unknown, so all of it counts as changed.
 static void compare(struct piece *piece) {
     const char *copy = piece->buffers->copy, *old = piece->buffers->old;
     bx_range *ranges = piece->buffers->ranges;
-    if (!piece->holes || !bx_may_lack_blocks(piece->file)) {
-        piece->count = bx_diff(copy, old, 0, piece->length, ranges, 0);
-        return;
+    size_t compared = 0;
+    for (size_t at = 0, end; at < piece->old && bx_may_lack_blocks(piece->file); at = end) {
+        end = block_end(piece, at, piece->length);
+        if (!is_absent(piece, at)) continue;
+        size_t count = bx_diff(copy, old, compared, at, ranges, piece->count);
+        if (count == 0 || ranges[count - 1].at + ranges[count - 1].length < at) ranges[count++] = (bx_range){(uint32_t)at, 0};
+        ranges[count - 1].length = (uint32_t)end - ranges[count - 1].at;
+        piece->count = count;
+        compared = end;
     }
-    int own = bx_private_descriptor(piece->fd, piece->file);
-    size_t at = 0;
-    while (at < piece->length) {
-        // If holes cannot be told from zeros, all the rest counts as absent.
-        off_t hole = piece->offset + (off_t)at, data = piece->offset + (off_t)piece->length;
-        const bool has_hole = own < 0 || bx_find_hole(own, hole, piece->offset + (off_t)piece->old, &hole, &data) != 0;
-        const size_t begin = has_hole ? (size_t)(hole - piece->offset) : piece->length;
-        piece->count = bx_diff(copy, old, at, begin, ranges, piece->count);
-        if (!has_hole) break;
-        at = begin;
-        const size_t stop = (size_t)(data - piece->offset);
-        if (piece->count > 0 && ranges[piece->count - 1].at + ranges[piece->count - 1].length == at)
-            ranges[piece->count - 1].length += (uint32_t)(stop - at);
-        else
-            ranges[piece->count++] = (bx_range){(uint32_t)at, (uint32_t)(stop - at)};
-        piece->forced = true;
-        at = stop;
-    }
+    piece->count = bx_diff(copy, old, compared, piece->length, ranges, piece->count);
 }
 
 // Reserves and publishes the piece's entry. NULL with errno on failure.
@@ -248,11 +226,10 @@ static bool write_piece(struct piece *piece) {
         errno = EIO;
         return false;
     }
-    if (BX_UNLIKELY(piece->holes) && complete_edges(piece) != 0) return false;
+    if (complete_edges(piece) != 0) return false;
     if (BX_UNLIKELY(!bx_shipping())) return store(piece) == piece->length;
 
     piece->count = 0;
-    piece->forced = false;
     char *old = piece->buffers->old;
     const off_t inside = piece->old_end - piece->offset;
     piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
@@ -355,7 +332,6 @@ valid:;
             while (parts->iov_len == skip) parts++, skip = 0;
             gather(buffers->copy, piece.length, &parts, &skip);
             bx_note_use(file, piece.offset);
-            piece.holes = bx_may_have_holes(file);
             well = write_piece(&piece);
             if (well) done += piece.length;
         }
@@ -479,9 +455,9 @@ static int resize(int fd, struct bx_fd *file, off_t size, bool may_shrink) {
             entry->file = file->id;
             entry->offset = (uint64_t)size;
             bx_publish(entry);
-            if (size < old) bx_raise_barrier();
         }
         status = bx_real.ftruncate(fd, size);
+        if (status == 0) bx_mark_present(file, size, old);
         int error = errno;
         bx_finish(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
         errno = error;
@@ -522,7 +498,15 @@ int truncate64(const char *path, off64_t length) { return truncate_path(path, le
 
 // ---- Allocation.
 
-// Zeroes [offset, offset + length). Locally: a punched hole where nothing can be absent, else real zeros.
+static bool write_zeros(int fd, struct bx_fd *file, off_t from, off_t to) {
+    static const char zeros[65536];
+    if ((fd = bx_writing_descriptor(fd, file)) < 0) return false;
+    for (; from < to; from += sizeof zeros)
+        if (!write_all(fd, zeros, to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros, from)) return false;
+    return true;
+}
+
+// Zeroes [offset, offset + length). Locally that is a punched hole, if the file system supports them.
 static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bool keep_size) {
     struct bx_lock_set set;
     bx_entry *entry = NULL;
@@ -535,9 +519,7 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
     const off_t size = lock_range(&set, fd, file, offset, end);
     if (size < 0) goto out;
     off_t inside = end < size ? end : size;
-    bool grows = !keep_size && end > size, holes = bx_may_have_holes(file);
-    // Running out of descriptors later would count as a partial write.
-    if (holes && bx_private_descriptor(fd, file) < 0) goto out;
+    const bool grows = !keep_size && end > size;
     if (complete_block(fd, file, offset) != 0) goto out;
     if ((grows ? prepare_end(fd, file, size, end) : complete_block(fd, file, inside)) != 0) goto out;
     if (bx_shipping()) {
@@ -547,12 +529,12 @@ static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bo
         entry->length = (uint64_t)length;
         entry->flags = keep_size ? BX_KEEP_SIZE : 0;
         bx_publish(entry);
-        if (offset < inside) bx_raise_barrier();
     }
     bool well = true, touched = false;
     if (offset < inside) {
-        if (holes || bx_real.fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, inside - offset) != 0)
+        if (bx_real.fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, inside - offset) != 0)
             well = write_zeros(fd, file, offset, inside);
+        if (well) bx_mark_present(file, offset, inside);
         touched = true;
     }
     if (well && grows) well = bx_real.ftruncate(fd, end) == 0;

@@ -299,27 +299,29 @@ static void check_interruptions(void) {
 
 // Processes that die holding a fetched block, for example at the file size limit, must not leak fetch slots.
 static void check_deserters(void) {
-    enum { PROGRAMS = 40, APART = 1 << 20 };
+    enum { PROGRAMS = 40 };
     int fd = open("mapped", O_RDWR), status;
-    MUST(fd >= 0 && ftruncate(fd, (PROGRAMS + 2) * APART) == 0 && setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}) == 0);
-    for (off_t i = 2; i < PROGRAMS + 2; i++) {
+    MUST(fd >= 0 && setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}) == 0);
+    for (int i = 0; i < PROGRAMS; i++) {
         pid_t pid = fork();
         if (pid == 0) {
             alarm(20);
-            _exit(setrlimit(RLIMIT_FSIZE, &(struct rlimit){APART, APART}) || pread(fd, other, 1, i * APART));
+            _exit(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1 << 20, 1 << 20}) || pread(fd, other, 1, 2 << 20));
         }
         MUST(waitpid(pid, &status, 0) == pid && WIFSIGNALED(status) && WTERMSIG(status) == SIGXFSZ);
     }
-    MUST(pread(fd, other, 1, 1) == 1 && other[0] == mapped_at(1));
+    MUST(pread(fd, other, 1, 2 << 20) == 1 && other[0] == mapped_at(2 << 20));
 }
 
-// Zeros written over an absent block are shipped even if no descriptor is free to check for holes.
+// Zeros written over an absent block are shipped, although the local file does not change. Neither that nor a
+// fetch needs a free descriptor.
 static void check_shortage(void) {
     static const char zeros[8192];
     int fd = open("mapped", O_RDWR);
     MUST(fd >= 0);
     while (open("/dev/null", O_RDONLY) >= 0) MUST(setrlimit(RLIMIT_NOFILE, &(struct rlimit){32, 32}) == 0);
     MUST(pwrite(fd, zeros, sizeof zeros, 8192) == sizeof zeros && fsync(fd) == 0);
+    MUST(pread(fd, other, 1, 0) == 1 && other[0] == mapped_at(0));
 }
 
 // A fetch or a write that runs out of space leaves no zeros in place of absent blocks.
@@ -337,26 +339,60 @@ static void check_full_disk(void) {
 
 // Neither does a process that is killed while it stores what it has fetched.
 static void check_killed_fetches(void) {
-    int (*evict)(int, int, off_t, off_t) = dlsym(dlopen("libc.so.6", RTLD_NOW), "fallocate");
     int fd = open("mapped", O_RDWR);
-    for (int round = 0; round < 1000; round++) {
-        MUST(evict(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, BX_FETCH_BYTES) == 0);
+    for (size_t at = 0; at < 3 << 20; at += BX_FETCH_BYTES) {
         struct stat before, now;
         MUST(fstat(fd, &before) == 0);
         const pid_t child = fork();
         MUST(child >= 0);
-        if (child == 0) _exit(pread(fd, other, BX_FETCH_BYTES, 0) < 0);
-        while (fstat(fd, &now) == 0 && now.st_blocks <= before.st_blocks + round % 16 * 8) sched_yield();
+        if (child == 0) _exit(pread(fd, other, BX_FETCH_BYTES, (off_t)at) < 0);
+        while (fstat(fd, &now) == 0 && now.st_blocks <= before.st_blocks) sched_yield();
         MUST(kill(child, SIGKILL) == 0 && waitpid(child, NULL, 0) == child);
-        MUST(pread(fd, other, BX_FETCH_BYTES, 0) == BX_FETCH_BYTES);
-        for (size_t i = 0; i < BX_FETCH_BYTES; i++) MUST(other[i] == mapped_at(i));
+        MUST(pread(fd, other, BX_FETCH_BYTES, (off_t)at) == BX_FETCH_BYTES);
+        for (size_t i = 0; i < BX_FETCH_BYTES; i++) MUST(other[i] == mapped_at(at + i));
     }
 }
 
-// Truncated data does not reappear when the file grows again.
-static void check_regrowth(void) {
+// Absent blocks that are filled behind the shim's back stay absent, and present zeros that become holes stay present.
+static void check_tampering(void) {
+    void *libc = dlopen("libc.so.6", RTLD_NOW);
+    ssize_t (*fill)(int, const void *, size_t, off_t) = dlsym(libc, "pwrite");
+    int (*punch)(int, int, off_t, off_t) = dlsym(libc, "fallocate");
     int fd = open("mapped", O_RDWR);
-    MUST(fd >= 0 && ftruncate(fd, 5000) == 0 && posix_fallocate(fd, 0, 1 << 20) == 0);
+    MUST(fd >= 0 && fill(fd, other, sizeof other, 0) == sizeof other && pwrite(fd, page, sizeof page, 0) == sizeof page);
+    MUST(punch(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, sizeof page) == 0);
+    MUST(pread(fd, other, sizeof other, 0) == sizeof other);
+    for (size_t i = 0; i < sizeof other; i++) MUST(other[i] == (i < sizeof page ? 0 : mapped_at(i)));
+}
+
+// An open file stays readable without a name, holes included, unless it lacked blocks. Then reading it fails.
+static void check_removal(void) {
+    const bool is_whole = getenv("IS_WHOLE");
+    int fd = open("mapped", O_RDWR);
+    MUST(fd >= 0 && ftruncate(fd, 4 << 20) == 0);
+    for (off_t at = 0; at < (is_whole ? 3 : 2) << 20; at += 1 << 20) MUST(pread(fd, other, 1 << 20, at) == 1 << 20);
+    const pid_t child = fork();
+    if (child == 0) _exit(unlink("mapped"));
+    int status;
+    MUST(waitpid(child, &status, 0) == child && status == 0);
+    if (is_whole) MUST(pread(fd, other, 2, (3 << 20) - 1) == 2 && other[0] == mapped_at((3 << 20) - 1) && other[1] == 0);
+    else FAILS(pread(fd, other, 1, 2 << 20) < 0, EIO);
+    MUST(pwrite(fd, page, sizeof page, 2 << 20) == sizeof page && pread(fd, other, 1, 5 << 20) == 0);
+}
+
+// Workers that take turns of four chunks are read ahead of. Random reads are not.
+static void check_turns(void) {
+    int fd = open("mapped", O_RDONLY);
+    static const int turns[] = {0, 1, 2, 3, 5, 6, 7, 8, 10, 11, 12, 13, 14}, jumps[] = {1, 2, 9, 4, 5, 12, 7, 14, 15, 0, 10, 11, 3};
+    for (size_t i = 0; i < sizeof turns / sizeof *turns; i++)
+        MUST(pread(fd, other, 1, (getenv("IS_RANDOM") ? jumps : turns)[i] * (off_t)BX_FETCH_BYTES) == 1);
+}
+
+// Truncated data does not reappear when the file grows again, even if the shim did not outlive the truncation.
+static void check_regrowth(void) {
+    int (*unseen)(int, off_t) = dlsym(dlopen("libc.so.6", RTLD_NOW), "ftruncate");
+    int fd = open("mapped", O_RDWR);
+    MUST(fd >= 0 && (getenv("IS_KILLED") ? unseen : ftruncate)(fd, 5000) == 0 && posix_fallocate(fd, 0, 1 << 20) == 0);
     MUST(pread(fd, other, 1 << 20, 0) == 1 << 20);
     for (size_t i = 0; i < 1 << 20; i++) MUST(other[i] == (i < 5000 ? mapped_at(i) : 0));
 }
@@ -381,7 +417,8 @@ int main(int count, char **arguments) {
         void (*check)(void);
     } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth},
                  {"--deserted", check_deserters}, {"--commands", check_commands}, {"--full", check_full_disk},
-                 {"--killed", check_killed_fetches}};
+                 {"--killed", check_killed_fetches}, {"--tampered", check_tampering}, {"--removed", check_removal},
+                 {"--turns", check_turns}};
     for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
         if (strcmp(arguments[1], alone[i].option)) continue;
         alone[i].check();

@@ -145,6 +145,10 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     done
     on_holes -- "$out/calls" --hinted || return 1
     grep -q 'fetches 1, hints 4,' "$work/mapped.log" || return 1
+    on_holes -- "$out/calls" --turns 2>&1 | grep 'status 0, 0 problems.* hints [1-9]' || return 1
+    on_holes -- env IS_RANDOM=1 "$out/calls" --turns 2>&1 | grep 'status 0, 0 problems.* hints 0,' || return 1
+    on_holes --local-mode -- "$out/calls" --tampered || return 1
+    on_holes --local-mode -- "$out/calls" --removed && on_holes --local-mode -- env IS_WHOLE=1 "$out/calls" --removed || return 1
     # Absent blocks are copied even by a program that skips holes or reads them from standard input.
     local tree=$work/calls.mirror/tree copy
     for copy in "cp mapped copied" "$out/calls --streams <mapped >copied" "$out/calls --streams copied <mapped"; do
@@ -153,10 +157,10 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     # Absent blocks are fetched before a file is moved out of the volume.
     on_holes -- mv copied left.tmp && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
     on_holes -- "$out/calls" --commands && cmp "$tree/mapped" "$work/mapped/left.tmp" || return 1
-    on_holes --local-mode -- "$out/calls" --regrown || return 1
+    on_holes --local-mode -- "$out/calls" --regrown && on_holes --local-mode -- env IS_KILLED=1 "$out/calls" --regrown || return 1
     on_holes --no-compare -- "$out/calls" --deserted || return 1
     on_holes -- "$out/calls" --short && cmp -n 8192 -i 8192:0 "$tree/mapped" /dev/zero || return 1
-    # On a writer the truncation is still in the ring when the fetch arrives.
+    # On a writer the truncation is still in the ring when the file is read.
     on_holes -- "$out/calls" --regrown
 }
 on_holes() { # options ... -- command ...

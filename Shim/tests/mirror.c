@@ -8,7 +8,7 @@
 //     --user NAME        run the command as this user
 //     --attach full      the root holds everything that the mirror does
 //     --attach holes     lay the root out as sparse files; blocks are fetched from the mirror
-//     --evict            punch blocks out of the root while the command runs
+//     --evict            mark blocks absent while the command runs, and punch them out or overwrite them
 //     --local-mode       copy-on-write mount: nothing is shipped
 //     --latency US       pretend that durability takes this long
 //     --log-bytes N      size of the ring's log area
@@ -43,6 +43,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "borealis_absent.h"
 #include "borealis_ring.h"
 
 static const char *root, *mirror, *shim, *patterns = "", *user, *attach;
@@ -53,6 +54,7 @@ static uint64_t log_bytes = 32 << 20;
 static char ring_path[PATH_MAX], tree[PATH_MAX], objects[PATH_MAX];
 static bx_ring *ring;
 static bx_file *files;
+static bx_maps maps;
 static bx_fetch *fetches;
 static char *fetch_data, *ring_log;
 static int tree_fd, object_fd;
@@ -107,13 +109,16 @@ static void make_ring(void) {
     at += BX_USAGE_COUNTS;
     uint64_t log = at;
     at += log_bytes;
+    const uint64_t maps_at = at;
+    maps.places = 1 << 20;
+    at += maps.places * sizeof(bx_section);
     if (ftruncate(fd, (off_t)at) != 0) fatal("cannot size the ring");
     fchmod(fd, 0666);
     ring = mmap(NULL, at, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (ring == MAP_FAILED) fatal("cannot map the ring");
     close(fd);
     ring->version = BX_VERSION;
-    ring->mode = (local_mode ? BX_MODE_LOCAL : 0) | (evict ? BX_MODE_EVICTED : 0);
+    ring->mode = local_mode ? BX_MODE_LOCAL : 0;
     ring->total_bytes = at;
     ring->usage_offset = usage;
     ring->file_table_offset = table;
@@ -123,10 +128,13 @@ static void make_ring(void) {
     ring->fetch_data_offset = data;
     ring->log_offset = log;
     ring->log_bytes = log_bytes;
+    ring->maps_offset = maps_at;
+    ring->maps_places = maps.places;
     ring->driver_pid = (uint32_t)getpid();
     ring->next_file_id = 1;
     ring->magic = BX_MAGIC;
     files = (bx_file *)((char *)ring + table);
+    maps.sections = (bx_section *)((char *)ring + maps_at);
     fetches = (bx_fetch *)((char *)ring + fetch);
     fetch_data = (char *)ring + data;
     ring_log = (char *)ring + log;
@@ -139,6 +147,21 @@ static bx_file *slot_of(uint64_t inode, bool insert) {
         if (slot->inode == 0) return insert ? slot : NULL;
     }
     return NULL;
+}
+
+// The mask of a chunk. Extends the file's map as far as that, and never reuses a section.
+static bx_mask *mask_of(bx_file *slot, uint64_t offset) {
+    static uint32_t unused = 1;
+    bx_mask *mask;
+    while (!(mask = bx_find_mask(maps, slot, offset))) {
+        uint32_t *link = &slot->map, chunks = 4;
+        for (; *link; link = &maps.sections[*link].next) chunks = 2 * maps.sections[*link].chunks;
+        const uint32_t place = unused;
+        if ((unused += 1 + chunks / 4) > maps.places) fatal("the map area is full");
+        maps.sections[place].chunks = chunks;
+        __atomic_store_n(link, place, __ATOMIC_RELEASE);
+    }
+    return mask;
 }
 
 // ---- Applying entries.
@@ -291,8 +314,6 @@ static bool drain(void) {
     return true;
 }
 
-// A fetch is only guaranteed to see entries before the barrier. No process waits for a fetch while it holds a
-// reservation, so draining the ring up to the barrier cannot deadlock.
 static uint64_t hints;
 static bool serve(void) {
     bool any = false;
@@ -304,9 +325,6 @@ static bool serve(void) {
     }
     for (uint64_t i = 0; i < ring->fetch_slots; i++) {
         if (__atomic_load_n(&fetches[i].state, __ATOMIC_SEQ_CST) != BX_FETCH_ASKED) continue;
-        const uint64_t barrier = __atomic_load_n(&ring->barrier, __ATOMIC_SEQ_CST);
-        while (ring->head < barrier && !stopping)
-            if (!drain()) usleep(20);
         char *data = fetch_data + i * BX_FETCH_BYTES;
         int fd = object(fetches[i].file);
         any = true;
@@ -324,36 +342,49 @@ static bool serve(void) {
     return any;
 }
 
-// ---- Eviction: some chunks of some files, when the ring is empty. A file that is complete again is marked as whole.
+// ---- Eviction: some chunks of some files, when the ring is empty.
 
 static uint32_t chance = 12345;
 static uint32_t dice(void) { return chance = chance * 1664525 + 1013904223, chance >> 8; }
+
+// The caller holds the chunk's lock.
+static void evict_chunk(int fd, bx_file *slot, uint64_t id, uint64_t chunk) {
+    static char garbage[BX_FETCH_BYTES];
+    const uint64_t size = (uint64_t)lseek(fd, 0, SEEK_END);
+    if (chunk >= size || __atomic_load_n(&ring->tail, __ATOMIC_SEQ_CST) != ring->head) return;
+    const bx_mask blocks = bx_mask_of(chunk, size) & (dice() % 2 ? UINT16_MAX : dice());
+    __atomic_fetch_add(&slot->evictions, 1, __ATOMIC_SEQ_CST);
+    const bool pinned = (__atomic_load_n(&slot->flags, __ATOMIC_SEQ_CST) & BX_FILE_PINNED) || slot->id != id;
+    if (!pinned) {
+        bx_mask *mask = mask_of(slot, chunk);
+        bx_store_mask(mask, *mask | blocks);
+        __atomic_fetch_or(&slot->flags, BX_FILE_EVICTED, __ATOMIC_SEQ_CST);
+    }
+    __atomic_fetch_add(&slot->evictions, 1, __ATOMIC_SEQ_CST);
+    if (pinned) return;
+    punched++;
+    // Nothing may depend on what an absent block holds.
+    memset(garbage, 0xdb, sizeof garbage);
+    if (blocks == UINT16_MAX && dice() % 2) fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)chunk, BX_FETCH_BYTES);
+    else bx_store_blocks(pwrite, fd, blocks, garbage, chunk, size - chunk < BX_FETCH_BYTES ? size : chunk + BX_FETCH_BYTES);
+}
 
 static void evict_file(const char *path) {
     int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     struct stat st;
     if (fd < 0) return;
     bx_file *slot;
-    if (fstat(fd, &st) == 0 && st.st_size > 0 && (slot = slot_of(st.st_ino, false)) && slot->id) {
+    uint64_t id;
+    if (fstat(fd, &st) == 0 && (slot = slot_of(st.st_ino, false)) && (id = slot->id)) {
         uint64_t chunk = dice() % ((uint64_t)st.st_size / BX_FETCH_BYTES + 1) * BX_FETCH_BYTES;
         uint32_t *lock = &ring->locks[bx_lock_index(st.st_ino, chunk)], none = 0;
-        if (slot->flags == BX_FILE_HOLES && lseek(fd, 0, SEEK_HOLE) == lseek(fd, 0, SEEK_END)) {
-            __atomic_fetch_or(&slot->flags, BX_FILE_WHOLE, __ATOMIC_SEQ_CST);
-        } else if (__atomic_compare_exchange_n(lock, &none, (uint32_t)syscall(SYS_gettid), false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST)) {
-            if (__atomic_load_n(&ring->tail, __ATOMIC_SEQ_CST) == ring->head) {
-                __atomic_fetch_add(&slot->evictions, 1, __ATOMIC_SEQ_CST);
-                bool mapped = __atomic_load_n(&slot->flags, __ATOMIC_SEQ_CST) & BX_FILE_MAPPED;
-                if (!mapped) __atomic_fetch_or(&slot->flags, BX_FILE_HOLES, __ATOMIC_SEQ_CST);
-                if (!mapped) __atomic_fetch_and(&slot->flags, ~BX_FILE_WHOLE, __ATOMIC_SEQ_CST);
-                if (!mapped && fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)chunk, BX_FETCH_BYTES) == 0) punched++;
-                __atomic_fetch_add(&slot->evictions, 1, __ATOMIC_SEQ_CST);
-            }
+        if (__atomic_compare_exchange_n(lock, &none, (uint32_t)syscall(SYS_gettid), false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST)) {
+            evict_chunk(fd, slot, id, chunk);
             if (__atomic_exchange_n(lock, 0, __ATOMIC_SEQ_CST) & 0x80000000u) wake(lock);
         }
     }
     close(fd);
 }
-
 static void evict_under(const char *path, int depth) {
     DIR *dir = opendir(path);
     if (!dir) return;
@@ -374,7 +405,7 @@ static void *consume(void *unused) {
     struct timespec last = {0}, now;
     for (;;) {
         const uint32_t fetch_seq = __atomic_load_n(&ring->fetch_seq, __ATOMIC_SEQ_CST);
-        // Serve fetches first, to expose a barrier that is too low.
+        // Serve fetches first, to expose any that depends on an entry in the ring.
         bool busy = serve();
         busy |= drain();
         if (evict) {
@@ -474,7 +505,8 @@ static void lay_out(const char *from, const char *to, uid_t uid, gid_t gid) {
             bx_file *slot = slot_of(local.st_ino, true);
             if (!slot) fatal("file table is full");
             slot->inode = local.st_ino;
-            slot->flags = holes ? BX_FILE_HOLES : 0;
+            for (uint64_t at = 0; holes && at < (uint64_t)st.st_size; at += BX_FETCH_BYTES)
+                *mask_of(slot, at) = bx_mask_of(at, (uint64_t)st.st_size);
             slot->id = found[1];
         }
     }
@@ -484,32 +516,20 @@ static void lay_out(const char *from, const char *to, uid_t uid, gid_t gid) {
 // ---- Comparing.
 
 static void compare_file(const char *a, const char *b, const struct stat *x, const struct stat *y) {
-    static char left[1 << 16], right[1 << 16];
+    static char left[BX_BLOCK], right[BX_BLOCK];
     if (x->st_size != y->st_size) return problem("%s: %lld bytes, mirror has %lld", a, (long long)x->st_size, (long long)y->st_size);
+    const bx_file *slot = slot_of(x->st_ino, false);
+    if (!slot || !slot->id) return problem("%s is not in the file table", a);
     int p = open(a, O_RDONLY | O_CLOEXEC), q = open(b, O_RDONLY | O_CLOEXEC);
-    bx_file *slot = slot_of(x->st_ino, false);
-    bool holes = slot && (slot->flags & BX_FILE_HOLES);
-    if (!slot || !slot->id) problem("%s is not in the file table", a);
-    off_t at = 0, end = x->st_size;
-    while (at < end) {
-        off_t stop = end;
-        if (holes) {
-            at = lseek(p, at, SEEK_DATA);
-            if (at < 0) break;
-            stop = lseek(p, at, SEEK_HOLE);
-        }
-        while (at < stop) {
-            size_t want = stop - at < (off_t)sizeof left ? (size_t)(stop - at) : sizeof left;
-            if (pread(p, left, want, at) != (ssize_t)want || pread(q, right, want, at) != (ssize_t)want) fatal("cannot read %s", a);
-            if (memcmp(left, right, want) != 0) {
-                size_t i = 0;
-                while (left[i] == right[i]) i++;
-                problem("%s differs from its mirror at byte %lld", a, (long long)at + (long long)i);
-                stop = at = end;
-                break;
-            }
-            at += (off_t)want;
-        }
+    for (uint64_t at = 0;; at += BX_BLOCK) {
+        const bx_mask *mask = bx_find_mask(maps, slot, at);
+        const bool absent = mask && (*mask & bx_mask_of(at, at + 1)), inside = at < (uint64_t)x->st_size;
+        if (!mask && !inside) break;
+        if (absent && !inside) problem("%s has an absent block beyond its end, at byte %llu", a, (unsigned long long)at);
+        if (absent || !inside) continue;
+        const ssize_t length = pread(p, left, BX_BLOCK, (off_t)at);
+        if (length <= 0 || pread(q, right, BX_BLOCK, (off_t)at) != length) fatal("cannot read %s", a);
+        if (memcmp(left, right, (size_t)length) != 0) problem("%s differs from its mirror at block %llu", a, (unsigned long long)at / BX_BLOCK);
     }
     close(p);
     close(q);

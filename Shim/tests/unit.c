@@ -116,7 +116,25 @@ static void test_utf8(void) {
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) assert(!bx_is_utf8(bad[i]));
 }
 
+static void test_masks(void) {
+    assert(bx_mask_of(0, 0) == 0 && bx_mask_of(0, 1) == 1 && bx_mask_of(8191, 8193) == 3 && bx_mask_of(8192, 16384) == 2);
+    assert(bx_mask_of(3 * BX_FETCH_BYTES - 1, UINT64_MAX) == 0x8000 && bx_mask_of(BX_FETCH_BYTES, 1ull << 40) == 0xffff);
+}
+
+// The engine's account can write anything into the maps, which the driver follows too.
+static void test_forged_maps(void) {
+    bx_section area[4] = {[1] = {.next = 3, .chunks = 4}, [3] = {.next = 0, .chunks = 1000}};
+    const bx_maps maps = {area, 4};
+    assert(bx_find_mask(maps, &(bx_file){.map = 1}, 3 * BX_FETCH_BYTES) == (bx_mask *)&area[2] + 3);
+    assert(!bx_find_mask(maps, &(bx_file){.map = 1}, 4 * BX_FETCH_BYTES)); // its mask would lie beyond the area
+    assert(!bx_find_mask(maps, &(bx_file){.map = 4}, 0));
+    area[3] = (bx_section){.next = 3, .chunks = 0};
+    assert(!bx_find_mask(maps, &(bx_file){.map = 3}, 0));
+}
+
 int main(void) {
+    test_masks();
+    test_forged_maps();
     test_diff();
     test_patterns();
     test_paths();

@@ -8,7 +8,6 @@
 #include <linux/close_range.h>
 #include <linux/fs.h>
 #include <linux/futex.h>
-#include <linux/magic.h>
 #include <malloc.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -26,7 +25,6 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -193,8 +191,6 @@ int bx_punch_hole(int fd, int64_t offset, int64_t length) {
 
 int64_t bx_next_data(int fd, int64_t offset) { return lseek(fd, offset, SEEK_DATA); }
 
-int64_t bx_next_hole(int fd, int64_t offset) { return lseek(fd, offset, SEEK_HOLE); }
-
 uint64_t bx_mount_id(const char *path) {
     const unsigned unique = 0x4000; // STATX_MNT_ID_UNIQUE, which Debian 12's headers lack
     struct statx found;
@@ -222,24 +218,6 @@ _Bool bx_has_lost_writes(int fd) {
        writeback in its range, and there are none that far past the end of the file. */
     return sync_file_range(fd, INT64_MAX - 1, 1, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
            (errno == EIO || errno == ENOSPC || errno == EDQUOT);
-}
-
-_Bool bx_allocate_exactly(int directory) {
-    struct statfs system;
-    struct fsxattr hints;
-    if (fstatfs(directory, &system) != 0 || system.f_type != XFS_SUPER_MAGIC) return 0;
-    if (ioctl(directory, FS_IOC_FSGETXATTR, &hints) != 0) return 0;
-    _Bool changed = 0;
-    if (hints.fsx_xflags & FS_XFLAG_EXTSZINHERIT) {
-        hints.fsx_xflags &= ~FS_XFLAG_EXTSZINHERIT;
-        hints.fsx_extsize = 0;
-        changed = ioctl(directory, FS_IOC_FSSETXATTR, &hints) == 0;
-    }
-    if (hints.fsx_cowextsize == system.f_bsize) return changed;
-    /* A call of its own, because it fails on a file system without reflinks. */
-    hints.fsx_xflags |= FS_XFLAG_COWEXTSIZE;
-    hints.fsx_cowextsize = (uint32_t)system.f_bsize;
-    return ioctl(directory, FS_IOC_FSSETXATTR, &hints) == 0 || changed;
 }
 
 int bx_open_direct(const char *path, int flags) {

@@ -12,28 +12,15 @@ import pytest
 
 from harness.bank import SETTINGS
 from harness.chaos import Torture
-from harness.image import Image
-from test_disks import FullDisk, without_clusters
+from harness.image import FullDisk, cache_on_image
 
 pytestmark = pytest.mark.long
-
-
-@contextlib.contextmanager
-def cache_on(region, file_system, *options):
-    """Yields the directory of the writer, which is a file system of its own."""
-    image = Image(region.directory.with_suffix(".image"), without_clusters(region).directory / "instances/demo-1", file_system)
-    image.create(600, *options)
-    try:
-        yield image.directory
-    finally:
-        region.destroy(keep=True)
-        image.remove()
 
 
 def test_a_fetch_to_a_full_disk_loses_no_rows(make_region):
     """When ext4 runs out of space in the middle of a write, it can leave zeros where there were holes."""
     region = make_region()
-    with cache_on(region, "ext4", "-m0") as directory:
+    with cache_on_image(region, "ext4", "-m0") as directory:
         region.up("--set", "autovacuum=off")
         with region.connect() as connection:
             for number in range(8):
@@ -58,7 +45,7 @@ def test_a_fetch_to_a_full_disk_loses_no_rows(make_region):
 @pytest.mark.parametrize("hint", ["extszinherit=256", "cowextsize=256"])
 def test_space_that_xfs_allocates_ahead_does_not_pass_for_data(make_region, hint):
     region = make_region()
-    with cache_on(region, "xfs", "-d", hint) as directory:
+    with cache_on_image(region, "xfs", "-d", hint) as directory:
         region.up("--set", "autovacuum=off")
         with region.connect() as connection:
             connection.execute("CREATE TABLE t WITH (fillfactor = 80) AS SELECT generate_series(1, 100000) i")
@@ -73,13 +60,6 @@ def test_space_that_xfs_allocates_ahead_does_not_pass_for_data(make_region, hint
             # As the kernel's read-ahead would.
             file.read_bytes()
             assert connection.execute("SELECT count(*) FROM t").fetchone() == (100000,)
-
-
-def test_a_cache_needs_blocks_of_4_kib(make_region):
-    region = make_region()
-    with cache_on(region, "ext4", "-b", "1024"):
-        region.up("--timeout", 10, check=False)
-        region.wait_logged("storage", "with 4 KiB blocks")
 
 
 class CacheTorture(Torture):
@@ -135,10 +115,10 @@ class CacheTorture(Torture):
         return "the kernel wrote or dropped the cache's pages"
 
 
-@pytest.mark.parametrize("file_system", ["ext4", "xfs", "btrfs"])
+@pytest.mark.parametrize("file_system", ["ext4", "ext4 -b 1024", "ext4 -O bigalloc", "xfs", "btrfs"])
 def test_a_small_cache_under_faults(make_region, seed, file_system):
     region = make_region()
-    with cache_on(region, file_system) as directory:
+    with cache_on_image(region, *file_system.split()) as directory:
         region.up(*SETTINGS, "--cache-bytes", "24M", "--set", "shared_buffers=2MB", "--set", "max_wal_size=64MB")
         torture = CacheTorture(region, seed, directory)
         try:

@@ -2,7 +2,6 @@
 """Full or failing disks. A node's disk takes down that node but not the volume; the cache's disk causes clear errors.
 """
 
-import contextlib
 import os
 import shutil
 import subprocess
@@ -11,44 +10,11 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, transfers
-from harness.image import Image
+from harness.image import FullDisk, Image, without_clusters
 from harness.region import DEADLINE, amcheck
 
 # More than a layer's worth of log.
 BALLAST = "SELECT i, repeat(md5(random()::text), 40) AS body FROM generate_series(1, 24000) i"
-
-
-class FullDisk:
-    """A small file system mounted over a directory. Needs root."""
-
-    state = "full"
-    says = "No space left on device"
-
-    def __init__(self, directory, megabytes):
-        self.directory = directory
-        self.megabytes = megabytes
-
-    def mount(self):
-        self.directory.mkdir(parents=True, exist_ok=True)
-        mode = self.directory.stat().st_mode & 0o777
-        subprocess.run(
-            ["mount", "-t", "tmpfs", "-o", f"size={self.megabytes}m,mode={mode:o}", "borealis-test", self.directory], check=True)
-
-    def break_it(self, leave=0):
-        """Fills the disk, leaving some bytes free."""
-        with open(self.directory / "filler", "wb", buffering=0) as file, contextlib.suppress(OSError):
-            for size in (1 << 20, 1 << 12):
-                with contextlib.suppress(OSError):
-                    while True:
-                        file.write(b"x" * size)
-            if leave:
-                file.truncate(max(0, file.tell() - leave))
-
-    def mend_it(self):
-        (self.directory / "filler").unlink()
-
-    def close(self):
-        subprocess.run(["umount", "-l", self.directory], check=False)
 
 
 class BrokenDisk:
@@ -107,13 +73,6 @@ CASES = {
     "failing-compact": (BrokenDisk, "compact", "storage/storage/b2", 0, ["b2"]),
     "hung-compact": (HungDisk, "compact", "storage/storage/b2", 512, ["b2"]),
 }
-
-
-def without_clusters(region):
-    """Creates the region's directories, so that a disk can be mounted in one of them."""
-    region.up("--no-demo")
-    region.down()
-    return region
 
 
 @pytest.mark.long("full-compact", "hung-compact")

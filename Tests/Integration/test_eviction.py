@@ -2,7 +2,6 @@
 """What a full local cache keeps, and what it gives up first."""
 
 import re
-import subprocess
 
 import pytest
 
@@ -72,29 +71,6 @@ def test_a_scan_does_not_displace_a_table_in_use(region):
             await_sweep(region)
             assert region.cached_bytes(hot) > 4 << 20
     assert region.cluster()["driver"]["evictedBytes"] - evicted > CAP
-
-
-def looks_for_holes(connection, table):
-    """How often the session's process looks for a hole while it scans the table."""
-    command = ["strace", "-e", "trace=lseek", "-p", str(connection.info.backend_pid)]
-    with subprocess.Popen(["timeout", "120", *command], stderr=subprocess.PIPE, text=True, pipesize=1 << 20) as tracer:
-        try:
-            if "attached" not in (line := tracer.stderr.readline()):
-                pytest.skip(f"cannot trace the engine: {line}")
-            count(connection, table)
-        finally:
-            tracer.terminate()
-        return tracer.stderr.read().count("SEEK_DATA")
-
-
-def test_a_fetched_file_is_read_unchecked_until_it_is_evicted(region):
-    region.command("volume", "detach-cache")
-    with region.connect() as connection:
-        hot = pattern(connection, "hot")
-        assert looks_for_holes(connection, "hot") > 6 * PAGES_PER_MIB
-        until("the file counts as whole", lambda: looks_for_holes(connection, "hot") == 0, pause=2)
-        until("the file is evicted from", lambda: count(connection, "cold") and region.cached_bytes(hot) < 3 << 20)
-        assert count(connection, "hot") == 6 * ROWS_PER_MIB
 
 
 def digests(connection, names):

@@ -15,7 +15,7 @@ import pytest
 from harness.image import region_on_image
 
 FUZZER = pathlib.Path(__file__).parent / "harness/file_fuzzer.py"
-# File systems differ in what turns a hole into data.
+# File systems differ in what a failed write or a punched hole leaves behind.
 FILE_SYSTEMS = ["ext4", "xfs", "btrfs"]
 
 pytestmark = pytest.mark.long(*FILE_SYSTEMS)
@@ -74,7 +74,7 @@ def test_random_file_operations(region, rng, is_long):
         region.command("volume", "detach-cache")
 
     def change_a_mount():
-        """Its writes stay local, so the volume cannot fill the holes that they leave."""
+        """Its writes stay local, so what they truncate or zero must not be fetched again."""
         copy = fuzzer.plain.with_suffix(".copy")
         subprocess.run(["cp", "-a", fuzzer.plain, copy], check=True)
         with region.opened(region.vdl()) as url:
@@ -85,7 +85,7 @@ def test_random_file_operations(region, rng, is_long):
     events = [restart, crash, drop_cache, drop_cache, change_a_mount] * (8 if is_long else 1)
     for event in rng.sample(events, len(events)):
         fuzzer.run("change", region.url)
-        # Not always: reading everything fills the holes that later rounds should meet.
+        # Not always: reading everything fetches the absent blocks that later rounds should meet.
         if event is drop_cache or rng.random() < 0.3:
             fuzzer.run("compare", region.url)
         event()
@@ -111,12 +111,3 @@ def test_the_volume_matches_the_cache_after_races_and_errors(region, rng, is_lon
         shell(region.url, f"rm -rf {fuzzer.plain}/* && cp -a fuzzed/* {fuzzer.plain}")
         region.command("volume", "detach-cache")
         fuzzer.run("compare", region.url)
-
-
-def test_an_absent_block_is_not_read_as_zeros_if_the_search_for_holes_fails(make_region):
-    region = make_region(arguments=["--no-api"])
-    region.up()
-    shell(region.url, "echo text >file && sync file")
-    region.command("volume", "detach-cache")
-    read = '/usr/bin/python3 -c "import os, sys; os.pread(os.open(sys.argv[1], os.O_RDONLY), 4, 0)" file'
-    shell(region.url, f"strace -o /dev/null -P file --inject=lseek:error=EIO {read} 2>&1 | grep Input/output")

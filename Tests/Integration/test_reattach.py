@@ -100,6 +100,36 @@ def test_a_cold_cache_is_sparse(region):
     assert driver["fetches"] > 0 and driver["fetchedBytes"] > 0
 
 
+def test_absent_blocks_stay_absent_whatever_their_file_holds(make_region):
+    """Nor is that forgotten when the engine crashes or the region stops, both of which keep the cache."""
+    region = cold_region(make_region, "compact")
+    with region.connect() as connection:
+        [path] = connection.execute("SELECT pg_relation_filepath('wide')").fetchone()
+    [file] = (region.directory / "instances").glob(f"*/volume/*/{path}")
+    with file.open("r+b") as cached:
+        cached.write(b"\xdb" * file.stat().st_size)
+
+    def read(first_page):
+        with region.connect() as connection:
+            pages = f"ctid >= '({first_page},0)' AND ctid < '({first_page + 10},0)'"
+            assert connection.execute(f"{COLD_READ} AND {pages}").fetchone() == (120,)
+        return region.cluster()["driver"]["fetchedBytes"]
+
+    read(0)
+    engine = region.writer_pid()
+    region.fault("crash-writer")
+    region.wait_engine(other_than=engine)
+    fetched = read(100)
+    assert read(0) == fetched
+    region.down()
+    region.up()
+    assert file.read_bytes().endswith(b"\xdb"), "the cache was kept"
+    fetched = read(200)
+    assert read(100) == fetched
+    with region.connect() as connection:
+        assert connection.execute(COLD_READ).fetchone() == (20000,)
+
+
 def notes(region):
     return list((region.directory / "instances").glob("*/cache.json"))
 
@@ -150,7 +180,6 @@ def test_a_cache_marker_from_another_boot_is_not_trusted(region):
 
 
 def test_a_copied_cache_is_not_trusted(region):
-    """A hole is a block to fetch, and many ways to copy a data directory write zeros instead."""
     if region.cluster()["writer"]["isCacheEncrypted"]:
         pytest.skip("an encrypted cache cannot be copied while its instance is stopped")
     before = checksums(region)

@@ -2,13 +2,14 @@
 //
 // The shared-memory ABI between the shim (inside every engine process) and the driver.
 //
-// One file, mapped by all processes of one engine run, holds five areas:
+// One file, mapped by all processes of one engine run, holds six areas:
 //
 //   control      one bx_ring: positions, wake-up words, limits
 //   usage counts how often each part of the cache was used lately, for eviction
 //   file table   open-addressing hash: local inode -> volume file id
 //   fetch slots  requests for blocks that the local cache lacks, with a data buffer each
 //   log          a byte ring of entries, each a file operation, in the order they happened
+//   maps         which blocks of each file the local cache lacks (borealis_absent.h)
 //
 // Order. An entry is *reserved* (its header published with BX_RESERVED) before the operation touches the
 // local file and *committed* after it did. Happens-before between two engine processes (a lock, a fork)
@@ -26,17 +27,13 @@
 //
 // The doorbell is the word `consumer_asleep`, on which the consumer sleeps. Only the thread that changes it from
 // non-zero to 0 makes the wake-up system call, so a busy consumer costs producers nothing.
-//
-// Fetching. A write makes its blocks present, and the volume reads as zeros beyond a file's end. So an entry that is
-// still in the ring concerns an absent block only if content was removed locally: by a truncation, a punched hole, or
-// the undoing of a failed write. These raise `barrier` first, and a fetch is answered once `durable` has passed it.
 #ifndef BOREALIS_RING_H
 #define BOREALIS_RING_H
 
 #include <stdint.h>
 
 #define BX_MAGIC 0x31474e4952585842ull /* "BXXRING1" */
-#define BX_VERSION 8u
+#define BX_VERSION 9u
 #define BX_ALIGN 64u
 #define BX_LOCKS 4096u
 #define BX_FETCH_BYTES (128u * 1024u) /* one fetch: within one aligned chunk of this size */
@@ -50,10 +47,7 @@
 enum { BX_OPEN = 0, BX_FAILED = 1 };
 
 /* bx_ring.mode */
-enum {
-    BX_MODE_LOCAL = 1,   /* copy-on-write mount: nothing is shipped, a sync returns at once */
-    BX_MODE_EVICTED = 2, /* set before the driver's first eviction */
-};
+enum { BX_MODE_LOCAL = 1 }; /* copy-on-write mount: nothing is shipped, a sync returns at once */
 
 /* bx_entry.state */
 enum { BX_EMPTY = 0, BX_RESERVED = 1, BX_COMMITTED = 2, BX_ABANDONED = 3 };
@@ -100,23 +94,23 @@ typedef struct bx_entry { /* 64 bytes; the body follows */
 
 /* bx_file.flags */
 enum {
-    BX_FILE_HOLES = 1,  /* may lack blocks: a hole in the local file is a block to fetch */
-    BX_FILE_MAPPED = 2, /* a process reads the file through a mapping, so its blocks must not be evicted */
-    BX_FILE_WHOLE = 4,  /* overrides BX_FILE_HOLES until the next eviction: every absent block has been fetched */
+    BX_FILE_PINNED = 1,  /* must not be evicted from: it is read through a mapping, or is being removed */
+    BX_FILE_EVICTED = 2, /* has been evicted from */
 };
 
 typedef struct bx_file { /* 32 bytes */
     uint64_t inode;      /* atomic; 0 never used, UINT64_MAX removed */
     uint64_t id;         /* atomic; 0 while being filled */
     uint32_t flags;      /* atomic */
-    uint32_t evictions;  /* atomic seqlock: odd while blocks are being punched out */
-    uint64_t reserved;
+    uint32_t evictions;  /* atomic seqlock: odd while blocks are being marked absent; never reset */
+    uint32_t map;        /* atomic: the place of its absence map's first section; 0: all blocks are present */
+    uint32_t reserved;
 } bx_file;
 
 // Where an inode's slot may be: at most BX_FILE_PROBE slots from its hash on, wrapping around. The bound keeps a
 // miss cheap when years of creating and removing have left no slot that was never used. Size the table for a load
 // of one half at most. Insert: claim a slot whose inode is 0 or UINT64_MAX by compare-and-swap, store flags and
-// evictions, then id with release. Remove: compare-and-swap id to 0, then store inode = UINT64_MAX.
+// map, then id with release. Remove: compare-and-swap id to 0, then store inode = UINT64_MAX.
 #define BX_FILE_PROBE 256u
 static inline uint64_t bx_file_hash(uint64_t inode) {
     inode *= 0x9e3779b97f4a7c15ull;
@@ -179,7 +173,8 @@ typedef struct bx_ring {
     uint32_t state;                 /* atomic; BX_OPEN or BX_FAILED */
     uint32_t driver_pid;
     uint64_t usage_offset;
-    uint8_t pad0[32];
+    uint64_t maps_offset, maps_places;
+    uint8_t pad0[16];
 
     uint64_t tail; /* atomic: reserved up to here */
     uint8_t pad1[56];
@@ -199,9 +194,8 @@ typedef struct bx_ring {
     bx_watch flushes;         /* engine threads that wait for `durable` */
     bx_watch requests;        /* engine threads that wait for their client */
     uint8_t pad5[8];
-    uint64_t barrier;   /* atomic max: fetches wait for this position */
     uint32_t fetch_seq; /* futex word, changes when a slot becomes BX_FETCH_ASKED or BX_FETCH_HINTED */
-    uint8_t pad6[44];
+    uint8_t pad6[52];
     uint64_t write_bytes_max; /* atomic: writes pause beyond this, so that eviction can keep up; 0: no limit */
 
     /* Counters, relaxed; for tests and `borealis volume stat`. */

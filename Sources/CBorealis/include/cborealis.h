@@ -10,6 +10,7 @@
 #include <sys/eventfd.h> /* which Swift's Glibc lacks */
 #include <sys/types.h>
 
+#include "borealis_absent.h"
 #include "borealis_ring.h"
 
 /* CRC32C (Castagnoli), continuing from `crc` (0 to start). Uses SSE4.2 where available, otherwise a lookup table. */
@@ -28,7 +29,6 @@ static inline void bx_store64(uint64_t *p, uint64_t v) { __atomic_store_n(p, v, 
 static inline uint32_t bx_exchange32(uint32_t *p, uint32_t v) { return __atomic_exchange_n(p, v, __ATOMIC_SEQ_CST); }
 static inline uint32_t bx_add32(uint32_t *p, uint32_t v) { return __atomic_fetch_add(p, v, __ATOMIC_SEQ_CST); }
 static inline void bx_or32(uint32_t *p, uint32_t v) { __atomic_fetch_or(p, v, __ATOMIC_SEQ_CST); }
-static inline void bx_and32(uint32_t *p, uint32_t v) { __atomic_fetch_and(p, v, __ATOMIC_SEQ_CST); }
 static inline _Bool bx_compare_exchange32(uint32_t *p, uint32_t expected, uint32_t v) {
     return __atomic_compare_exchange_n(p, &expected, v, 0, __ATOMIC_SEQ_CST, __ATOMIC_ACQUIRE);
 }
@@ -87,9 +87,8 @@ _Bool bx_contains(const void *bytes, size_t count, const char *text);
 int bx_punch_hole(int fd, int64_t offset, int64_t length);
 /* Shortens a file at its start, by whole blocks. Works on ext4 and XFS. */
 int bx_remove_start(int fd, int64_t length);
-/* The offset of the next data or hole at or after `offset`, or -1 if there is none. End of file counts as a hole. */
+/* The offset of the next data at or after `offset`, or -1 if there is none. */
 int64_t bx_next_data(int fd, int64_t offset);
-int64_t bx_next_hole(int fd, int64_t offset);
 /* The id of the mount that holds a path, unique until a reboot. 0 if there is none, as before Linux 6.8. */
 uint64_t bx_mount_id(const char *path);
 /* Flushes the whole file system that holds a directory. Returns 0, or -1. */
@@ -98,9 +97,6 @@ int bx_sync_file_system(const char *directory);
 int bx_preallocate(int fd, int64_t offset, int64_t length);
 /* Whether the file has a writeback error that has not been reported yet. Flushes nothing. */
 _Bool bx_has_lost_writes(int fd);
-/* Keeps XFS from rounding up allocations for whatever is created in a directory (ioctl_xfs_fsgetxattr(2)). Returns
-   whether it has changed anything. */
-_Bool bx_allocate_exactly(int directory);
 /* Opens a file for direct I/O, or for buffered I/O if the file system lacks support. Returns the descriptor, or -1 with
    errno. */
 int bx_open_direct(const char *path, int flags);

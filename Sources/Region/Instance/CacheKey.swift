@@ -10,7 +10,7 @@ internal import Glibc
 ///
 /// It is derived from the volume's data key, so it is stored nowhere, and the cache cannot be read without unwrapping
 /// the data key. Linux encrypts a page on its way to the disk (fscrypt: AES-256-XTS, names too); engine and shim see
-/// plain files, holes included.
+/// plain files.
 struct CacheKey {
     /// The instance's directory. It stays unencrypted, and the key ioctls are issued on it.
     private let directory: String

@@ -75,7 +75,7 @@ extension VolumeDriver {
     /// Reuses the cache from the last detach if it still matches the volume.
     private func kept(_ note: CacheNote?, _ namespace: Namespace) -> Attachment? {
         let vdl = core.withLock { $0.vdl }
-        guard let note, note == CacheNote(configuration, vdl: vdl, sparse: note.sparse, written: note.written) else {
+        guard let note, note == CacheNote(configuration, vdl: vdl, absent: note.absent, written: note.written) else {
             return nil
         }
         return kept(namespace, inDoubt: [], note: note)

@@ -102,8 +102,8 @@ extension VolumeDriver {
             let inDoubt = core.withLock { core in settleRing(&core) }
             if !awaitDurable(milliseconds: 10_000) {
                 logger.warning("detached before all of the log was durable")
-            } else if keepingCache, inDoubt?.isEmpty == true {
-                CacheNote(configuration, vdl: core.withLock { $0.vdl }, sparse: sparseFiles())?
+            } else if keepingCache, inDoubt?.isEmpty == true, let absent = core.withLock({ $0.ring })?.copyMaps() {
+                CacheNote(configuration, vdl: core.withLock { $0.vdl }, absent: absent)?
                     .leave(in: configuration.directory)
             }
             // Nodes normally learn that a batch is durable from the next batch.
@@ -124,14 +124,13 @@ extension VolumeDriver {
 /// Bytes of a file of which the local cache may or may not have the newest version.
 struct InDoubt {
     var file: FileID
-    var offset: UInt64
-    var length: UInt64
+    var bytes: Range<UInt64>
 
     /// Nil for operations on names and sizes.
     init?(_ entry: bx_entry) {
         guard Int(entry.op) == BX_OP_WRITE else { return nil }
         file = FileID(entry.file)
-        offset = entry.offset
-        length = entry.length
+        let start = min(entry.offset, UInt64(BX_FILE_MAX))
+        bytes = start..<start + min(entry.length, UInt64(BX_WRITE_MAX))
     }
 }

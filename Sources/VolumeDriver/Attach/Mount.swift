@@ -14,9 +14,8 @@ internal import VolumeModel
 
 /// The local directory: a cache of the volume that starts as empty files of the right size.
 ///
-/// A hole in a local file is a block that has to be fetched; a file without the `HOLES` flag is complete. Nothing here
-/// is ever flushed: after a crash or a power loss the directory is thrown away; after a clean detach it is kept
-/// (`CacheNote`).
+/// The ring records which blocks have to be fetched. Nothing here is ever flushed: after a crash or a power loss the
+/// directory is thrown away; after a clean detach it is kept (`CacheNote`).
 extension VolumeDriver {
     /// Freeing a file of this size takes longer than creating one: 0.2 s per GiB, and a reader's cache may have
     /// hundreds.
@@ -53,128 +52,56 @@ extension VolumeDriver {
         let nextFile = FileID(max(1, namespace.maximumFileID.value + 1))
         let ring = try makeRing(mode: mode, nextFile: nextFile, fileCount: namespace.fileCount)
         try asOwner {
-            try allocateExactly()
             // The engine may have left names that are not text, or paths that are too long.
             do { try keepInodes(of: namespace) } catch { try empty(root) }
             var linked: [FileID: String] = [:]
             try namespace.forEachItem { item in try lay(item, namespace, ring, linked: &linked) }
-            // Checked last, when there is free space again.
-            try checkHoles()
         }
         return adopt(ring, isEmpty: namespace.fileCount == 0)
     }
 
-    /// XFS allocates more than a write needs if it has a hint, or after `cp` has cloned the file. The surplus would
-    /// pass for present blocks.
-    private func allocateExactly() throws {
-        let fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard fd >= 0 else { throw failed("open", root) }
-        defer { close(fd) }
-        // Only new files inherit the setting.
-        if bx_allocate_exactly(fd) { try empty(root) }
-    }
-
-    /// ZFS and many network file systems do not reliably distinguish a hole from adjacent or recently written data. On
-    /// those, an engine would read zeros for an absent block.
-    private func checkHoles() throws(DriverError) {
-        let path = "\(root)/.holes-\(UInt64.random(in: 0 ... .max))"
-        var block = [UInt8](repeating: 1, count: 4096)
-        // A tmpfs may have huge pages, of 2 MiB, for files that are longer than one.
-        let start = off_t(1024 * block.count)
-        let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard fd >= 0 else { throw failed("create", path) }
-        defer { close(fd) }
-        unlink(path)
-        guard ftruncate(fd, 2 * start) == 0, pwrite(fd, block, block.count, start) == block.count else {
-            throw failed("write", path)
-        }
-        // Space that was allocated in advance counts as data once it has been read.
-        let end = start + off_t(block.count)
-        _ = pread(fd, &block, 1, end)
-        // With smaller blocks, a write to a full disk can fill a part of a hole.
-        var system = statvfs()
-        guard fstatvfs(fd, &system) == 0 else { throw failed("examine", path) }
-        guard system.f_frsize >= block.count, bx_next_data(fd, 0) == start, bx_next_hole(fd, Int64(start)) == end else {
-            throw DriverError(
-                """
-                the file system of \(root) lacks the 4 KiB holes that the local cache needs; use ext4, XFS or btrfs \
-                with 4 KiB blocks
-                """
-            )
-        }
-    }
-
-    /// A fresh ring over the directory as it is. Bytes in doubt become holes.
+    /// A fresh ring over the directory as it is. Blocks in doubt become absent.
     /// - Parameter note: from the last detach, if there is no previous ring that knows the files
     func remount(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) throws -> Attachment {
         let old = core.withLock { $0.ring }
+        guard let maps = note?.absent ?? old?.copyMaps() else { throw DriverError("its absent blocks are unknown") }
         let nextFile = FileID(max(namespace.maximumFileID.value + 1, old?.nextFileID ?? 1))
         let ring = try makeRing(mode: 0, nextFile: nextFile, fileCount: namespace.fileCount)
-        let doubted = Set(inDoubt.map(\.file))
+        let doubts = Dictionary(grouping: inDoubt, by: \.file)
         try asOwner {
             try namespace.forEachItem { item in
-                guard case .file(let id) = item.entry else { return }
-                var info = stat()
+                guard case .file(let id) = item.entry, let size = namespace.size(of: id) else { return }
                 let path = "\(root)/\(item.path)"
-                let fd = open(path, Self.inspecting)
-                defer { if fd >= 0 { close(fd) } }
-                guard fd >= 0, fstat(fd, &info) == 0, info.st_mode & S_IFMT == S_IFREG else {
-                    throw DriverError("the cache lacks \(item.path)")
-                }
-                // The keeper's first inspection would come after the engine's first writes.
-                guard !bx_has_lost_writes(fd) else { throw DriverError("the disk has lost writes to \(item.path)") }
-                if let note, UInt64(info.st_size) != namespace.size(of: id) || info.st_ctim.nanoseconds > note.written {
+                // A write that was cut short may not have grown the file yet.
+                let info = try inspect(path, growingTo: doubts[id] == nil ? nil : size)
+                if let note, UInt64(info.st_size) != size || info.st_ctim.nanoseconds > note.written {
                     throw DriverError("the cached copy of \(item.path) has changed")
                 }
-                let isWhole = note?.sparse.contains(id.value) ?? false
-                let hadHoles =
-                    old?.hasHoles(inode: UInt64(info.st_ino)) ?? (!isWhole && hasHole(fd, 0, UInt64(info.st_size)))
-                try ring.enter(inode: UInt64(info.st_ino), file: id, holes: hadHoles || doubted.contains(id))
-                for doubt in inDoubt where doubt.file == id { try punch(path, doubt) }
+                let file = Ring.File(id: id, inode: UInt64(info.st_ino), size: size)
+                // It has several names.
+                guard ring.file(inode: file.inode) != id else { return }
+                let isKnown = note != nil || old?.file(inode: file.inode) == id
+                let absent = isKnown ? maps[id.value] ?? AbsentBlocks() : AbsentBlocks(allOf: size)
+                try ring.enter(file, lacking: absent, doubts: doubts[id]?.map(\.bytes) ?? [])
             }
         }
         return adopt(ring, isEmpty: namespace.fileCount == 0)
     }
 
-    /// The files that have holes but are complete, for the note that `remount` reads.
-    func sparseFiles() -> Set<UInt64> {
-        let (ring, namespace) = core.withLock { ($0.ring, $0.builder?.namespace) }
-        var found: Set<UInt64> = []
-        asOwner {
-            namespace?.forEachItem { item in
-                var info = stat()
-                let path = "\(root)/\(item.path)"
-                guard case .file(let id) = item.entry, lstat(path, &info) == 0,
-                    ring?.hasHoles(inode: UInt64(info.st_ino)) == false, hasHole(path, size: info.st_size)
-                else { return }
-                found.insert(id.value)
-            }
-        }
-        return found
-    }
-
-    /// The engine's account could have put a link or a FIFO in a file's place.
-    private static let inspecting = O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK
-
-    private func hasHole(_ path: String, size: off_t) -> Bool {
-        let fd = open(path, Self.inspecting)
-        guard fd >= 0 else { return true }
+    /// - Throws: if the path is not a regular file whose writes have all succeeded
+    private func inspect(_ path: String, growingTo size: UInt64?) throws(DriverError) -> stat {
+        // The engine's account could have put a link or a FIFO in a file's place.
+        let fd = open(path, (size == nil ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+        guard fd >= 0 else { throw failed("open", path) }
         defer { close(fd) }
-        return hasHole(fd, 0, UInt64(size))
-    }
-
-    private func punch(_ path: String, _ doubt: InDoubt) throws(DriverError) {
-        let block = UInt64(BX_BLOCK)
-        let from = doubt.offset / block * block
-        let to = (doubt.offset + doubt.length + block - 1) / block * block
-        let fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW)
-        defer { if fd >= 0 { close(fd) } }
-        guard fd >= 0, bx_punch_hole(fd, Int64(from), Int64(to - from)) == 0 else {
-            throw DriverError("cannot drop in-doubt blocks of \(path): \(String(cString: strerror(errno)))")
+        var info = stat()
+        guard fstat(fd, &info) == 0, info.st_mode & S_IFMT == S_IFREG else {
+            throw DriverError("\(path) is not a file")
         }
-        // A write that was cut short may not have grown the file yet.
-        guard let size = core.withLock({ $0.builder?.namespace.size(of: doubt.file) }) else { return }
-        guard ftruncate(fd, off_t(size)) == 0 else { throw failed("resize", path) }
+        // The keeper's first inspection would come after the engine's first writes.
+        guard !bx_has_lost_writes(fd) else { throw DriverError("the disk has lost writes to \(path)") }
+        if let size, ftruncate(fd, off_t(size)) != 0 { throw failed("resize", path) }
+        return info
     }
 
     /// Sets whether future rings belong to this process's account, for a program with more privileges than an engine.
@@ -280,7 +207,8 @@ extension VolumeDriver {
                 fchown(fd, uid_t(bitPattern: configuration.owner.uid), gid_t(bitPattern: configuration.owner.gid)) == 0,
                 fchmod(fd, mode_t(file.mode & 0o7777)) == 0, fstat(fd, &info) == 0
             else { throw failed("lay out", path) }
-            try ring.enter(inode: UInt64(info.st_ino), file: id, holes: file.size > 0)
+            try ring.enter(
+                Ring.File(id: id, inode: UInt64(info.st_ino), size: file.size), lacking: AbsentBlocks(allOf: file.size))
         }
     }
 

@@ -10,11 +10,10 @@ internal import VolumeModel
 ///
 /// The next attach removes the note first, so a later crash leaves none. It trusts the note only if nothing was written
 /// since and the file system has stayed mounted: the cache is never flushed, so a power failure of the machine or the
-/// disk may have torn it. A copied cache is not trusted either: many tools fill holes with zeros, and only a hole marks
-/// a block as absent.
+/// disk may have torn it. Nor does it trust files that were changed or copied since.
 struct CacheNote: Codable, Equatable {
     /// Raised when the caches of earlier versions cannot be trusted.
-    var version = 1
+    var version = 2
     var volume: String
     var vdl: UInt64
     /// Account that owns the files.
@@ -25,11 +24,13 @@ struct CacheNote: Codable, Equatable {
     /// When the note was written, in nanoseconds since 1970. A later `st_ctim` reveals a changed or copied file,
     /// because no tool can set it.
     var written: Int64
-    /// Files that are complete despite their holes, which were never written, as in a preallocated log.
-    var sparse: Set<UInt64>
+    /// What the incomplete files lack, by their ids.
+    var absent: [UInt64: AbsentBlocks]
 
     /// - Returns: nil if the system has no boot id
-    init?(_ configuration: DriverConfiguration, vdl: LSN, sparse: Set<UInt64>, written: Int64 = CacheNote.now) {
+    init?(
+        _ configuration: DriverConfiguration, vdl: LSN, absent: [UInt64: AbsentBlocks], written: Int64 = CacheNote.now
+    ) {
         guard let boot = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8) else {
             return nil
         }
@@ -38,7 +39,7 @@ struct CacheNote: Codable, Equatable {
         owner = configuration.owner.uid
         mount = bx_mount_id(configuration.directory)
         self.written = written
-        self.sparse = sparse
+        self.absent = absent
         self.boot = boot.trimmingCharacters(in: .whitespacesAndNewlines)
     }
 

@@ -62,7 +62,7 @@ extension VolumeDriver {
     }
 
     /// Opens a cache file with the engine's permissions. Nil if the path now names a different file.
-    func openCached(_ path: String, _ file: FileID, _ ring: Ring) -> (descriptor: Int32, inode: UInt64, size: UInt64)? {
+    func openCached(_ path: String, _ file: FileID, _ ring: Ring) -> (descriptor: Int32, file: Ring.File)? {
         let fd = asOwner { open("\(root)/\(path)", O_RDWR | O_CLOEXEC | O_NOFOLLOW) }
         guard fd >= 0 else { return nil }
         var info = stat()
@@ -70,6 +70,13 @@ extension VolumeDriver {
             close(fd)
             return nil
         }
-        return (fd, UInt64(info.st_ino), UInt64(info.st_size))
+        return (fd, Ring.File(id: file, inode: UInt64(info.st_ino), size: UInt64(info.st_size)))
+    }
+}
+
+extension Ring.File {
+    /// With the size that the file has now, which its range locks keep from changing within their chunks.
+    func resized(_ fd: Int32) -> Self? {
+        UInt64(exactly: lseek(fd, 0, SEEK_END)).map { Self(id: id, inode: inode, size: $0) }
     }
 }

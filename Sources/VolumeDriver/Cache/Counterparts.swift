@@ -67,13 +67,13 @@ extension VolumeDriver {
     }
 
     /// The blocks of a locked chunk that match the volume's copy or are already absent.
-    func blocks(of fd: Int32, at offset: UInt64, matching copy: [UInt8]) -> [Range<UInt64>] {
+    func blocks(of fd: Int32, at offset: UInt64, absent: UInt16, matching copy: [UInt8]) -> [Range<UInt64>] {
         let blockBytes = Int(BX_BLOCK)
         let mask = configuration.replayed?.versionMask
         var local = [UInt8](repeating: 0, count: mask?.count ?? blockBytes)
         return stride(from: 0, to: copy.count, by: blockBytes).compactMap { at -> Range<UInt64>? in
             let block = offset + UInt64(at)..<offset + UInt64(at + blockBytes)
-            if bx_next_data(fd, Int64(block.lowerBound)) >= block.upperBound { return block }
+            if absent & bx_mask_of(block.lowerBound, block.upperBound) != 0 { return block }
             guard pread(fd, &local, local.count, off_t(block.lowerBound)) == local.count else { return nil }
             if let mask { return Self.isSameVersion(local, copy[at...], mask: mask) ? block : nil }
             let difference = copy.withUnsafeBytes { memcmp($0.baseAddress! + at, local, local.count) }

@@ -9,13 +9,14 @@ internal import VolumeModel
 
 /// Keeping the local cache within its budget.
 ///
-/// A sweep punches the least used extents out of the files (`ClockSweep`). A writer can evict any block once its log is
-/// durable, a mount only those that the volume also has (`Counterparts`).
+/// A sweep marks the least used extents absent (`ClockSweep`), and then punches them out of their files. A writer can
+/// evict any block once its log is durable, a mount only those that the volume also has (`Counterparts`).
 extension VolumeDriver {
     /// Chunks that are locked at once: one wait for durability serves them all.
     private static let chunksAtOnce = 64
     /// Extents that the hand passes between two checks of whether the keeper is stopping.
     private static let extentsAtOnce = 1024
+    private static let patienceMilliseconds: Int64 = 100
     /// The log file that the engine is writing, and the next, which it may have created ahead.
     private static let currentLogFiles = 2
     /// `FNM_EXTMATCH`, a GNU extension that Swift does not import.
@@ -102,49 +103,71 @@ extension VolumeDriver {
     private func evict(
         _ file: CachedFile, at hand: inout ClockSweep.Place, _ sweep: inout ClockSweep, _ ring: Ring
     ) throws -> UInt64 {
-        let start = exchange(&hand, with: .init(file: FileID(file.id.value &+ 1), offset: 0)).offset
+        let nextFile = ClockSweep.Place(file: FileID(file.id.value &+ 1), offset: 0)
+        let start = exchange(&hand, with: nextFile).offset
         let isMount = configuration.mode != .writer
-        guard try !isMount || findCounterpart(of: file), let (fd, inode, size) = openCached(file.path, file.id, ring)
+        guard try !isMount || findCounterpart(of: file), let (fd, open) = openCached(file.path, file.id, ring)
         else { return 0 }
         defer { close(fd) }
-        // These holes are local zeros that the volume does not have. They must not turn into absent blocks.
-        if isMount, !ring.hasHoles(inode: inode), hasHole(fd, 0, size) { return 0 }
         let chunkBytes = UInt64(BX_FETCH_BYTES)
         let count = min(Self.chunksAtOnce, Int(sweep.remaining / chunkBytes) + 1)
-        let (chunks, next) = Self.presentChunks(fd, from: start, count: count) { extent in
-            sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: inode, offset: extent))
+        let (chunks, next) = Self.storedChunks(fd, from: start, count: count) { extent in
+            sweep.chooses(.init(file: file.id, offset: extent), wasUsed: ring.age(inode: open.inode, offset: extent))
         }
         if let next { hand = .init(file: file.id, offset: next) }
         let copies = isMount ? try volumeCopies(of: chunks, in: file.id) : [:]
-        var freed: UInt64 = 0
-        let isQuiet = withQuietChunks(chunks, inode: inode, after: \.tail, ring) { locked in
-            let spare = locked.flatMap { at in
-                isMount ? blocks(of: fd, at: at, matching: copies[at] ?? []) : [at..<at + chunkBytes]
+        let freed = try ring.withFreeChunks(chunks, of: open) { locked -> UInt64 in
+            guard !locked.isEmpty else { return 0 }
+            // Writes need these locks too, so no later entry affects the chunks.
+            try awaitDurable(ring.tail, in: ring)
+            guard let open = open.resized(fd) else { return 0 }
+            let spare = RangeSet(
+                locked.flatMap { at in
+                    guard isMount else { return [at..<at + chunkBytes] }
+                    return blocks(
+                        of: fd, at: at, absent: ring.absentBlocks(of: open, at: at), matching: copies[at] ?? [])
+                })
+            do throws(DriverError) {
+                guard !spare.isEmpty, try ring.evict(spare, from: open) else { return 0 }
+            } catch {
+                logger.warning("cannot evict from the local cache", metadata: ["error": "\(error)"])
+                hand = nextFile
+                return 0
             }
-            guard !spare.isEmpty, ring.beginEviction(inode: inode) else { return }
-            defer { ring.endEviction(inode: inode) }
-            // Adjacent blocks are punched in one call, because each call blocks all readers of the file.
-            for run in RangeSet(spare).ranges { freed += Self.punch(run, outOf: fd) }
+            // Adjacent blocks are punched in one call, because each call blocks all writes to the file.
+            return spare.ranges.reduce(0) { $0 + Self.punch($1, outOf: fd) }
         }
-        guard isQuiet else { throw DriverError("the log is not durable yet") }
         core.withLock { $0.counters.evictedBytes += freed }
         return freed
     }
 
-    /// The offsets of about `count` chunks that are at least partly present, from the next extents that are chosen.
+    /// Waits briefly, as a sync does, for everything before a position of the ring.
+    private func awaitDurable(_ position: UInt64, in ring: Ring) throws(DriverError) {
+        let deadline = bx_monotonic_ns() + Self.patienceMilliseconds * 1_000_000
+        while ring.durable < position, !keeper.isStopping, bx_monotonic_ns() < deadline {
+            let seen = changes.value
+            ring.want(position)
+            ring.rouse()
+            if ring.durable < position { changes.wait(seen: seen, milliseconds: 10) }
+        }
+        guard ring.durable >= position, isServing(ring) else { throw DriverError("the log is not durable yet") }
+    }
+
+    /// The offsets of about `count` chunks that take space on the disk, from the next extents that are chosen.
     /// `next` lies past those extents, or is nil at the end of the file.
-    private static func presentChunks(
+    private static func storedChunks(
         _ fd: Int32, from start: UInt64, count: Int, isChosen: (_ extent: UInt64) -> Bool
     ) -> (chunks: [UInt64], next: UInt64?) {
-        func nextPresent(_ unit: UInt32, from start: UInt64) -> UInt64? {
-            UInt64(exactly: bx_next_data(fd, Int64(start))).map { $0 - $0 % UInt64(unit) }
+        func nextStored(_ unit: UInt32, from start: UInt64) -> UInt64? {
+            let data = bx_next_data(fd, Int64(start))
+            return (0..<Int64(BX_FILE_MAX)).contains(data) ? UInt64(data - data % Int64(unit)) : nil
         }
         var (chunks, offset) = ([UInt64](), start)
         for _ in 0..<extentsAtOnce where chunks.count < count {
-            guard var at = nextPresent(BX_EXTENT_BYTES, from: offset) else { return (chunks, nil) }
+            guard var at = nextStored(BX_EXTENT_BYTES, from: offset) else { return (chunks, nil) }
             offset = at + UInt64(BX_EXTENT_BYTES)
             guard isChosen(at) else { continue }
-            while let chunk = nextPresent(BX_FETCH_BYTES, from: at), chunk < offset {
+            while let chunk = nextStored(BX_FETCH_BYTES, from: at), chunk < offset {
                 chunks.append(chunk)
                 at = chunk + UInt64(BX_FETCH_BYTES)
             }

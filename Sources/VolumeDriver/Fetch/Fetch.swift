@@ -14,8 +14,7 @@ internal import VolumeModel
 /// Serving blocks that the local cache lacks.
 ///
 /// An absent block has not been written since it was laid out or evicted, so its version at the VDL is current,
-/// regardless of writes in flight. But its file may have been truncated and extended, so a fetch waits for the ring's
-/// `barrier`, and only for that. Fetches bypass the pump, so reads continue while commits wait for a slow disk or a
+/// regardless of writes in flight. Fetches bypass the pump, so reads continue while commits wait for a slow disk or a
 /// write quorum.
 extension VolumeDriver {
     /// Each stripe of a file is read from one node.
@@ -24,10 +23,6 @@ extension VolumeDriver {
     /// Answers a request that has been taken. Blocks.
     func serve(_ fetch: Ring.Fetch, _ ring: Ring) {
         do {
-            guard
-                awaitDurable(
-                    ring.barrier, in: ring, unless: { core.withLock { $0.failure != nil || $0.ring !== ring } })
-            else { throw DriverError("the engine's mount has ended") }
             yieldToEviction()
             let buffer = UnsafeMutableRawBufferPointer(rebasing: ring.fetchBuffer(fetch.slot)[..<fetch.length])
             try read(fetch.file, offset: fetch.offset, into: buffer)
@@ -46,18 +41,8 @@ extension VolumeDriver {
         }
     }
 
-    /// Waits as a sync does, for everything before a position of the ring.
-    /// - Returns: false if `isOver` says so first
-    func awaitDurable(_ position: UInt64, in ring: Ring, unless isOver: () -> Bool) -> Bool {
-        while ring.durable < position {
-            guard !isOver() else { return false }
-            let seen = changes.value
-            ring.want(position)
-            ring.rouse()
-            if ring.durable < position { changes.wait(seen: seen, milliseconds: 10) }
-        }
-        return true
-    }
+    /// False once the driver has failed or stopped serving the ring.
+    func isServing(_ ring: Ring) -> Bool { core.withLock { $0.isServing(ring) } }
 
     /// How long to retry when no node answers, nanoseconds.
     static let patience: Int64 = 30_000_000_000
@@ -68,8 +53,9 @@ extension VolumeDriver {
         patience: Int64 = VolumeDriver.patience
     ) throws {
         memset(buffer.baseAddress!, 0, buffer.count)
-        // The holes of a file that only a mount has are zeros.
-        guard let file = configuration.mode == .writer ? file : core.withLock({ $0.counterparts[file] }) else { return }
+        guard let file = configuration.mode == .writer ? file : core.withLock({ $0.counterparts[file] }) else {
+            throw DriverError("the volume does not have the file")
+        }
         let deadline = bx_monotonic_ns() + patience
         var at = offset
         let end = offset + UInt64(buffer.count)
@@ -159,5 +145,7 @@ extension VolumeDriver {
 }
 
 extension VolumeDriver.Core {
+    func isServing(_ ring: Ring) -> Bool { phase == .attached && self.ring === ring && fetchServer != nil }
+
     fileprivate var namespace: Namespace? { builder?.namespace ?? view?.namespace }
 }

@@ -48,9 +48,7 @@ extension VolumeDriver {
     func fetchHinted(_ ring: Ring) -> Bool {
         let hints = ring.takeHints()
         let chunk = core.withLock { core -> Hints.Chunk? in
-            guard core.phase == .attached, core.ring === ring, core.fetchServer != nil, !core.isCacheOverrun else {
-                return nil
-            }
+            guard core.isServing(ring), !core.isCacheOverrun else { return nil }
             for hint in hints { core.hints.add(hint) }
             guard core.hintsUnderWay < Self.fetchThreads / 2, let chunk = core.hints.next() else { return nil }
             core.hintsUnderWay += 1
@@ -75,14 +73,10 @@ extension VolumeDriver {
     }
 
     private func fetch(_ chunk: Hints.Chunk, _ ring: Ring) {
-        guard let path = path(of: chunk.file, ring), let (fd, inode, _) = openCached(path, chunk.file, ring)
+        guard let path = path(of: chunk.file, ring), let (fd, file) = openCached(path, chunk.file, ring)
         else { return }
         defer { close(fd) }
-        var bytes: UInt64 = 0
-        _ = withQuietChunks([chunk.offset], inode: inode, after: \.barrier, ring) { locked in
-            for offset in locked { bytes = fill(fd, chunk.file, offset, ring) ?? 0 }
-        }
-        guard bytes > 0 else { return }
+        guard let bytes = fill([chunk.offset], of: file, fd, ring), bytes > 0 else { return }
         core.withLock { core in
             core.counters.hintedBytes += bytes
             core.prefetch.touched(chunk.file, at: chunk.offset)

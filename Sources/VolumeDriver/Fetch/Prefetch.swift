@@ -60,6 +60,8 @@ struct PrefetchPlan {
 extension VolumeDriver {
     /// Chunks that are locked and fetched at once.
     private static let prefetchChunks = 4
+    /// Chunks that are searched for them before the keeper turns to its other work.
+    private static let searchedChunks: UInt64 = 8192
 
     /// Bytes to prefetch after an attach. Half of a capped cache is left for on-demand fetches.
     var prefetchBudget: UInt64 {
@@ -76,7 +78,7 @@ extension VolumeDriver {
         }
         guard let work, !work.ring.isFetchAwaited, core.withLock({ $0.hintsUnderWay == 0 }) else { return false }
         guard let path = path(of: work.file, work.ring),
-            let (fd, inode, size) = openCached(path, work.file, work.ring)
+            let (fd, file) = openCached(path, work.file, work.ring)
         else {
             core.withLock { $0.prefetch.forget(work.file) }
             return true
@@ -85,75 +87,45 @@ extension VolumeDriver {
         let chunk = UInt64(BX_FETCH_BYTES)
         var wanted: [UInt64] = []
         var at = work.offset / chunk * chunk
-        while at < size, wanted.count < Self.prefetchChunks {
-            if hasHole(fd, at, min(at + chunk, size)) { wanted.append(at) }
+        let end = min(file.size, at + Self.searchedChunks * chunk)
+        while at < end, wanted.count < Self.prefetchChunks {
+            if work.ring.absentBlocks(of: file, at: at) != 0 { wanted.append(at) }
             at += chunk
         }
-        var bytes: UInt64 = 0
-        var isWell = true
-        let isQuiet = withQuietChunks(wanted, inode: inode, after: \.barrier, work.ring) { locked in
-            for offset in locked where isWell {
-                if let filled = fill(fd, work.file, offset, work.ring) { bytes += filled } else { isWell = false }
-            }
-        }
-        isWell = isWell && isQuiet
-        let end = at < size ? at : nil
-        core.withLock { core in
+        guard let bytes = fill(wanted, of: file, fd, work.ring) else { return false }
+        core.withLock { [at] core in
             core.counters.prefetchedBytes += bytes
-            if isWell { core.prefetch.fetched(work.file, upTo: end, bytes: bytes) }
+            core.prefetch.fetched(work.file, upTo: at < file.size ? at : nil, bytes: bytes)
         }
-        return isWell
+        return true
     }
 
-    /// Also true if the disk fails to say.
-    func hasHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Bool {
-        let hole = bx_next_hole(fd, Int64(from))
-        return hole < 0 ? errno != ENXIO : UInt64(hole) < to
-    }
-
-    /// The next hole in [from, to). Nil if there is none, or if the disk fails to say where it starts and ends.
-    private func nextHole(_ fd: Int32, _ from: UInt64, _ to: UInt64) -> Range<UInt64>? {
-        let hole = bx_next_hole(fd, Int64(from))
-        guard hole >= 0, UInt64(hole) < to else { return nil }
-        let data = bx_next_data(fd, hole)
-        guard data >= 0 || errno == ENXIO else { return nil }
-        return UInt64(hole)..<(data < 0 ? to : min(UInt64(data), to))
-    }
-
-    /// The file system's granularity for holes.
-    private static let holeBytes = 4096
-
-    /// Fills the holes of a chunk whose lock is held.
-    /// - Returns: bytes filled; nil if the blocks cannot be fetched or stored
-    func fill(_ fd: Int32, _ file: FileID, _ offset: UInt64, _ ring: Ring) -> UInt64? {
-        var info = stat()
-        guard fstat(fd, &info) == 0 else { return nil }
-        let limit = min(offset + UInt64(BX_FETCH_BYTES), UInt64(info.st_size))
-        guard offset < limit, hasHole(fd, offset, limit) else { return 0 }
-        let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(limit - offset), alignment: 16)
-        defer { buffer.deallocate() }
-        do { try read(file, offset: offset, into: buffer, patience: 0) } catch {
-            logger.debug("prefetch failed", metadata: ["file": "\(file)", "error": "\(error)"])
+    /// Fetches and stores the absent blocks of those chunks that the engine is not working on.
+    /// - Returns: bytes stored; nil if the blocks cannot be fetched or stored
+    func fill(_ chunks: [UInt64], of file: Ring.File, _ fd: Int32, _ ring: Ring) -> UInt64? {
+        do {
+            return try ring.withFreeChunks(chunks, of: file) { locked in
+                guard let file = file.resized(fd) else { throw DriverError("the file's size is unknown") }
+                return try locked.reduce(0) { try $0 + fill(at: $1, of: file, fd, ring) }
+            }
+        } catch {
+            logger.debug("prefetch failed", metadata: ["file": "\(file.id)", "error": "\(error)"])
             return nil
         }
-        // The cache may have been rebuilt in the meantime.
-        guard core.withLock({ $0.phase == .attached && $0.ring === ring }) else { return nil }
-        var bytes: UInt64 = 0
-        var at = offset
-        while let hole = nextHole(fd, at, limit) {
-            // One block per call: see `bx_within_block` in the shim.
-            for start in stride(from: hole.lowerBound, to: hole.upperBound, by: Self.holeBytes) {
-                let count = min(Self.holeBytes, Int(hole.upperBound - start))
-                guard pwrite(fd, buffer.baseAddress?.advanced(by: Int(start - offset)), count, off_t(start)) == count
-                else {
-                    // A partly written block would pass for a complete one.
-                    _ = bx_punch_hole(fd, Int64(start), Int64(Self.holeBytes))
-                    return nil
-                }
-            }
-            bytes += UInt64(hole.count)
-            at = hole.upperBound
+    }
+
+    private func fill(at offset: UInt64, of file: Ring.File, _ fd: Int32, _ ring: Ring) throws -> UInt64 {
+        let absent = ring.absentBlocks(of: file, at: offset)
+        let end = min(offset + UInt64(BX_FETCH_BYTES), file.size)
+        guard absent != 0, offset < end else { return 0 }
+        let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(end - offset), alignment: 16)
+        defer { buffer.deallocate() }
+        try read(file.id, offset: offset, into: buffer, patience: 0)
+        guard isServing(ring) else { throw DriverError("the engine's mount has ended") }
+        guard bx_store_blocks(pwrite, fd, absent, buffer.baseAddress, offset, end) == 0 else {
+            throw DriverError("cannot store fetched blocks: \(String(cString: strerror(errno)))")
         }
-        return bytes
+        ring.markPresent(absent, of: file, at: offset)
+        return min(end - offset, UInt64(absent.nonzeroBitCount) * UInt64(BX_BLOCK))
     }
 }

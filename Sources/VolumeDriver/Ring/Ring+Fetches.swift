@@ -12,9 +12,6 @@ extension Ring {
         var length: Int
     }
 
-    /// What has to be durable before an absent block is read from storage; see `borealis_ring.h`.
-    var barrier: UInt64 { min(bx_load64(barrierField), tail) }
-
     /// Whether the engine waits for a block now.
     var isFetchAwaited: Bool {
         (0..<Self.fetchSlots).contains { state(of: $0) == BX_FETCH_ASKED || state(of: $0) == BX_FETCH_TAKEN }

@@ -11,7 +11,7 @@ internal import VolumeModel
 /// the file is in shared memory, not on disk, and goes when the object goes.
 ///
 /// Touching a page that has no backing memory raises SIGBUS, which kills an engine. Memory is therefore preallocated:
-/// page by page for a large, mostly unused file table as the driver enters files, and up front for the rest. The
+/// page by page for the maps and for a large, mostly unused file table, and up front for the rest. The
 /// engine's account can still deallocate it or truncate the file. The ring is then lost (`isLost`), but this process,
 /// which may host every engine's storage, survives.
 final class Ring: @unchecked Sendable {  // Fields are written by `init` only; shared memory is accessed atomically.
@@ -22,6 +22,8 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     private static let share = 16
     /// A file table up to this size is fully preallocated.
     private static let smallBytes = 4 << 20
+    /// The map area: enough for 128 TiB of files, even if their maps have just doubled. Only the part in use takes memory.
+    private static let mapBytes = 4 << 30
 
     let path: String
     private let fileSlots: Int
@@ -33,6 +35,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     let mask: UInt64
     let usage: UnsafeMutablePointer<UInt8>
     let files: UnsafeMutablePointer<bx_file>
+    let maps: bx_maps
     let fetches: UnsafeMutablePointer<bx_fetch>
     let fetchData: UnsafeMutableRawPointer
     let tailField: UnsafeMutablePointer<UInt64>
@@ -44,9 +47,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     let durableWaiters: UnsafeMutablePointer<UInt32>
     let spaceSequence: UnsafeMutablePointer<UInt32>
     let spaceWaiters: UnsafeMutablePointer<UInt32>
-    let modeField: UnsafeMutablePointer<UInt32>
     let fetchSequence: UnsafeMutablePointer<UInt32>
-    let barrierField: UnsafeMutablePointer<UInt64>
     let writeLimitField: UnsafeMutablePointer<UInt64>
     let stateField: UnsafeMutablePointer<UInt32>
     let nextFileField: UnsafeMutablePointer<UInt64>
@@ -58,7 +59,13 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     var unsigned: (position: UInt64, since: ContinuousClock.Instant)?
     /// Pages of the file table that have memory; only `enter` touches it.
     private var tablePages: Set<Int> = []
+    /// Only the attaching thread and then the keeper touch these: who owns which part of the map area, and how many of
+    /// its first bytes have memory.
+    var mapSpace: MapSpace
+    private var allocatedMapBytes = 0
     private static let pageBytes = 4096
+
+    private static func aligned(_ bytes: Int) -> Int { (bytes + pageBytes - 1) / pageBytes * pageBytes }
 
     /// - Parameters:
     ///   - logBytes: size of the log area, a power of two; reduced if `/dev/shm` is small
@@ -67,25 +74,27 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     init(
         path: String, logBytes: Int, mode: UInt32, nextFile: FileID, fileCount: Int, owner: (uid: Int32, gid: Int32)
     ) throws(DriverError) {
-        func aligned(_ n: Int) -> Int { (n + Self.pageBytes - 1) / Self.pageBytes * Self.pageBytes }
         let room = Self.room(in: path)
         let logBytes = min(logBytes, room)
         var slots = min(Self.usualFileSlots, room / MemoryLayout<bx_file>.stride)
         // An engine can fill a table until a probe fails. With other inodes, the same files might not fit again.
         while fileCount > slots / 5 * 2 { slots *= 2 }
         fileSlots = slots
-        let usageAt = aligned(MemoryLayout<bx_ring>.size)
-        let tableAt = aligned(usageAt + Int(BX_USAGE_COUNTS))
-        let fetchAt = aligned(tableAt + fileSlots * MemoryLayout<bx_file>.stride)
-        let fetchDataAt = aligned(fetchAt + Self.fetchSlots * MemoryLayout<bx_fetch>.stride)
-        let logAt = aligned(fetchDataAt + Self.fetchSlots * Int(BX_FETCH_BYTES))
-        bytes = logAt + logBytes
+        let usageAt = Self.aligned(MemoryLayout<bx_ring>.size)
+        let tableAt = Self.aligned(usageAt + Int(BX_USAGE_COUNTS))
+        let fetchAt = Self.aligned(tableAt + fileSlots * MemoryLayout<bx_file>.stride)
+        let fetchDataAt = Self.aligned(fetchAt + Self.fetchSlots * MemoryLayout<bx_fetch>.stride)
+        let logAt = Self.aligned(fetchDataAt + Self.fetchSlots * Int(BX_FETCH_BYTES))
+        let mapsAt = logAt + logBytes
+        let places = min(Self.mapBytes / Self.share, room) * Self.share / MemoryLayout<bx_section>.stride
+        bytes = mapsAt + places * MemoryLayout<bx_section>.stride
+        mapSpace = MapSpace(places: places)
         self.path = path
         unlink(path)
         let fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard fd >= 0 else { throw Self.failed("create", path) }
         // A mount never writes to the log area.
-        let used = mode & UInt32(BX_MODE_LOCAL) == 0 ? bytes : logAt + Self.pageBytes
+        let used = mode & UInt32(BX_MODE_LOCAL) == 0 ? mapsAt : logAt + Self.pageBytes
         // The lock marks the ring as in use: containers may share `/dev/shm` and have the same paths.
         guard flock(fd, LOCK_EX) == 0, ftruncate(fd, off_t(bytes)) == 0,
             bx_preallocate(fd, 0, Int64(room <= Self.smallBytes ? fetchAt : tableAt)) == 0,
@@ -103,6 +112,8 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         control = mapped.bindMemory(to: bx_ring.self, capacity: 1)
         usage = (mapped + usageAt).bindMemory(to: UInt8.self, capacity: Int(BX_USAGE_COUNTS))
         files = (mapped + tableAt).bindMemory(to: bx_file.self, capacity: fileSlots)
+        maps = bx_maps(
+            sections: (mapped + mapsAt).bindMemory(to: bx_section.self, capacity: places), places: UInt64(places))
         fetches = (mapped + fetchAt).bindMemory(to: bx_fetch.self, capacity: Self.fetchSlots)
         fetchData = mapped + fetchDataAt
         log = mapped + logAt
@@ -118,6 +129,8 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         control.pointee.fetch_data_offset = UInt64(fetchDataAt)
         control.pointee.log_offset = UInt64(logAt)
         control.pointee.log_bytes = UInt64(logBytes)
+        control.pointee.maps_offset = UInt64(mapsAt)
+        control.pointee.maps_places = maps.places
         control.pointee.driver_pid = UInt32(getpid())
         control.pointee.next_file_id = nextFile.value
         func field<T>(_ key: KeyPath<bx_ring, T>) -> UnsafeMutablePointer<T> {
@@ -133,9 +146,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         durableWaiters = field(\.durable_waiters)
         spaceSequence = field(\.space_seq)
         spaceWaiters = field(\.space_waiters)
-        modeField = field(\.mode)
         fetchSequence = field(\.fetch_seq)
-        barrierField = field(\.barrier)
         writeLimitField = field(\.write_bytes_max)
         stateField = field(\.state)
         nextFileField = field(\.next_file_id)
@@ -192,23 +203,16 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
 
     func file(inode: UInt64) -> FileID? { slot(inode: inode).map { FileID(bx_load64(&files[$0].id)) } }
 
-    /// Whether the file with that inode may lack blocks; an unknown one may.
-    func hasHoles(inode: UInt64) -> Bool {
-        guard let slot = slot(inode: inode) else { return true }
-        return bx_load32(&files[slot].flags) & UInt32(BX_FILE_HOLES) != 0
-    }
-
-    /// Tells the shim which volume file a local inode is. Before the engine starts only.
+    /// Takes a slot for a file without a map, and returns it. Before the engine starts only.
     /// - Throws: if memory runs out or the table is full
-    func enter(inode: UInt64, file: FileID, holes: Bool) throws(DriverError) {
+    func enter(inode: UInt64, file: FileID) throws(DriverError) -> Int {
         var slot = Int(bx_file_hash(inode) & UInt64(fileSlots - 1))
         for _ in 0..<Int(BX_FILE_PROBE) {
             try makeRoom(forSlot: slot)
             if files[slot].inode == 0 || files[slot].inode == UInt64.max || files[slot].inode == inode {
                 files[slot].inode = inode
-                files[slot].flags = holes ? UInt32(BX_FILE_HOLES) : 0
                 bx_store64(&files[slot].id, file.value)
-                return
+                return slot
             }
             slot = (slot + 1) & (fileSlots - 1)
         }
@@ -222,5 +226,15 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
         guard bx_preallocate(descriptor, Int64(at), Int64(Self.pageBytes)) == 0 else {
             throw Self.failed("register a file in", path)
         }
+    }
+
+    func makeRoom(forPlacesBelow end: Int) throws(DriverError) {
+        let needed = Self.aligned(end * MemoryLayout<bx_section>.stride)
+        guard needed > allocatedMapBytes else { return }
+        let at = base.distance(to: UnsafeMutableRawPointer(maps.sections)) + allocatedMapBytes
+        guard bx_preallocate(descriptor, Int64(at), Int64(needed - allocatedMapBytes)) == 0 else {
+            throw Self.failed("record absent blocks in", path)
+        }
+        allocatedMapBytes = needed
     }
 }

@@ -90,6 +90,46 @@ class Image:
         self.mount()
 
 
+class FullDisk:
+    """A small file system mounted over a directory. Needs root."""
+
+    state = "full"
+    says = "No space left on device"
+
+    def __init__(self, directory, megabytes):
+        self.directory = directory
+        self.megabytes = megabytes
+
+    def mount(self):
+        self.directory.mkdir(parents=True, exist_ok=True)
+        mode = self.directory.stat().st_mode & 0o777
+        subprocess.run(
+            ["mount", "-t", "tmpfs", "-o", f"size={self.megabytes}m,mode={mode:o}", "borealis-test", self.directory], check=True)
+
+    def break_it(self, leave=0):
+        """Fills the disk, leaving some bytes free."""
+        with open(self.directory / "filler", "wb", buffering=0) as file, contextlib.suppress(OSError):
+            for size in (1 << 20, 1 << 12):
+                with contextlib.suppress(OSError):
+                    while True:
+                        file.write(b"x" * size)
+            if leave:
+                file.truncate(max(0, file.tell() - leave))
+
+    def mend_it(self):
+        (self.directory / "filler").unlink()
+
+    def close(self):
+        subprocess.run(["umount", "-l", self.directory], check=False)
+
+
+def without_clusters(region):
+    """Creates the region's directories, so that a disk can be mounted in one of them."""
+    region.up("--no-demo")
+    region.down()
+    return region
+
+
 def cut_power(region, image):
     """Ends a region as a power failure would, even while it starts, and mounts its image again."""
     def processes():
@@ -118,14 +158,24 @@ def region_on_image(region, file_system):
 
 
 @contextlib.contextmanager
+def cache_on_image(region, file_system, *options):
+    """Puts the directory of a new region's writer on an image, and yields it. The region is torn down with the image."""
+    image = Image(region.directory.with_suffix(".image"), without_clusters(region).directory / "instances/demo-1", file_system)
+    image.create(600, *options)
+    try:
+        yield image.directory
+    finally:
+        region.destroy(keep=True)
+        image.remove()
+
+
+@contextlib.contextmanager
 def instances_on_image(region, megabytes=768):
     """Puts a new region's instances on their own ext4 image, with encryption not yet enabled. The region is torn down
     with the image."""
     if os.geteuid() != 0 or not os.path.exists("/sys/fs/ext4/features/encryption"):
         pytest.skip("needs root to mount a file system, and a kernel with ext4 encryption")
-    region.up("--no-demo")
-    region.down()
-    image = Image(region.directory.with_suffix(".ext4"), region.directory / "instances")
+    image = Image(region.directory.with_suffix(".ext4"), without_clusters(region).directory / "instances")
     image.create(megabytes)
     try:
         yield image

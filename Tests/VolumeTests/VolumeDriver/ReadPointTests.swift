@@ -29,7 +29,7 @@ import VolumeModel
 
     @Test func `a reader's own file does not get the content of the writer's file with the same id`() throws {
         let text = try fetch(from: 2) { ring, _ in ring.create("other", as: 2, "else") }
-        #expect(text == "\0\0\0\0")
+        #expect(text == nil)
     }
 
     /// Mounts a volume whose file 1 is `table`, lets the writer change it, moves the read point, and fetches four bytes.
