@@ -14,6 +14,9 @@
 // In requests.
 #define INTERVAL_MIN 64u
 #define INTERVAL_MAX 8192u
+// How many requests one counts as while a commit is waiting. Commits idle a CPU for a moment and then wake several
+// threads, which Linux places there, away from their clients.
+#define COMMITTING_WEIGHT 64u
 
 // A remote client's requests arrive on the CPU that handles the network interrupt, so following them is pointless.
 static bool is_local(int fd) {
@@ -31,7 +34,11 @@ static void move_to(int processor) {
 }
 
 void bx_follow_client(int fd, struct bx_following *following) {
-    if (BX_LIKELY(following->left-- > 0)) return;
+    const unsigned weight = bx_load(&bx.ring->durable_waiters) > 0 ? COMMITTING_WEIGHT : 1;
+    if (following->left >= weight) {
+        following->left -= weight;
+        return;
+    }
     int theirs = -1;
     getsockopt(fd, SOL_SOCKET, SO_INCOMING_CPU, &theirs, &(socklen_t){sizeof theirs});
     const bool is_beside = theirs == sched_getcpu();
