@@ -330,13 +330,10 @@ package final class Journal {
 
     /// Reads a file from the disk and hands every sound entry to `body`; none if the file has been recycled meanwhile.
     /// Needs no lock.
-    /// - Parameters:
-    ///   - skipsUnreadable: false throws if there are blocks that the disk cannot read
-    ///   - includesDamaged: also hands over damaged parts, without a payload
+    /// - Parameter includesDamaged: also hands over damaged parts, without a payload
     package static func read(
-        _ extent: Extent, skipsUnreadable: Bool = true, includesDamaged: Bool = false, _ body: (JournalEntry) -> Void
+        _ extent: Extent, patching: Patching = .all, includesDamaged: Bool = false, _ body: (JournalEntry) -> Void
     ) throws(StorageFailure) {
-        let patching: Patching = skipsUnreadable ? .all : .never
         guard let content = try readFresh(extent.path, count: extent.bytes, patching: patching) else { return }
         walk(content, sequence: extent.sequence) { parsed, _ in
             switch parsed {

@@ -60,7 +60,8 @@ extension StorageHost {
         for extent in extents where extent.sequence >= first {
             // The file is recycled afterwards, and holds the only record of the node's promises. A read error may be
             // transient, but a permanently lost block must not pin files until the disk is full.
-            try Journal.read(extent, skipsUnreadable: extents.count > 4 * most, includesDamaged: true) { entry in
+            try Journal.read(extent, patching: extents.count > 4 * most ? .all : .never, includesDamaged: true) {
+                entry in
                 guard due.contains(.node(entry.segment.node)) || due.contains(.volume(entry.segment.volume)) else {
                     return
                 }

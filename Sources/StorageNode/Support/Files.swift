@@ -21,7 +21,7 @@ func makeDirectory(_ path: String) throws(StorageFailure) {
 }
 
 /// How many of the blocks that a device cannot read are replaced with zeros. More are an error.
-enum Patching {
+package enum Patching {
     case never
     /// Up to 1 MiB and half of the file. A device with more is failing as a whole, and may come back.
     case few
