@@ -240,5 +240,18 @@ def _attach_once(server, scale):
     watcher.join(5)
     if not gone:
         raise BrokenRun(f"{server.name}: detach-cache did not stop the old engine")
-    return {"seconds": answered - gone[0], "secondsFromOrder": answered - ordered, "fetchedBytes": server.counters()["fetchedBytes"]}
+    result = {"seconds": answered - gone[0], "secondsFromOrder": answered - ordered, "fetchedBytes": server.counters()["fetchedBytes"]}
+    return result | _scan_twice(connect)
+
+
+def _scan_twice(connect):
+    """Bytes per second at which the accounts are read from the storage nodes, and then from the local cache."""
+    rates = {}
+    with connect() as connection:
+        size = int(connection.value("SELECT pg_relation_size('pgbench_accounts')"))
+        for name in "coldScanRate", "warmScanRate":
+            began = time.monotonic()
+            connection.rows("SELECT count(abalance) FROM pgbench_accounts")
+            rates[name] = size / (time.monotonic() - began)
+    return rates
 

@@ -100,8 +100,9 @@ def _attach(results):
         body.append([
             f"{size / 1e9:.2f} GB", f"{median(one['seconds'] for one in chosen):.2f}",
             f"{median(one['secondsFromOrder'] for one in chosen):.2f}", f"{median(one['fetchedBytes'] for one in chosen) / 1e6:.1f}",
+            *(f"{median(one[rate] for one in chosen) / 1e6:.0f}" for rate in ("coldScanRate", "warmScanRate")),
         ])
-    head = ["data", "engine exit to query, s", "request to query, s", "fetched MB"]
+    head = ["data", "engine exit to query, s", "request to query, s", "fetched MB", "first scan, MB/s", "second scan, MB/s"]
     return Table("Time from a cold attach to the first query", head, body)
 
 
