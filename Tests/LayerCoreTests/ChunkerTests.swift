@@ -12,9 +12,9 @@ import VolumeModel
         var lengths: [Int] = []
         for entry in 0..<1000 {
             let key = BlockKey(file: FileID(1), block: UInt64(entry / versions))
-            try chunker.append(key, emit: { lengths.append($0.bytes.readableBytes) }) {
-                $0.writeRepeatingByte(1, count: bytes)
-            }
+            try chunker.append(
+                key, emit: { lengths.append($0.bytes.readableBytes) },
+                write: { $0.writeRepeatingByte(1, count: bytes) })
         }
         return lengths.first
     }
