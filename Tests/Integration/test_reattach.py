@@ -52,6 +52,13 @@ def checksums(region):
         return sums
 
 
+def cached_file(region, table):
+    with region.connect() as connection:
+        [path] = connection.execute("SELECT pg_relation_filepath(%s)", [table]).fetchone()
+    [file] = (region.directory / "instances").glob(f"*/volume/*/{path}")
+    return file
+
+
 def detach_cache(region):
     """The command returns when the volume is attached again, under a higher epoch."""
     epoch = region.cluster()["epoch"]
@@ -103,9 +110,7 @@ def test_a_cold_cache_is_sparse(region):
 def test_absent_blocks_stay_absent_whatever_their_file_holds(make_region):
     """Nor is that forgotten when the engine crashes or the region stops, both of which keep the cache."""
     region = cold_region(make_region, "compact")
-    with region.connect() as connection:
-        [path] = connection.execute("SELECT pg_relation_filepath('wide')").fetchone()
-    [file] = (region.directory / "instances").glob(f"*/volume/*/{path}")
+    file = cached_file(region, "wide")
     with file.open("r+b") as cached:
         cached.write(b"\xdb" * file.stat().st_size)
 
@@ -306,8 +311,7 @@ def test_a_full_cache_fetches_blocks_for_lookups_and_chunks_for_scans(make_regio
         connection.execute("CREATE UNIQUE INDEX ON wide (id)")
         connection.execute("VACUUM FREEZE ANALYZE wide")
         connection.execute("CHECKPOINT")
-        [path] = connection.execute("SELECT pg_relation_filepath('wide')").fetchone()
-        [file] = (region.directory / "instances").glob(f"*/volume/*/{path}")
+        file = cached_file(region, "wide")
         until("most of the table is evicted", lambda: file.stat().st_blocks * 512 <= 16 << 20, 60)
         sound = "FROM wide WHERE body = repeat(md5(id::text), 30)"
         lookups = f"SELECT count((SELECT 1 {sound} AND id = n * 7919 % 50000)) FROM generate_series(1, 2000) n"
@@ -351,9 +355,7 @@ def test_files_in_use_are_prefetched(region):
     region.up("--prefetch-bytes", "1G")
 
     def present(table):
-        with region.connect() as connection:
-            [path] = connection.execute("SELECT pg_relation_filepath(%s)", [table]).fetchone()
-        [file] = (region.directory / "instances").glob(f"*/volume/*/{path}")
+        file = cached_file(region, table)
         return file.stat().st_blocks * 512 / file.stat().st_size
 
     try:
