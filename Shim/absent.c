@@ -28,7 +28,7 @@ bool bx_may_lack_blocks(struct bx_fd *file) {
 static int absent_after_removal(int fd, off_t offset) {
     struct statx found;
     if (statx(fd, "", AT_EMPTY_PATH, STATX_MODE | STATX_NLINK | STATX_SIZE, &found) != 0) return UINT16_MAX;
-    const bool is_marked = found.stx_nlink == 0 && (found.stx_mode & S_ISVTX);
+    const bool is_marked = bx_is_marked_incomplete(found.stx_mode, found.stx_nlink);
     const uint64_t chunk = bx_chunk_start((uint64_t)offset);
     return is_marked && chunk < found.stx_size ? bx_mask_of(chunk, found.stx_size) : BX_REST_PRESENT;
 }
@@ -94,15 +94,13 @@ static bool lacks_blocks(const bx_file *slot) {
     return false;
 }
 
-bool bx_prepare_removal(int fd, const struct stat *info) {
-    uint32_t place;
-    if (!bx_table_find(info->st_ino, &place)) return true;
-    pin(&bx.files[place]);
+bool bx_prepare_removal(int fd, mode_t mode, bx_file *slot) {
+    pin(slot);
     // The slot must not go to another file while the driver is changing it, which takes a moment and no lock.
-    while (__atomic_load_n(&bx.files[place].evictions, __ATOMIC_SEQ_CST) % 2 != 0 && !bx_failed() && !bx_driver_is_dead())
+    while (__atomic_load_n(&slot->evictions, __ATOMIC_SEQ_CST) % 2 != 0 && !bx_failed() && !bx_driver_is_dead())
         usleep(100);
-    if (!lacks_blocks(&bx.files[place])) return true;
+    if (!lacks_blocks(slot)) return true;
     char link[40];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    return bx_real.chmod(link, info->st_mode | S_ISVTX) == 0;
+    return bx_real.chmod(link, mode | S_ISVTX) == 0;
 }

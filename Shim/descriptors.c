@@ -162,7 +162,7 @@ static int take(int fd, int flags, const char *path, struct stat *st) {
 }
 
 static int create(int dir, const char *path, const char *relative, int flags, int asked, mode_t mode) {
-    uint64_t id = __atomic_fetch_add(&bx.ring->next_file_id, 1, __ATOMIC_RELAXED);
+    const uint64_t id = bx_new_file_id();
     bx_entry *entry;
     if (bx_begin(&entry, BX_OP_CREATE, id, mode & 07777, relative, NULL) != 0) return -1;
     int fd = open_strictly(dir, path, flags | O_CREAT | O_EXCL, mode);
@@ -235,9 +235,16 @@ static int track_if_in_volume(int fd) {
         bx_classify(&place);
         return place.where == BX_VOLUME ? track(fd, BX_KIND_DIRECTORY, 0, st.st_ino, 0, 0) : 0;
     }
+    if (!S_ISREG(st.st_mode)) return 0;
     uint32_t slot;
-    const uint64_t id = S_ISREG(st.st_mode) ? bx_table_find(st.st_ino, &slot) : 0;
-    return id ? track(fd, BX_KIND_FILE, fd_flags(bx_real.fcntl(fd, F_GETFL, NULL)), st.st_ino, id, slot) : 0;
+    uint64_t id = bx_table_find(st.st_ino, &slot);
+    if (id == 0) {
+        if (!bx_is_marked_incomplete(st.st_mode, st.st_nlink)) return 0;
+        // Reading it must fail. Like any removed file, it gets an id that the table does not have.
+        id = bx_new_file_id();
+        slot = 0;
+    }
+    return track(fd, BX_KIND_FILE, fd_flags(bx_real.fcntl(fd, F_GETFL, NULL)), st.st_ino, id, slot);
 }
 
 // A path outside the volume can still lead into it, through a link or /proc/self/fd.
@@ -400,18 +407,28 @@ int bx_close_descriptor(int fd) {
 
 int close(int fd) { return bx_close_descriptor(fd); }
 
-static void forget_span(unsigned first, unsigned last) {
+// Makes a number free for reuse, even that of a companion. Its owner opens another when it needs one.
+static void vacate(int fd) {
+    struct bx_fd *there = bx_tracked(fd);
+    if (there && there->kind == BX_KIND_PRIVATE) {
+        bx_store(&bx_fds[there->private_fd - 1].private_fd, 0);
+        there->kind = BX_KIND_NONE;
+    }
+    bx_forget_descriptor(fd);
+}
+
+static void vacate_span(unsigned first, unsigned last) {
     unsigned end = last < BX_DESCRIPTORS ? last : BX_DESCRIPTORS - 1;
-    for (unsigned fd = first; fd <= end; fd++) bx_forget_descriptor((int)fd);
+    for (unsigned fd = first; fd <= end; fd++) vacate((int)fd);
 }
 
 int close_range(unsigned int first, unsigned int last, int flags) {
-    if (bx_active() && first <= last && !(flags & CLOSE_RANGE_CLOEXEC)) forget_span(first, last);
+    if (bx_active() && first <= last && !(flags & CLOSE_RANGE_CLOEXEC)) vacate_span(first, last);
     return bx_real.close_range(first, last, flags);
 }
 
 void closefrom(int first) {
-    if (bx_active()) forget_span(first < 0 ? 0 : (unsigned)first, ~0u);
+    if (bx_active()) vacate_span(first < 0 ? 0 : (unsigned)first, ~0u);
     bx_real.closefrom(first);
 }
 
@@ -425,18 +442,6 @@ static int copied(int fd, int to) {
     bx_real.close(to);
     errno = EMFILE;
     return -1;
-}
-
-// Makes the number `to` free for reuse.
-static void vacate(int to) {
-    struct bx_fd *there = bx_tracked(to);
-    if (there->kind != BX_KIND_PRIVATE) {
-        bx_forget_descriptor(to);
-        return;
-    }
-    struct bx_fd *owner = &bx_fds[there->private_fd - 1];
-    __atomic_store_n(&owner->private_fd, 0, __ATOMIC_RELEASE);
-    there->kind = BX_KIND_NONE;
 }
 
 int dup(int fd) { return copied(fd, bx_real.dup(fd)); }
@@ -520,7 +525,10 @@ int ioctl(int fd, unsigned long request, ...) {
     return bx_real.ioctl(fd, request, argument);
 }
 
-// ---- After exec.
+// ---- Other programs.
+
+// A child that shared the table would change it for its parent too, by closing descriptors before exec.
+pid_t vfork(void) { return fork(); }
 
 void bx_classify_inherited(void) {
     int dir = bx_real.open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);

@@ -103,15 +103,27 @@ static int fill(int fd, struct bx_fd *file, off_t chunk, bx_mask blocks) {
     bx_fetch *slot = ask(file, from, (uint32_t)(to - from));
     if (!slot) return -1;
     const char *data = bx.fetch_data + (uint64_t)(slot - bx.fetches) * BX_FETCH_BYTES;
-    const int status = bx_store_blocks(bx_real.pwrite, own, blocks, data, (uint64_t)from, (uint64_t)to), error = errno;
+    const bool is_stored = bx_store_blocks(bx_real.pwrite, own, blocks, data, (uint64_t)from, (uint64_t)to);
     bx_store(&slot->state, BX_FETCH_FREE);
-    if (status == 0) {
-        bx_mark_present(file, from, to);
-    } else {
-        bx_complain("cannot store a fetched block: %s", strerror(error));
-        errno = error == EBADF ? EIO : error;
+    if (!is_stored) {
+        bx_complain("cannot store a fetched block: %s", strerror(errno));
+        if (errno == EBADF) errno = EIO;
+        return -1;
     }
-    return status;
+    bx_mark_present(file, from, to);
+    return 0;
+}
+
+static uint64_t next_chunk(uint64_t offset) { return bx_chunk_start(offset) + BX_FETCH_BYTES; }
+
+// Skips the chunks in which nothing of [at, end) is absent. The result is `end` or more if that is all of them.
+static uint64_t skip_present(int fd, struct bx_fd *file, uint64_t at, uint64_t end) {
+    for (; at < end; at = next_chunk(at)) {
+        const int absent = bx_absent(fd, file, (off_t)at);
+        if (absent == BX_REST_PRESENT) return end;
+        if (absent & bx_mask_of(at, end)) break;
+    }
+    return at;
 }
 
 // The read-ahead distance, and the number of sequential chunks that triggers read-ahead.
@@ -141,15 +153,10 @@ int bx_make_present(int fd, struct bx_fd *file, off_t offset, uint64_t length, b
     // Fetch whole chunks for a scan and while the cache is filling. In a full cache, the rest of a random read's chunk
     // would only displace blocks that are just as likely to be needed.
     const bool whole = follow_scan(fd, file, offset) || !bx_was_evicted_from(file);
-    for (uint64_t at = (uint64_t)offset, chunk; at < end; at = chunk + BX_FETCH_BYTES) {
-        chunk = bx_chunk_start(at);
-        const int absent = bx_absent(fd, file, (off_t)chunk);
-        if (absent == BX_REST_PRESENT) break;
-        const bx_mask needed = bx_mask_of(at, end);
-        if (!(absent & needed)) continue;
-        const uint32_t index = bx_lock_index(file->inode, chunk);
+    for (uint64_t at = (uint64_t)offset; (at = skip_present(fd, file, at, end)) < end; at = next_chunk(at)) {
+        const uint32_t index = bx_lock_index(file->inode, at);
         if (!locked) bx_lock(index);
-        const int status = fill(fd, file, (off_t)chunk, whole ? UINT16_MAX : needed), error = errno;
+        const int status = fill(fd, file, (off_t)bx_chunk_start(at), whole ? UINT16_MAX : bx_mask_of(at, end)), error = errno;
         if (!locked) bx_unlock(index);
         errno = error;
         if (status != 0) return -1;
@@ -187,15 +194,11 @@ void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length) {
     if (offset < 0 || length < 0 || !bx_may_lack_blocks(file) || bx_failed()) return;
     const int saved = errno;
     const uint64_t end = (uint64_t)offset + (uint64_t)(length == 0 || length > HINT_BYTES ? HINT_BYTES : length);
-    for (uint64_t at = (uint64_t)offset, chunk; at < end && at < BX_FILE_MAX; at = chunk + BX_FETCH_BYTES) {
-        chunk = bx_chunk_start(at);
-        const int absent = bx_absent(fd, file, (off_t)chunk);
-        if (absent == BX_REST_PRESENT) break;
-        if (!(absent & bx_mask_of(at, end))) continue;
+    for (uint64_t at = (uint64_t)offset; (at = skip_present(fd, file, at, end)) < end; at = next_chunk(at)) {
         // Half of the slots are reserved for blocking fetches.
         bx_fetch *slot = claim_free_slot(bx.ring->fetch_slots / 2);
         if (!slot) break;
-        post(slot, file, (off_t)chunk, BX_FETCH_BYTES, BX_FETCH_HINTED);
+        post(slot, file, (off_t)bx_chunk_start(at), BX_FETCH_BYTES, BX_FETCH_HINTED);
     }
     errno = saved;
 }

@@ -13,16 +13,16 @@
 struct named {
     int fd;
     struct stat st;
-    uint64_t id;
+    uint64_t id; // 0 unless it is in the file table
+    uint32_t slot;
 };
 
 // Fails also if the process is out of descriptors, when the call itself would succeed. It must not be made unrecorded.
 static int hold(struct named *named, int dir, const char *path) {
-    uint32_t slot;
     named->id = 0;
     named->fd = bx_real.openat(dir, path, O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
     if (named->fd < 0 || fstat(named->fd, &named->st) != 0) return -1;
-    if (S_ISREG(named->st.st_mode)) named->id = bx_table_find(named->st.st_ino, &slot);
+    if (S_ISREG(named->st.st_mode)) named->id = bx_table_find(named->st.st_ino, &named->slot);
     return 0;
 }
 
@@ -30,8 +30,9 @@ static int hold(struct named *named, int dir, const char *path) {
 static void let_go(struct named *named, bool removed) {
     if (named->fd < 0) return;
     const int error = errno;
-    if (removed && S_ISREG(named->st.st_mode) && named->st.st_nlink == 1 && bx_prepare_removal(named->fd, &named->st))
-        bx_table_remove(named->st.st_ino, named->id);
+    const bool is_gone = removed && named->id != 0 && named->st.st_nlink == 1;
+    if (is_gone && bx_prepare_removal(named->fd, named->st.st_mode, &bx.files[named->slot]))
+        bx_table_remove(named->slot, named->id);
     bx_real.close(named->fd);
     errno = error;
 }
@@ -76,10 +77,10 @@ static bool import_name(char name[BX_PATH_MAX], const struct bx_place *target, u
 // target, which may exist, is replaced in one step as the engine expects.
 static int import(int from_dir, const char *from, struct named *source, const struct bx_place *target, bx_entry **entry) {
     char name[BX_PATH_MAX];
-    uint32_t slot;
     bx_entry *made;
-    if (!S_ISREG(source->st.st_mode)) return cross("rename", target->path);
-    uint64_t id = __atomic_fetch_add(&bx.ring->next_file_id, 1, __ATOMIC_RELAXED);
+    // On another file system the rename would fail anyway, and the inode's number may be that of a volume file.
+    if (!S_ISREG(source->st.st_mode) || source->st.st_dev != bx.root_device) return cross("rename", target->path);
+    const uint64_t id = bx_new_file_id();
     if (!import_name(name, target, id)) {
         errno = ENAMETOOLONG;
         return -1;
@@ -90,7 +91,7 @@ static int import(int from_dir, const char *from, struct named *source, const st
     if (status == 0) {
         bx_end(made, BX_COMMITTED);
         if (bx_shipping()) status = bx_ship_content(fd, id, (uint64_t)source->st.st_size);
-        if (status == 0) status = bx_table_insert(source->st.st_ino, id, &slot);
+        if (status == 0) status = bx_table_insert(source->st.st_ino, id, &source->slot);
         // Last, because a reserved entry that nobody concludes blocks the ring.
         if (status == 0) status = bx_begin(entry, BX_OP_RENAME, id, 0, name, target->relative);
         source->id = id;
@@ -106,7 +107,7 @@ static void undo_import(struct named *source, const struct bx_place *target) {
     bx_entry *entry;
     const int error = errno;
     import_name(name, target, source->id);
-    bx_table_remove(source->st.st_ino, source->id);
+    if (source->slot != BX_NO_SLOT) bx_table_remove(source->slot, source->id);
     if (bx_begin(&entry, BX_OP_UNLINK, source->id, 0, name, NULL) == 0) bx_end(entry, BX_COMMITTED);
     errno = error;
 }

@@ -185,7 +185,8 @@ void bx_track_client(int client, int knock);
 // Finds the id of an inode. Returns 0 if it is unknown or still being filled in.
 uint64_t bx_table_find(uint64_t inode, uint32_t *slot);
 int bx_table_insert(uint64_t inode, uint64_t id, uint32_t *slot);
-void bx_table_remove(uint64_t inode, uint64_t id);
+void bx_table_remove(uint32_t slot, uint64_t id);
+static inline uint64_t bx_new_file_id(void) { return __atomic_fetch_add(&bx.ring->next_file_id, 1, __ATOMIC_RELAXED); }
 
 // ---- The ring (ring.c).
 
@@ -258,7 +259,9 @@ void bx_pin(struct bx_fd *file);
 void bx_note_use(struct bx_fd *file, off_t offset);
 bool bx_is_removed(struct bx_fd *file);
 // Call when a file has lost its last name. False if it must stay in the file table. `fd` may be an O_PATH descriptor.
-bool bx_prepare_removal(int fd, const struct stat *info);
+bool bx_prepare_removal(int fd, mode_t mode, bx_file *slot);
+// Whether an inode is that of a file that lacked blocks when it was removed.
+static inline bool bx_is_marked_incomplete(mode_t mode, nlink_t links) { return links == 0 && (mode & S_ISVTX); }
 
 // ---- Fetching (fetch.c).
 

@@ -54,9 +54,7 @@ int bx_table_insert(uint64_t inode, uint64_t id, uint32_t *slot) {
 }
 
 // The caller keeps the inode alive (an O_PATH descriptor), so it cannot be reused during the removal.
-void bx_table_remove(uint64_t inode, uint64_t id) {
-    uint32_t slot = slot_of(inode);
-    if (slot == BX_NO_SLOT || id == 0) return;
+void bx_table_remove(uint32_t slot, uint64_t id) {
     if (__atomic_compare_exchange_n(&bx.files[slot].id, &id, 0, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
         bx_store(&bx.files[slot].inode, REMOVED);
 }

@@ -48,17 +48,6 @@ static void return_buffers(struct buffers *buffers) {
     else munmap(buffers, sizeof *buffers);
 }
 
-// Writes it all, or sets errno.
-static bool write_all(int fd, const char *from, size_t length, off_t offset) {
-    for (size_t done = 0; done < length;) {
-        const ssize_t n = bx_real.pwrite(fd, from + done, length - done, offset + (off_t)done);
-        if (n == 0) errno = ENOSPC;
-        if (n > 0) done += (size_t)n;
-        else if (errno != EINTR) return false;
-    }
-    return true;
-}
-
 // Makes the block present that `at` cuts in two, if any. The caller holds its range lock.
 static int complete_block(int fd, struct bx_fd *file, off_t at) {
     return bx_make_present(fd, file, at - at % BX_BLOCK, (uint64_t)at % BX_BLOCK, true);
@@ -108,7 +97,9 @@ struct piece {
     size_t old;      // number of bytes before the old end of the file
     off_t old_end;   // the old end of the file
     size_t count;    // number of ranges
+    uint32_t absent; // a bit for each absent block of the aligned BX_WRITE_MAX
 };
+_Static_assert(BX_WRITE_MAX / BX_BLOCK == 32, "a piece has one bit for each block");
 
 // Writes it all, or sets errno and returns how much was written.
 static size_t store(const struct piece *piece) {
@@ -135,10 +126,17 @@ static size_t block_end(const struct piece *piece, size_t at, size_t limit) {
     return end < limit ? end : limit;
 }
 
+static void find_absent(struct piece *piece) {
+    const uint64_t from = (uint64_t)piece->offset;
+    for (uint64_t chunk = bx_chunk_start(from); chunk < from + piece->length; chunk += BX_FETCH_BYTES) {
+        const int absent = bx_absent(piece->fd, piece->file, (off_t)chunk);
+        if (absent == BX_REST_PRESENT) return;
+        piece->absent |= (uint32_t)absent << chunk % BX_WRITE_MAX / BX_BLOCK;
+    }
+}
+
 static bool is_absent(const struct piece *piece, size_t at) {
-    const uint64_t offset = (uint64_t)piece->offset + at;
-    const int absent = bx_absent(piece->fd, piece->file, (off_t)offset);
-    return absent != BX_REST_PRESENT && (absent & bx_mask_of(offset, offset + 1));
+    return piece->absent >> ((uint64_t)piece->offset + at) % BX_WRITE_MAX / BX_BLOCK & 1;
 }
 
 // Restores the old content after a failed write. False if the local file no longer matches the volume.
@@ -149,7 +147,8 @@ static bool restore(const struct piece *piece, size_t done) {
     // An append has no old content, so the offsets are honoured.
     for (size_t at = 0, end; at < before && well; at = end) {
         end = block_end(piece, at, before);
-        well = is_absent(piece, at) || write_all(piece->fd, piece->buffers->old + at, end - at, piece->offset + (off_t)at);
+        well = is_absent(piece, at) ||
+               bx_write_all(bx_real.pwrite, piece->fd, piece->buffers->old + at, end - at, piece->offset + (off_t)at);
     }
     if (done > piece->old && bx_size(piece->fd) == piece->offset + (off_t)done)
         well = bx_real.ftruncate(piece->fd, piece->old_end) == 0 && well;
@@ -173,7 +172,7 @@ static void compare(struct piece *piece) {
     const char *copy = piece->buffers->copy, *old = piece->buffers->old;
     bx_range *ranges = piece->buffers->ranges;
     size_t compared = 0;
-    for (size_t at = 0, end; at < piece->old && bx_may_lack_blocks(piece->file); at = end) {
+    for (size_t at = 0, end; at < piece->old && piece->absent != 0; at = end) {
         end = block_end(piece, at, piece->length);
         if (!is_absent(piece, at)) continue;
         size_t count = bx_diff(copy, old, compared, at, ranges, piece->count);
@@ -229,7 +228,7 @@ static bool write_piece(struct piece *piece) {
     if (complete_edges(piece) != 0) return false;
     if (BX_UNLIKELY(!bx_shipping())) return store(piece) == piece->length;
 
-    piece->count = 0;
+    find_absent(piece);
     char *old = piece->buffers->old;
     const off_t inside = piece->old_end - piece->offset;
     piece->old = inside < 0 ? 0 : inside > (off_t)piece->length ? piece->length : (size_t)inside;
@@ -501,8 +500,10 @@ int truncate64(const char *path, off64_t length) { return truncate_path(path, le
 static bool write_zeros(int fd, struct bx_fd *file, off_t from, off_t to) {
     static const char zeros[65536];
     if ((fd = bx_writing_descriptor(fd, file)) < 0) return false;
-    for (; from < to; from += sizeof zeros)
-        if (!write_all(fd, zeros, to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros, from)) return false;
+    for (; from < to; from += sizeof zeros) {
+        const size_t length = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
+        if (!bx_write_all(bx_real.pwrite, fd, zeros, length, from)) return false;
+    }
     return true;
 }
 

@@ -377,7 +377,31 @@ static void check_removal(void) {
     MUST(waitpid(child, &status, 0) == child && status == 0);
     if (is_whole) MUST(pread(fd, other, 2, (3 << 20) - 1) == 2 && other[0] == mapped_at((3 << 20) - 1) && other[1] == 0);
     else FAILS(pread(fd, other, 1, 2 << 20) < 0, EIO);
+    char alias[64];
+    snprintf(alias, sizeof alias, "/proc/self/fd/%d", fd);
+    const int again = open(alias, O_RDONLY);
+    MUST(again >= 0);
+    if (is_whole) MUST(pread(again, other, 1, 2 << 20) == 1 && other[0] == mapped_at(2 << 20));
+    else FAILS(pread(again, other, 1, 2 << 20) < 0, EIO);
     MUST(pwrite(fd, page, sizeof page, 2 << 20) == sizeof page && pread(fd, other, 1, 5 << 20) == 0);
+}
+
+// A child that closes descriptors before exec, as Python's subprocess does, leaves its parent's alone.
+static void check_vfork(void) {
+    int fd = open("mapped", O_RDONLY), status;
+    const pid_t child = vfork();
+    if (child == 0) _exit(close_range(3, ~0u, 0));
+    MUST(waitpid(child, &status, 0) == child && status == 0);
+    MUST(pread(fd, other, 1, 0) == 1 && other[0] == mapped_at(0));
+}
+
+// The shim stores fetched blocks through a descriptor of its own, whose number another file may get after `closefrom`.
+static void check_closed_companion(void) {
+    int fd = open("mapped", O_RDONLY);
+    MUST(pread(fd, other, 1, 0) == 1);
+    closefrom(fd + 1);
+    MUST(open("next.tmp", O_RDWR | O_CREAT, 0600) == fd + 1);
+    MUST(pread(fd, other, 1, 1 << 20) == 1 && other[0] == mapped_at(1 << 20));
 }
 
 // Workers that take turns of four chunks are read ahead of. Random reads are not.
@@ -418,7 +442,7 @@ int main(int count, char **arguments) {
     } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth},
                  {"--deserted", check_deserters}, {"--commands", check_commands}, {"--full", check_full_disk},
                  {"--killed", check_killed_fetches}, {"--tampered", check_tampering}, {"--removed", check_removal},
-                 {"--turns", check_turns}};
+                 {"--turns", check_turns}, {"--vfork", check_vfork}, {"--closed", check_closed_companion}};
     for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
         if (strcmp(arguments[1], alone[i].option)) continue;
         alone[i].check();

@@ -148,6 +148,7 @@ test_mapped() { # attaches the previous run's volume with all blocks absent
     on_holes -- "$out/calls" --turns 2>&1 | grep 'status 0, 0 problems.* hints [1-9]' || return 1
     on_holes -- env IS_RANDOM=1 "$out/calls" --turns 2>&1 | grep 'status 0, 0 problems.* hints 0,' || return 1
     on_holes --local-mode -- "$out/calls" --tampered || return 1
+    on_holes -- "$out/calls" --vfork && on_holes -- "$out/calls" --closed || return 1
     on_holes --local-mode -- "$out/calls" --removed && on_holes --local-mode -- env IS_WHOLE=1 "$out/calls" --removed || return 1
     # Absent blocks are copied even by a program that skips holes or reads them from standard input.
     local tree=$work/calls.mirror/tree copy
@@ -179,6 +180,16 @@ test_ext4() ( # where a write that does not complete can leave zeros in a hole
     local place=disk/mapped
     on_holes -- "$out/calls" --full && on_holes -- env IS_WRITING=1 "$out/calls" --full &&
         on_holes --local-mode -- env IS_WRITING=1 "$out/calls" --full && on_holes -- "$out/calls" --killed
+)
+
+test_namesake() ( # a file of another file system has the inode number of a volume file
+    fresh nobody near far
+    mount -t tmpfs none "$work/near" && mount -t tmpfs none "$work/far" || { echo "needs root" && exit $skipped; }
+    trap 'umount -l "$work/near" "$work/far"' EXIT
+    fresh nobody near/root far/root
+    [ "$(stat -c %i near/root)" = "$(stat -c %i far/root)" ] || { echo "needs Linux 5.9" && exit $skipped; }
+    cd near/root && mirror nobody near/root --mirror "$work/namesake.mirror" -- \
+        sh -ec "umask 77; echo ours >ours; echo theirs >$work/far/root/theirs; mv $work/far/root/theirs .; grep -q ours ours"
 )
 
 test_interrupted() {
@@ -254,7 +265,7 @@ test_mariadb_killed() {
 
 tests="$*"
 if [ -z "$tests" ]; then
-    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 interrupted"
+    tests="unit symbols imports calls linked sandboxed watch requests mapped ext4 namesake interrupted"
     if [ "$(id -u)" = 0 ] && [ -x "$pg_bin/postgres" ]; then
         tests="$tests postgres postgres_holes postgres_evict postgres_reader postgres_killed postgres_failed"
     else

@@ -18,6 +18,7 @@
 #define BOREALIS_ABSENT_H
 
 #include <errno.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -70,23 +71,28 @@ static inline bx_mask bx_mask_of(uint64_t from, uint64_t to) {
     return (bx_mask)((2u << last / BX_BLOCK) - (1u << first / BX_BLOCK));
 }
 
-// Writes the given blocks of fetched content, one call for each run. Returns 0, or -1 with errno.
-// `data` is the file's [from, to), which starts at a block and lies within a chunk. `put` is libc's pwrite.
-static inline int bx_store_blocks(ssize_t (*put)(int, const void *, size_t, off_t), int fd, bx_mask blocks,
-                                  const void *data, uint64_t from, uint64_t to) {
-    for (uint64_t at = from; at < to;) {
-        uint64_t end = at - at % BX_BLOCK;
-        while (end < to && (blocks & bx_mask_of(end, end + 1))) end += BX_BLOCK;
-        if (end <= at) {
-            at += BX_BLOCK;
-            continue;
-        }
-        const ssize_t done = put(fd, (const char *)data + (at - from), (end < to ? end : to) - at, (off_t)at);
-        if (done == 0) errno = ENOSPC;
-        if (done > 0) at += (uint64_t)done;
-        else if (errno != EINTR) return -1;
+// libc's pwrite. The shim has to go round its own.
+typedef ssize_t (*bx_pwrite)(int, const void *, size_t, off_t);
+
+// Writes it all, or sets errno.
+static inline bool bx_write_all(bx_pwrite put, int fd, const char *from, size_t length, off_t offset) {
+    for (size_t done = 0; done < length;) {
+        const ssize_t n = put(fd, from + done, length - done, offset + (off_t)done);
+        if (n == 0) errno = ENOSPC;
+        if (n > 0) done += (size_t)n;
+        else if (errno != EINTR) return false;
     }
-    return 0;
+    return true;
+}
+
+// Writes the given blocks of fetched content, one call for each run, or sets errno.
+// `data` is the file's [from, to), which starts at a block and lies within a chunk.
+static inline bool bx_store_blocks(bx_pwrite put, int fd, bx_mask blocks, const void *data, uint64_t from, uint64_t to) {
+    for (uint64_t at = from, end; at < to; at = end + BX_BLOCK) {
+        for (end = at; end < to && (blocks & bx_mask_of(end, end + 1));) end += BX_BLOCK;
+        if (!bx_write_all(put, fd, (const char *)data + (at - from), (end < to ? end : to) - at, (off_t)at)) return false;
+    }
+    return true;
 }
 
 #endif

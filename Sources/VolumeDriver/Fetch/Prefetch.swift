@@ -122,7 +122,7 @@ extension VolumeDriver {
         defer { buffer.deallocate() }
         try read(file.id, offset: offset, into: buffer, patience: 0)
         guard isServing(ring) else { throw DriverError("the engine's mount has ended") }
-        guard bx_store_blocks(pwrite, fd, absent, buffer.baseAddress, offset, end) == 0 else {
+        guard bx_store_blocks(pwrite, fd, absent, buffer.baseAddress, offset, end) else {
             throw DriverError("cannot store fetched blocks: \(String(cString: strerror(errno)))")
         }
         ring.markPresent(absent, of: file, at: offset)
