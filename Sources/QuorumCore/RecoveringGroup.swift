@@ -32,6 +32,8 @@ struct RecoveringGroup: Sendable {
         self.asked = asked
     }
 
+    var hasVacancy: Bool { tenure?.membership.sets.contains { $0.count < Membership.copies } ?? false }
+
     func report(of node: NodeID) -> SegmentReport? { reports.first { $0.node == node }?.report }
 
     /// - Parameter isDecided: the end of the log has been found, so a tenure first reported now was never decided

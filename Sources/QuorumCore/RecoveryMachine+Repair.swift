@@ -3,7 +3,7 @@
 internal import SegmentCore
 public import VolumeModel
 
-/// Steps 3 and 4: what was found is made durable, and only then is the rest annulled.
+/// Steps 3 and 4: what was found is made durable, and the rest is annulled.
 extension RecoveryMachine {
     /// The most parts of a group that are pulled or pushed at once.
     static var repairWindow: Int { 32 }
@@ -12,7 +12,7 @@ extension RecoveryMachine {
     public mutating func pulled(group: GroupID, _ header: BatchHeader) -> [RecoveryAction] {
         guard phase == .repairing, let place = groups.place(of: group) else { return [] }
         var actions: [RecoveryAction] = []
-        repairedRound = round
+        progressRound = round
         groups[place].pulled(header)
         repair(place, into: &actions)
         return actions
@@ -63,6 +63,33 @@ extension RecoveryMachine {
         ask(0, asked, into: &actions)
     }
 
+    /// Starts over after a tenure was proposed. In the same epoch, another tenure could get the same stamp.
+    mutating func claimNextEpoch(into actions: inout [RecoveryAction]) {
+        epoch = epoch.next
+        isUnrepaired = false
+        claimAgain(into: &actions)
+    }
+
+    /// Whether a segment refuses a wanted part because of a failed takeover's truncation that a later one has replaced.
+    /// Its promise to this takeover keeps it from learning of that by gossip.
+    var isRepairRefused: Bool {
+        let newest = end?.truncations.last?.epoch ?? .none
+        return groups.contains { group in
+            group.reports.lazy.map(\.report.tenure).contains { tenure in
+                tenure.epoch < newest
+                    && group.wanted.contains { tenure.annuls(epoch: $0.header.epoch, end: $0.header.end) }
+            }
+        }
+    }
+
+    /// Installs the tenure without the repair, so that the segments accept it in the next epoch. To them, this is a
+    /// takeover that died in step 4.
+    mutating func truncateUnrepaired(into actions: inout [RecoveryAction]) {
+        abandonRepair(into: &actions)
+        (phase, isUnrepaired) = (.repairing, true)
+        proceed(into: &actions)
+    }
+
     private mutating func abandonRepair(into actions: inout [RecoveryAction]) {
         for index in groups.indices {
             let group = groups[index].group
@@ -78,7 +105,7 @@ extension RecoveryMachine {
         else { return }
         if !groups[place].wanted[index].holders.contains(node) {
             groups[place].wanted[index].holders.append(node)
-            repairedRound = round
+            progressRound = round
         }
         proceed(into: &actions)
         repair(place, into: &actions)
@@ -98,6 +125,7 @@ extension RecoveryMachine {
         guard groups.allSatisfy(\.wanted.isEmpty), let end else { return }
         phase = .installing
         settled = 0
+        progressRound = round
         let truncation = Truncation(epoch: epoch, from: end.vdl, bound: bound(end))
         // A truncation subsumes earlier ones from the same LSN, so the list grows only when the log does.
         let truncations = Array(end.truncations.prefix { $0.from < end.vdl }) + [truncation]
@@ -135,6 +163,7 @@ extension RecoveryMachine {
             group.proposed?.membership.hasWriteQuorum(rules) { group.installed.contains($0) } ?? false
         }
         guard isDone else { return }
+        guard !isUnrepaired else { return claimNextEpoch(into: &actions) }
         phase = .done
         for group in groups {
             for node in group.proposed?.membership.nodes ?? [] {

@@ -48,7 +48,8 @@ public enum RecoveryObstacle: Hashable, Sendable {
 /// any point and any number of them may run at once. Messages may be lost, late or duplicated; `tick` resends them.
 public struct RecoveryMachine: Sendable {
     public let volume: VolumeID
-    public let epoch: VolumeEpoch
+    /// Rises when the takeover starts over after step 4, because an epoch has only one proposal.
+    public internal(set) var epoch: VolumeEpoch
     public let claimant: UInt64
     public let lal: Int
     public let rules: SafetyRules
@@ -60,13 +61,16 @@ public struct RecoveryMachine: Sendable {
     /// answer rechecks only its own group.
     var settled = 0
     var hints: [GroupPlacement]
-    var obstacle: RecoveryObstacle?
+    /// What the takeover is blocked by, if anything.
+    public private(set) var obstacle: RecoveryObstacle?
     /// Counts the ticks.
     var round = 0
-    /// The last round in which the repair made progress (a payload pulled or a copy flushed), and how many rounds may
-    /// pass without any.
-    var repairedRound = 0
+    /// The last round with progress (a payload pulled, a copy or a tenure flushed), and how many rounds may pass without
+    /// any.
+    var progressRound = 0
     var patience = 5
+    /// Whether step 4 runs ahead of step 3, and so decides nothing.
+    var isUnrepaired = false
     /// The highest VDL reported before the claim was restarted.
     var knownVDL = LSN.zero
     var end: RecoveredEnd?
@@ -74,9 +78,10 @@ public struct RecoveryMachine: Sendable {
     enum Phase: Hashable, Sendable {
         /// Exits: `repairing` when the log's end is found, `lost`.
         case claiming
-        /// Exits: `installing` when all parts are on a write quorum, `claiming` when the repair stalls, `lost`.
+        /// Exits: `installing` when all parts are on a write quorum or refused, `claiming` when the repair stalls,
+        /// `lost`.
         case repairing
-        /// Exits: `done` when the tenure is on a write quorum of each group, `lost`.
+        /// Exits: `done` when the tenure is on a write quorum of each group, `claiming` in the next epoch, `lost`.
         case installing
         case done
         case lost
@@ -119,7 +124,10 @@ public struct RecoveryMachine: Sendable {
             pushed(place, node, end, into: &actions)
         case .installed(let stamp, _):
             guard stamp.epoch == epoch, phase == .installing else { return [] }
-            if !groups[place].installed.contains(node) { groups[place].installed.append(node) }
+            if !groups[place].installed.contains(node) {
+                groups[place].installed.append(node)
+                progressRound = round
+            }
             finish(after: place, into: &actions)
         case .refused(let refusal): refused(place, node, refusal, into: &actions)
         case .acknowledged, .batch: break
@@ -151,6 +159,7 @@ public struct RecoveryMachine: Sendable {
     public mutating func tick() -> [RecoveryAction] {
         var actions: [RecoveryAction] = []
         round += 1
+        let isStalled = round > progressRound + patience
         switch phase {
         case .claiming:
             for place in groups.indices {
@@ -158,11 +167,9 @@ public struct RecoveryMachine: Sendable {
                     actions.append(claim(at: place, node))
                 }
             }
+        case .repairing where isStalled && isRepairRefused: truncateUnrepaired(into: &actions)
+        case .repairing where isStalled: claimAgain(into: &actions)
         case .repairing:
-            guard round <= repairedRound + patience else {
-                claimAgain(into: &actions)
-                return actions
-            }
             for place in groups.indices {
                 // A late promise is one more segment to repair.
                 for node in groups[place].asked where groups[place].report(of: node) == nil {
@@ -172,6 +179,9 @@ public struct RecoveryMachine: Sendable {
                 repair(place, into: &actions)
             }
             proceed(into: &actions)
+        case .installing where isStalled && groups.contains(where: \.hasVacancy):
+            // A member may be gone for good, and only a claim can fill a vacancy.
+            claimNextEpoch(into: &actions)
         case .installing:
             for place in groups.indices { install(place, into: &actions) }
         case .done, .lost: break
@@ -246,7 +256,7 @@ public struct RecoveryMachine: Sendable {
             obstacle = nil
             self.end = end
             phase = .repairing
-            repairedRound = round
+            progressRound = round
             for place in groups.indices {
                 groups[place].wanted = rules.repairBeforeTruncation ? end.parts[place] : []
                 repair(place, into: &actions)

@@ -5,13 +5,14 @@ internal import SegmentCore
 internal import VolumeModel
 
 /// The end of a run: faults stop, and then a writer must be able to commit and all segments must agree, in bounded
-/// time.
+/// time. In some runs, one zone stays down until the writer has committed.
 extension Simulation {
     private static let patience: UInt64 = 30_000_000
 
     func conclude() {
         if !options.beyondPromise, random.chance(1, in: 4) { strikeFlushes() }
         if !options.beyondPromise, random.chance(1, in: 2) { strikeTakeover() }
+        if !options.beyondPromise, random.chance(1, in: 2) { keepZoneDown() }
         heal()
         let before = oracle.end
         let batches = batchesMade
@@ -27,11 +28,14 @@ extension Simulation {
                 let obstacle = wanted.flatMap { drivers[$0].recovery == nil ? nil : drivers[$0].obstacle }
                 oracle.stall(
                     "no batch became durable in \(Self.patience / 1_000_000) s without faults"
+                        + (absentZone.map { " and without zone \(UnicodeScalar($0))" } ?? "")
                         + (obstacle.map { ", \($0)" } ?? ""))
             }
             return
         }
         guard !isBroken else { return }
+        absentZone = nil
+        restartNodes()
         isQuiet = true
         while oracle.violation == nil, now < until {
             guard !hasConverged else { break }
@@ -56,13 +60,29 @@ extension Simulation {
         if random.chance(1, in: 2) { loseDisk() } else { loseZoneAndNode() }
     }
 
+    /// Does nothing unless the other zones have enough copies left.
+    private func keepZoneDown() {
+        forgetRepaired()
+        let zone = random.pick(placement).zone
+        let lost = nodes.indices.filter { nodes[$0].id.zone == zone }
+        guard rots.isEmpty, reinstatement == nil, (0..<Self.groupsMax).allSatisfy({ survives($0, without: lost) })
+        else { return }
+        totals.absentZones += 1
+        absentZone = zone
+        for index in lost { crash(index, for: 1000) }
+    }
+
     private func heal() {
         isHealed = true
         note("faults end")
+        restartNodes()
+        for driver in drivers { driver.pausedUntil = min(driver.pausedUntil, now + 50000) }
+    }
+
+    private func restartNodes() {
         for index in nodes.indices where !nodes[index].isUp {
             queue.schedule(.restart(node: index, life: nodes[index].life), at: now + 1000)
         }
-        for driver in drivers { driver.pausedUntil = min(driver.pausedUntil, now + 50000) }
     }
 
     private var isWriting: Bool { wanted.map { drivers[$0].writer != nil && !drivers[$0].isStopped } ?? false }

@@ -267,10 +267,13 @@ extension Simulation {
         // Even a group of four survives the loss of one disk, by filling a vacancy.
         let isShort = memberships(of: .namespace).contains { $0.count < Membership.copies }
         if isShort, lost.count == 1, totals.lostDisks == 0 { return true }
-        for place in 0..<Self.groupsMax where lost.contains(where: { nodes[$0].segments[place] != nil }) {
-            guard survives(GroupID(UInt32(place)), only: nil, without: lost, rottenAt: nil) else { return false }
+        return (0..<Self.groupsMax).allSatisfy { place in
+            lost.allSatisfy { nodes[$0].segments[place] == nil } || survives(place, without: lost)
         }
-        return true
+    }
+
+    func survives(_ place: Int, without lost: [Int]) -> Bool {
+        survives(GroupID(UInt32(place)), only: nil, without: lost, rottenAt: nil)
     }
 
     /// Tells every driver that the node's connections have ended.

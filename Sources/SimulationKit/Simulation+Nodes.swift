@@ -190,7 +190,7 @@ extension Simulation {
 
     func restart(_ index: Int, _ life: Int) {
         let node = nodes[index]
-        guard node.life == life, !node.isUp else { return }
+        guard node.life == life, !node.isUp, node.id.zone != absentZone else { return }
         mix(4, UInt64(index))
         node.isUp = true
         node.pins = ReadPins()

@@ -51,6 +51,8 @@ package final class Simulation {
     var totals = SimulationTotals()
     var digest: UInt64 = 0
     var isHealed = false
+    /// The zone whose nodes do not restart.
+    var absentZone: UInt8?
     var isQuiet = false
     /// Whether too many copies have been destroyed (`beyondPromise`). From then on only silent loss is a violation.
     var isBroken = false

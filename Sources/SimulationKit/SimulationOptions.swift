@@ -76,6 +76,8 @@ package struct SimulationTotals: Sendable, Hashable {
     package var lostProcesses = 0
     /// Times that a zone and one more node lost their disks at once.
     package var lostWriteQuorums = 0
+    /// Runs in which a writer had to commit while a zone stayed down.
+    package var absentZones = 0
     package var replacements = 0
     package var reversals = 0
     /// Nodes that took the place of one which lost its disk while it was joining.
@@ -124,7 +126,8 @@ package struct SimulationTotals: Sendable, Hashable {
         ("slowNodes", \.slowNodes), ("powerFailures", \.powerFailures), ("tornRecords", \.tornRecords),
         ("failedFlushes", \.failedFlushes), ("fullDisks", \.fullDisks),
         ("rottenRecords", \.rottenRecords), ("lostDisks", \.lostDisks), ("lostProcesses", \.lostProcesses),
-        ("lostWriteQuorums", \.lostWriteQuorums), ("replacements", \.replacements), ("reversals", \.reversals),
+        ("lostWriteQuorums", \.lostWriteQuorums), ("absentZones", \.absentZones),
+        ("replacements", \.replacements), ("reversals", \.reversals),
         ("thirdNodes", \.thirdNodes), ("returnsInChange", \.returnsInChange),
         ("halfToldChanges", \.halfToldChanges), ("groups", \.groups), ("awaitedGroups", \.awaitedGroups),
         ("snapshots", \.snapshots), ("layered", \.layered), ("truncated", \.truncated), ("repaired", \.repaired),

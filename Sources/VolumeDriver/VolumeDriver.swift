@@ -34,8 +34,9 @@ package final class VolumeDriver: Sendable {
         var inFlight: [Batch] = []
         /// Ring position up to which entries are in batches.
         var consumed: UInt64 = 0
-        /// Replies while a recovery runs.
+        /// Replies while a recovery runs, and what it is blocked by.
         var replies: [SegmentAnswer] = []
+        var obstacle: RecoveryObstacle?
         var required: [GroupID: LSN] = [:]
         var vdl = LSN.zero
         var epoch = VolumeEpoch.none
@@ -54,6 +55,8 @@ package final class VolumeDriver: Sendable {
         var hints = Hints()
         /// Hinted chunks that are being fetched.
         var hintsUnderWay = 0
+        /// Chunks that the driver is writing to the cache.
+        var storesUnderWay = 0
         var reachable: Set<NodeID> = []
         var replacements = NodeReplacements()
         var pin: MountPin?
@@ -301,12 +304,12 @@ package final class VolumeDriver: Sendable {
 
     /// - Parameter isBrief: without the protection groups' members, of which a large volume has very many
     package func status(isBrief: Bool = false) -> DriverStatus {
-        core.withLock { core in
+        let takeover = core.withLock { $0.phase == .recovering } ? takeoverProgress : nil
+        return core.withLock { core in
             let known = isBrief ? nil : core.writer
             let counters = core.ring?.counters
             let end = core.writer?.end ?? core.vdl
-            var waiting: String?
-            if core.phase == .recovering { waiting = "taking over: needs answers from 4 of 6 nodes" }
+            var waiting = takeover
             if let batch = core.inFlight.first, let writer = core.writer {
                 let behind = Set(
                     batch.parts.flatMap { part in

@@ -12,6 +12,8 @@ struct Fleet {
     var rotten: LSN?
     /// The nodes that are up once a takeover has asked for a part.
     var upLater: Set<NodeID>?
+    /// Goes down instead of accepting a tenure.
+    var dying: NodeID?
     private var tokens: [UInt64]
 
     init(members: [NodeID] = sixNodes, rules: SafetyRules = .all) {
@@ -30,6 +32,7 @@ struct Fleet {
     /// Tells a segment something and flushes; returns its answers to the driver.
     mutating func tell(_ node: NodeID, _ message: SegmentMessage, by driver: UInt64 = 1) -> [SegmentReply] {
         if case .pull = message, let upLater { up = upLater }
+        if case .install = message, node == dying { up.remove(node) }
         guard let index = sixNodes.firstIndex(of: node), up.contains(node) else { return [] }
         var actions: [SegmentAction] = []
         if case .pull(let end, _) = message, end == rotten { segments[index].corrupted(end: end, into: &actions) }

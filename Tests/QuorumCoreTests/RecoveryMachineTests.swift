@@ -237,6 +237,22 @@ import VolumeModel
         #expect(volume.vdl == LSN(10), "the part was never durable")
     }
 
+    @Test func `a part is repaired on nodes that have missed the takeover that kept it`() throws {
+        var (fleet, writer) = try begun()
+        fleet.write(10, by: &writer, reaching: sixNodes)
+        fleet.write(20, by: &writer, reaching: [sixNodes[2]])
+        // Epoch 2 does not reach the holder, and dies when zone a has its truncation at 10.
+        fleet.up = Set(sixNodes[0...1] + sixNodes[4...5])
+        _ = fleet.takeOver(epoch: 2) { if case .send(_, sixNodes[2], .install) = $0 { true } else { false } }
+        // Epoch 3 keeps the part, and dies with zone c before it announces that.
+        fleet.up = Set(sixNodes.suffix(4))
+        _ = fleet.takeOver(epoch: 3) { if case .send(_, _, .vdl) = $0 { true } else { false } }
+        fleet.up = Set(sixNodes.prefix(4))
+        let volume = try #require(fleet.takeOver(epoch: 4, rounds: 10).volume)
+        #expect(volume.vdl == LSN(20) && volume.epoch == VolumeEpoch(5))
+        #expect(fleet.up.allSatisfy { fleet[$0].scl == LSN(20) })
+    }
+
     /// Epoch 2 dies after one node gets its map with a new group. Epoch 3 misses that map and dies after one node gets
     /// its tenure.
     @Test func `a group that only a superseded map has is left out`() {

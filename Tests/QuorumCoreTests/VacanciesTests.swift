@@ -79,6 +79,13 @@ import VolumeModel
         #expect(volume.groups[0].tenure.membership.nodes == [sixNodes[0]] + sixNodes.suffix(members))
     }
 
+    @Test func `a takeover adds an absent node if a member dies before it has the truncation`() throws {
+        var fleet = try begun(members: 4).fleet
+        fleet.dying = sixNodes[5]
+        let volume = try #require(fleet.takeOver(epoch: 2, rounds: 12).volume)
+        #expect(volume.vdl == LSN(10) && volume.epoch == VolumeEpoch(3))
+    }
+
     @Test func `two members and two absent nodes cannot take over`() throws {
         var fleet = try begun(members: 4).fleet
         fleet.up = Set(sixNodes.prefix(4))

@@ -31,6 +31,7 @@ extension VolumeDriver {
         core.withLock { core in
             core.phase = .recovering
             core.replies = []
+            core.obstacle = nil
             // Batches of the old epoch can make no more progress. Those that the recovery does not find are annulled.
             core.inFlight = []
         }
@@ -46,24 +47,22 @@ extension VolumeDriver {
             var payloads: [BatchHeader: ByteBuffer] = [:]
             var pending = machine.start()
             var lastTick = bx_monotonic_ns()
-            var awaited = "a write quorum"
             claiming: while true {
                 if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
                 guard goesOn() else { throw DriverError("the recovery was abandoned") }
-                transport.send(pending.compactMap { command($0, of: epoch, payloads) })
+                core.withLock { [obstacle = machine.obstacle] in $0.obstacle = obstacle }
+                transport.send(pending.compactMap { command($0, of: machine.epoch, payloads) })
                 for action in pending {
                     switch action {
                     case .send, .create, .pull, .push: break
                     case .release(_, let header): payloads[header] = nil
-                    case .blocked(let obstacle):
-                        awaited = "log records that no responding node has: \(obstacle)"
-                        progress("waiting for \(awaited)")
+                    case .blocked: progress(takeoverProgress)
                     case .ready(let recovered): return recovered
                     case .lost where held != .none:
                         core.withLock { $0.isOutbid = true }
                         throw DriverError("another writer has taken the volume")
                     case .lost(let higher):
-                        epoch = max(higher, epoch).next
+                        epoch = max(higher, machine.epoch).next
                         break claiming
                     }
                 }
@@ -86,10 +85,20 @@ extension VolumeDriver {
                 }
                 if now - lastProgress > 3_000_000_000 {
                     lastProgress = now
-                    let away = core.withLock { core in transport.nodes.filter { !core.reachable.contains($0) } }
-                    progress("waiting for \(awaited)" + (away.isEmpty ? "" : "; unreachable: \(away)"))
+                    progress(takeoverProgress)
                 }
             }
+        }
+    }
+
+    /// What a takeover is waiting for.
+    var takeoverProgress: String {
+        let nodes = transport.nodes
+        return core.withLock { core in
+            let away = nodes.filter { !core.reachable.contains($0) }.map(\.description).joined(separator: ", ")
+            let needed = core.obstacle.map { "log records that no responding node has: \($0)" }
+            return "taking over: needs \(needed ?? "answers from 4 of 6 nodes")"
+                + (away.isEmpty ? "" : "; unreachable: \(away)")
         }
     }
 
