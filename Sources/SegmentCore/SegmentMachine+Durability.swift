@@ -4,8 +4,8 @@ public import VolumeModel
 
 /// The journal's side of a segment: start-up, flushes, floors and lost parts.
 extension SegmentMachine {
-    /// Replays the journal's records in order at start-up. The host skips unreadable records. Losing a promise, tenure
-    /// or floor means losing the segment, so the host must store those twice.
+    /// Replays the journal's records at start-up, in any order. The host skips unreadable records. Losing a promise,
+    /// tenure or floor means losing the segment, so the host must store those twice.
     public mutating func replay(_ record: Durable) {
         var ignored: [SegmentAction] = []
         switch record {

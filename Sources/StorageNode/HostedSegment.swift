@@ -20,8 +20,8 @@ final class HostedSegment: @unchecked Sendable {
     /// The segment is too far behind and is queued for a copy, which may take hours. It skips parts beyond its hole:
     /// they would count toward no commit and fill the journal, and the copied layers will contain them.
     var awaitsCopy = false
-    /// Its node came back with much log beyond a hole, as after a copy that filled its disk. It skips such parts until
-    /// a copy succeeds or the hole closes. Otherwise each failing attempt would add to the journal.
+    /// It has a hole while memory is nearly full, or its node came back with much log beyond one, as after a copy that
+    /// filled its disk. It skips such parts until a copy succeeds or the hole closes.
     var isBacklogged = false
     /// The end of the last part skipped.
     var passedOver = LSN.zero

@@ -19,12 +19,12 @@ extension StorageHost {
         let report = try device.withLock { device throws(StorageFailure) in
             let report = try device.journal.replay { entry in replay(entry) }
             note(lost: report.lost)
+            state.withLock { state in
+                for id in state.segments.keys.sorted() { noteLayers(of: id, in: &state) }
+                forgetReplayed(in: &state)
+            }
             try rotate(&device)
             return report
-        }
-        state.withLock { state in
-            for id in state.segments.keys.sorted() { noteLayers(of: id, in: &state) }
-            forgetReplayed(in: &state)
         }
         checkLayers()
         settle()

@@ -129,7 +129,6 @@ package final class StorageHost: Sendable {
     struct Device {
         var journal: Journal
         var failure: StorageFailure?
-        var delayMilliseconds = 0
     }
 
     package let configuration: StorageHostConfiguration
@@ -160,11 +159,13 @@ package final class StorageHost: Sendable {
     let workEnded = EventCount()
     let links: PeerLinks
     let server = Mutex<StorageServer?>(nil)
+    /// Added to each flush by a fault.
+    let delayMilliseconds = Atomic<Int>(0)
     let isStopping = Atomic<Bool>(false)
     /// Estimated bytes not yet in layers, across all groups; a hint for back-pressure.
     let tailBytes = Atomic<Int>(0)
     /// The tails are nearly full but no layer can be cut, so appenders would wait forever. The writer's allocation
-    /// limit bounds the memory instead.
+    /// limit bounds the memory instead, and segments with a hole skip new parts.
     let isLayeringStuck = Atomic<Bool>(false)
     /// Whether layers were cut since the journal was last recycled. Unknown at start-up, so initially true.
     let hasNewLayers = Atomic<Bool>(true)
@@ -453,7 +454,7 @@ package final class StorageHost: Sendable {
                 return (state.queue.takeAll(), state.writing.takeAll())
             }
             guard !entries.isEmpty else { return true }
-            if device.delayMilliseconds > 0 { usleep(UInt32(device.delayMilliseconds) * 1000) }
+            delayFlush()
             let isDone = write(entries, to: &device)
             state.withLock { state in
                 if isDone { acknowledge(segments, in: &state) } else { putBack(entries, segments, in: &state) }
@@ -501,8 +502,18 @@ package final class StorageHost: Sendable {
 
     /// A new journal file that starts with every segment's state.
     func rotate(_ device: inout Device) throws(StorageFailure) {
-        let entries = state.withLock { state in checkpoint(of: state.segments.keys.sorted(), in: state) }
-        try device.journal.rotate(checkpoint: entries)
+        let (entries, floors) = state.withLock { state in
+            (
+                checkpoint(of: state.segments.keys.sorted(), in: state),
+                state.absentees.isEmpty ? state.segments.mapValues(\.machine.floor.lsn) : nil
+            )
+        }
+        do { try device.journal.rotate(checkpoint: entries) } catch {
+            // The journal may have filled its disk, and no new floor can be written to release its files.
+            guard let floors else { throw error }
+            try device.journal.makeRoom(checkpoint: entries) { floors[$0] }
+            try device.journal.rotate(checkpoint: entries)
+        }
     }
 
     /// Writes a checkpoint of a node's segments, which the files started while it was out lack.

@@ -200,6 +200,12 @@ def test_slow_disk(region, bank):
     for zone in "abc":
         region.fault("slow-disk", zone, "--ms", "0")
     assert region.status()["faults"] == []
+    # Healing ends a delay that is under way.
+    for zone in "abc":
+        region.fault("slow-disk", zone, "--ms", "60000")
+    region.wait_reason("commits wait")
+    region.fault("heal")
+    bank.wait_for_commits(15)
 
 
 @pytest.mark.long("compact")
@@ -234,7 +240,7 @@ def test_crash_during_an_outage(region, bank):
     region.fault("kill-node", "b1")
     waits_and_says_so(region, bank)
     region.fault("crash-writer")
-    region.wait_reason("taking over")
+    region.wait_reason("taking over: needs answers from 4 of 6 nodes")
     assert commits_stand_still(bank)
     region.heal()
     region.wait_available()

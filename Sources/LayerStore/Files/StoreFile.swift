@@ -49,13 +49,18 @@ final class StoreFile: Sendable {
         }
     }
 
-    /// Nil if the file is too short.
+    /// Nil if the file is too short. An I/O error is retried, because it condemns the whole segment.
     func read(at offset: UInt64, count: Int) throws(LayerStoreError) -> ByteBuffer? {
         let bytes: ByteBuffer = try disk.call("read", path) { [self] in
             var buffer = ByteBufferAllocator().buffer(capacity: count)
+            var retries = 2
             while case let done = buffer.readableBytes, done < count {
                 let read = buffer.withUnsafeMutableWritableBytes { space in
                     pread(descriptor, space.baseAddress, count - done, off_t(offset) + off_t(done))
+                }
+                if read < 0, errno == EIO, retries > 0 {
+                    retries -= 1
+                    continue
                 }
                 guard read > 0 else { return read == 0 ? buffer : nil }
                 buffer.moveWriterIndex(forwardBy: read)

@@ -31,11 +31,11 @@ extension StorageHost {
             guard nodes.contains(node) else { throw CallFailure("\(node) is not hosted by this process") }
             state.withLock { stopNode(node, in: &$0) }
         case .startNode(let node): try startNode(node)
-        case .slowDisk(let milliseconds): device.withLock { $0.delayMilliseconds = milliseconds }
+        case .slowDisk(let milliseconds): delayMilliseconds.store(milliseconds, ordering: .relaxed)
         case .corrupt(let node, let blocks): try corrupt(node, blocks: blocks)
         case .isolate(let nodes): state.withLock { $0.isolated.formUnion(nodes) }
         case .heal:
-            device.withLock { $0.delayMilliseconds = 0 }
+            delayMilliseconds.store(0, ordering: .relaxed)
             let (down, behind) = state.withLock { state in
                 let reconnected = exchange(&state.isolated, with: []).filter(state.isReady)
                 return (state.down, state.withdrawSegmentsLackingPayloads(of: reconnected))
@@ -43,6 +43,16 @@ extension StorageHost {
             endCopies(of: behind)
             let results = down.sorted().map { node in Result { try startNode(node) } }
             for result in results { try result.get() }
+        }
+    }
+
+    /// Sleeps in steps, so that healing need not wait for a long delay to end.
+    func delayFlush() {
+        var slept = 0
+        while case let left = delayMilliseconds.load(ordering: .relaxed) - slept, left > 0 {
+            let step = min(left, 100)
+            usleep(UInt32(step) * 1000)
+            slept += step
         }
     }
 

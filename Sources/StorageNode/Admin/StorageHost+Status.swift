@@ -30,6 +30,8 @@ package struct NodeStatus: Sendable, Codable {
         package var layers: Int
         package var bytes: Int64
         package var promised: UInt32
+        /// The epoch of its tenure; nil from an older version.
+        package var epoch: UInt32?
         package var membership: UInt32
         package var isMember: Bool
         /// The group's members as this segment knows them: one set, or two while a node is being replaced.
@@ -72,6 +74,7 @@ private struct SegmentGlance {
     let scl: LSN
     let vdl: LSN
     let promised: VolumeEpoch
+    let epoch: VolumeEpoch
     let membership: Membership
     let isMember: Bool
     let isUnavailable: Bool
@@ -82,6 +85,7 @@ private struct SegmentGlance {
         scl = segment.machine.scl
         vdl = max(segment.machine.knownVDL, segment.machine.floor.lsn)
         promised = segment.machine.promised
+        epoch = segment.machine.tenure.epoch
         membership = segment.machine.membership
         isMember = segment.machine.isMember
         isUnavailable = isIsolated || segment.isCopying
@@ -93,7 +97,7 @@ private struct SegmentGlance {
         return NodeStatus.Segment(
             volume: id.volume.description, group: id.group.value, scl: scl.value, vdl: vdl.value,
             layered: segment.layers.layeredLSN.value, layers: layers.layers, bytes: Int64(layers.bytes),
-            promised: promised.value, membership: membership.epoch.value,
+            promised: promised.value, epoch: epoch.value, membership: membership.epoch.value,
             isMember: isMember, sets: membership.sets, isUnavailable: isUnavailable ? true : nil,
             lastGroup: map.lazy.map(\.group.value).max())
     }

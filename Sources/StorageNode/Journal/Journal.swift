@@ -15,8 +15,11 @@ package import VolumeModel
 /// waits for the file system's own journal. Each append begins at a multiple of `JournalFile.alignment`, with zeros
 /// between. A new file starts with each segment's state (`checkpoint`), so that older files can go as soon as their
 /// batches are in layers. With thousands of segments a checkpoint is large (about 30 MB on a host with a full 128 TiB),
-/// so some files then omit it. Promises, tenures and floors are written twice, the second time at the end of the append
-/// and in separate blocks: a device loses whole blocks, and a single block could hold the records of all six nodes.
+/// so some files then omit it.
+///
+/// A device loses whole blocks, and a single block could hold the records of all six nodes. An append therefore has two
+/// halves in separate blocks. Promises, tenures and floors are in both. If more nodes take part than a zone has, the
+/// second half has the batches of half of them.
 ///
 /// Not thread-safe: the owner (`StorageHost`) calls it under its flush lock.
 package final class Journal {
@@ -171,13 +174,35 @@ package final class Journal {
     /// Opens a fresh file to append to. Called once after `replay`, and whenever the current one is full.
     /// - Parameter checkpoint: each segment's state; nil, if none is due, keeps the files since the last one
     package func rotate(checkpoint: [JournalEntry]?) throws(StorageFailure) {
-        if current != nil {
-            older.append((sequence, currentEnds))
-            current = nil
+        try startFile(checkpoint: checkpoint, made: spares.take)
+    }
+
+    /// Recycles files although the disk has no room for the next one. The floors that release them must be on disk
+    /// first, so the checkpoint gets a file of just its own length. Call `rotate` afterwards.
+    /// - Parameter floors: those in the checkpoint; nil for an unknown segment
+    package func makeRoom(checkpoint: [JournalEntry], floors: (SegmentID) -> LSN?) throws(StorageFailure) {
+        closeFile()
+        guard let oldest = older.first, Self.isReleased(oldest.ends, floors) else { return }
+        do { try startFile(checkpoint: checkpoint, made: createEmptyFile) } catch {
+            // Otherwise each retry would leave a file.
+            if current.take() != nil { unlink(path(of: sequence)) }
+            throw error
         }
+        closeFile()
+        recycle(released: floors)
+    }
+
+    private func closeFile() {
+        if current.take() != nil { older.append((sequence, currentEnds)) }
+    }
+
+    private func startFile(
+        checkpoint: [JournalEntry]?, made make: (_ path: String) throws(StorageFailure) -> Void
+    ) throws(StorageFailure) {
+        closeFile()
         let next = sequence + 1
-        let path = "\(directory)/\(Self.name(next))"
-        try spares.take(as: path)
+        let path = path(of: next)
+        try make(path)
         let file = try JournalFile(path)
         sequence = next
         currentEnds = [:]
@@ -228,48 +253,46 @@ package final class Journal {
     private func write(_ entries: [JournalEntry], after header: ByteBuffer? = nil, to file: JournalFile) -> Int32 {
         appends &+= 1
         file.begin(at: offset)
-        var length = 0
-        if let header {
-            file.add(header)
-            length = header.readableBytes
-        }
-        let copies = entries.filter(\.record.isVital)
-        for (place, entry) in (copies.isEmpty ? entries : entries + copies).enumerated() {
-            if place == entries.count {
-                let aligned = length.roundedUp(toMultipleOf: JournalFile.alignment)
-                file.addZeros(aligned - length)
-                length = aligned
+        if let header { file.add(header) }
+        let later = Self.laterNodes(of: entries)
+        for isSecondHalf in [false, true] {
+            for entry in entries {
+                let isWritten = add(entry, to: file) { entry.record.isVital || later.contains($0) == isSecondHalf }
+                guard isWritten else { return EMSGSIZE }
             }
-            front.clear()
-            entry.writeFront(to: &front, sequence: sequence, append: appends)
-            // Replay would reject a longer front.
-            guard front.readableBytes <= JournalEntry.frontMax else { return EMSGSIZE }
-            length += add(entry, to: file)
-            note(entry.segment, entry.record)
-            for node in entry.twins {
-                JournalEntry.readdress(&front, to: node)
-                length += add(entry, to: file)
-                note(SegmentID(volume: entry.segment.volume, group: entry.segment.group, node: node), entry.record)
-            }
+            file.pad(toMultipleOf: JournalFile.alignment)
         }
+        let length = file.end - offset
         let failure = file.finish()
         if failure == 0 {
-            let aligned = length.roundedUp(toMultipleOf: JournalFile.alignment)
-            bytesWritten += UInt64(aligned)
-            offset += aligned
+            bytesWritten += UInt64(length)
+            offset += length
         }
         return failure
     }
 
-    /// Adds `front`, the entry's payload and the padding up to the next entry.
-    /// - Returns: the number of bytes added
-    private func add(_ entry: JournalEntry, to file: JournalFile) -> Int {
-        let length = front.readableBytes + (entry.payload?.readableBytes ?? 0)
-        let aligned = length.roundedUp(toMultipleOf: JournalEntry.alignment)
-        file.add(front)
-        if let payload = entry.payload { file.add(payload) }
-        file.addZeros(aligned - length)
-        return aligned
+    /// The nodes whose batches go into the second half of an append.
+    private static func laterNodes(of entries: [JournalEntry]) -> ArraySlice<NodeID> {
+        var nodes: [NodeID] = []
+        for entry in entries { entry.forEachNode { if !nodes.contains($0) { nodes.append($0) } } }
+        return nodes.count > Membership.copiesPerZone ? nodes.sorted().suffix(nodes.count / 2) : []
+    }
+
+    /// Adds the entry once for each of its nodes that is wanted.
+    /// - Returns: false if replay would reject it, because its front is too long
+    private func add(_ entry: JournalEntry, to file: JournalFile, isWanted: (NodeID) -> Bool) -> Bool {
+        front.clear()
+        entry.forEachNode { node in
+            guard isWanted(node) else { return }
+            if front.readableBytes == 0 { entry.writeFront(to: &front, sequence: sequence, append: appends) }
+            guard front.readableBytes <= JournalEntry.frontMax else { return }
+            JournalEntry.address(&front, to: node)
+            file.add(front)
+            if let payload = entry.payload { file.add(payload) }
+            file.pad(toMultipleOf: JournalEntry.alignment)
+            note(SegmentID(volume: entry.segment.volume, group: entry.segment.group, node: node), entry.record)
+        }
+        return front.readableBytes <= JournalEntry.frontMax
     }
 
     private func note(_ segment: SegmentID, _ record: Durable) {
@@ -281,9 +304,11 @@ package final class Journal {
     /// For each file, oldest first, the highest batch end of each segment that the file is kept for.
     package var ends: [[SegmentID: LSN]] { older.map(\.ends) + [currentEnds] }
 
-    /// Stops retaining the oldest `count` files for these segments, whose entries have been copied to later files.
-    package func release(_ segments: some Collection<SegmentID>, inFirst count: Int) {
-        for place in older.indices.prefix(count) { for id in segments { older[place].ends[id] = nil } }
+    /// Stops retaining the files up to `last` for these segments, whose entries have been copied to later files.
+    package func release(_ segments: some Collection<SegmentID>, through last: UInt64) {
+        for place in older.indices where older[place].sequence <= last {
+            for id in segments { older[place].ends[id] = nil }
+        }
     }
 
     /// Recycles files, oldest first, as long as none of their batches is needed.
@@ -293,11 +318,15 @@ package final class Journal {
     ///   - released: the LSN up to which a segment's batches are not needed any more; nil for an unknown segment
     package func recycle(before limit: UInt64 = .max, released: (SegmentID) -> LSN?) {
         while let oldest = older.first, oldest.sequence < min(limit, checkpoint.sequence),
-            oldest.ends.allSatisfy({ segment, end in (released(segment) ?? end) >= end })
+            Self.isReleased(oldest.ends, released)
         {
             older.removeFirst()
-            spares.give("\(directory)/\(Self.name(oldest.sequence))")
+            spares.give(path(of: oldest.sequence))
         }
+    }
+
+    private static func isReleased(_ ends: [SegmentID: LSN], _ released: (SegmentID) -> LSN?) -> Bool {
+        ends.allSatisfy { segment, end in (released(segment) ?? end) >= end }
     }
 
     /// A closure that deletes the recycled files that are not worth keeping. It is slow, and needs no lock.
@@ -317,9 +346,7 @@ package final class Journal {
         // A long checkpoint makes a file longer than others.
         let full = older.map { (sequence: $0.sequence, bytes: Int.max) }
         let all = current == nil ? full : full + [(sequence, offset)]
-        return all.map {
-            Extent(path: "\(directory)/\(Self.name($0.sequence))", sequence: $0.sequence, bytes: $0.bytes)
-        }
+        return all.map { Extent(path: path(of: $0.sequence), sequence: $0.sequence, bytes: $0.bytes) }
     }
 
     /// The extents that may hold a segment's batches that end at `end` or later.
@@ -345,9 +372,9 @@ package final class Journal {
         }
     }
 
-    private static func name(_ sequence: UInt64) -> String {
+    private func path(of sequence: UInt64) -> String {
         let digits = String(sequence, radix: 16)
-        return "journal-" + String(repeating: "0", count: 16 - digits.count) + digits
+        return "\(directory)/journal-" + String(repeating: "0", count: 16 - digits.count) + digits
     }
 
     /// What there is at start-up, oldest first.

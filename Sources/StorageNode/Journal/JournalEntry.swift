@@ -55,7 +55,12 @@ package struct JournalEntry: Sendable {
         return entry
     }
 
-    /// Appends everything but the payload and the padding after it.
+    func forEachNode(_ body: (NodeID) -> Void) {
+        body(segment.node)
+        twins.forEach(body)
+    }
+
+    /// Appends everything but the payload and the padding after it. The CRC is left to `address`.
     func writeFront(to buffer: inout ByteBuffer, sequence: UInt64, append: UInt8) {
         let start = buffer.writerIndex
         buffer.writeMultipleIntegers(
@@ -63,7 +68,6 @@ package struct JournalEntry: Sendable {
             segment.group.value, segment.node.value, record.kind, append, endianness: .little)
         record.writeBody(to: &buffer)
         buffer.setInteger(UInt32(buffer.writerIndex - start), at: start + 16, endianness: .little)
-        Self.check(&buffer, from: start)
     }
 
     /// Adds another node's segment as a twin. Returns false if its group or record differs.
@@ -84,17 +88,11 @@ package struct JournalEntry: Sendable {
         return rest
     }
 
-    /// Rewrites an entry's front for its twin on another node.
-    static func readdress(_ front: inout ByteBuffer, to node: NodeID) {
+    /// Makes a buffer that holds just a front that of `node`, with its CRC.
+    static func address(_ front: inout ByteBuffer, to node: NodeID) {
         front.setInteger(node.value, at: front.readerIndex + 36, endianness: .little)
-        check(&front, from: front.readerIndex)
-    }
-
-    /// Fills in the CRC of a front that begins at `start` and ends the buffer.
-    private static func check(_ buffer: inout ByteBuffer, from start: Int) {
-        let checked = start + 8 - buffer.readerIndex
-        let crc = buffer.withUnsafeReadableBytes { bx_crc32c(0, $0.baseAddress! + checked, $0.count - checked) }
-        buffer.setInteger(crc, at: start + 4, endianness: .little)
+        let crc = front.withUnsafeReadableBytes { bx_crc32c(0, $0.baseAddress! + 8, $0.count - 8) }
+        front.setInteger(crc, at: front.readerIndex + 4, endianness: .little)
     }
 
     /// The next place from `offset` on where an entry could start, or the end.

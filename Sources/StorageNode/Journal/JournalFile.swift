@@ -27,7 +27,7 @@ final class JournalFile {
     private var isWritten = false
     private var failure: Int32 = 0
 
-    /// Opens a file that exists and has its full length.
+    /// Opens a file that exists. Appends are fast only within its length.
     init(_ path: String) throws(StorageFailure) {
         synchronous = bx_open_direct(path, O_WRONLY | O_DSYNC | O_CLOEXEC)
         plain = bx_open_direct(path, O_WRONLY | O_CLOEXEC)
@@ -81,10 +81,15 @@ final class JournalFile {
         }
     }
 
+    /// Where the next byte goes.
+    var end: Int { offset + staged }
+
+    func pad(toMultipleOf unit: Int) { addZeros(end.roundedUp(toMultipleOf: unit) - end) }
+
     /// Ends the append and makes it durable.
     /// - Returns: 0, or the error number; then nothing of the append counts
     func finish() -> Int32 {
-        addZeros(staged.roundedUp(toMultipleOf: Self.alignment) - staged)
+        pad(toMultipleOf: Self.alignment)
         if isWritten {
             writeOut(plain)
             if failure == 0, fdatasync(plain) != 0 { failure = errno }
@@ -113,5 +118,5 @@ final class JournalFile {
 }
 
 extension Int {
-    func roundedUp(toMultipleOf unit: Int) -> Int { (self + unit - 1) / unit * unit }
+    package func roundedUp(toMultipleOf unit: Int) -> Int { (self + unit - 1) / unit * unit }
 }

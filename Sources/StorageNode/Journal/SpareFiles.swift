@@ -59,6 +59,9 @@ final class SpareFiles: Sendable {
 
     /// Takes a file back. Its name changes at once, so that a replay does not read it again.
     func give(_ path: String) {
+        var info = stat()
+        // One from `Journal.makeRoom` is too short to be reused.
+        if stat(path, &info) == 0, info.st_size < fileBytes, unlink(path) == 0 { return }
         let name = "\(directory)/spare-\(path.suffix(16))"
         guard rename(path, name) == 0 else { return }
         state.withLock { $0.append(name) }

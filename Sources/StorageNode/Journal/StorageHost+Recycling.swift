@@ -95,8 +95,8 @@ extension StorageHost {
         }
         // A damaged part's entry stays in place, because it must be reported to a takeover.
         let whole = idle.entries.filter { idle.missing[$0.key]?.isEmpty ?? true }
-        guard repeatAtEnd(whole.flatMap(\.value)) else { return }
-        device.withLock { $0.journal.release(whole.keys, inFirst: old.count) }
+        guard let last = extents.prefix(old.count).last, repeatAtEnd(whole.flatMap(\.value)) else { return }
+        device.withLock { $0.journal.release(whole.keys, through: last.sequence) }
     }
 
     /// The entries that a restart would need for segments that have long received no batch.
@@ -151,7 +151,7 @@ enum Absentee: Hashable, CustomStringConvertible {
 
 extension StorageHost.State {
     /// A node that is replaying its journal still counts as absent, because its disk may hang.
-    fileprivate var absentees: [Absentee] {
+    var absentees: [Absentee] {
         nodes.filter { !isReady($0) }.map { .node($0) } + locked.map { .volume($0) }
     }
 }

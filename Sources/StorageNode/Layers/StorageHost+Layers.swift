@@ -38,9 +38,21 @@ extension StorageHost {
                 recycleJournal()
             }
             // What is not known to be durable cannot become a layer; only more appends bring news of the VDL.
-            isLayeringStuck.store(wasCrowded && !worked, ordering: .relaxed)
+            let isStuck = wasCrowded && !worked
+            if isStuck, isCrowded() { limitBacklogs() }
+            isLayeringStuck.store(isStuck, ordering: .relaxed)
             layered.signal()
             if !worked { layering.wait(seen: seen, milliseconds: 250) }
+        }
+    }
+
+    /// What lies beyond a hole cannot become a layer. If the writer reaches a node that cannot reach its peers, the hole stays.
+    /// A segment that is being copied holds no memory, and needs the new parts to end up complete.
+    private func limitBacklogs() {
+        state.withLock { state in
+            for segment in state.segments.values where segment.machine.hasHoles && !segment.isCopying {
+                segment.isBacklogged = true
+            }
         }
     }
 

@@ -20,6 +20,12 @@ func makeDirectory(_ path: String) throws(StorageFailure) {
     }
 }
 
+func createEmptyFile(_ path: String) throws(StorageFailure) {
+    let fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+    guard fd >= 0 else { throw StorageFailure("create", path: path, errno: errno) }
+    close(fd)
+}
+
 /// How many of the blocks that a device cannot read are replaced with zeros. More are an error.
 package enum Patching {
     case never

@@ -44,6 +44,13 @@ import VolumeModel
         Issue.record("batch \(number) is in no file")
     }
 
+    private static func erase(block: Int, in directory: String) throws {
+        let url = URL(fileURLWithPath: directory + "/journal-0000000000000001")
+        var content = try Data(contentsOf: url)
+        content.replaceSubrange(block * 4096..<(block + 1) * 4096, with: Data(count: 4096))
+        try content.write(to: url)
+    }
+
     private static func withDirectory(_ body: (String) throws -> Void) throws {
         let directory = NSTemporaryDirectory() + "journal-test-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: directory) }
@@ -92,8 +99,7 @@ import VolumeModel
                 #expect(read.record == entry.record && read.payload == entry.payload)
                 found.append(read.segment)
             }
-            #expect(found[..<4] == [id("a1"), id("a2"), id("b1"), id("b2")])
-            #expect(Set(found[4...]) == [id("a2"), id("b2")] && found.count == 6)
+            #expect(found == ["a1", "a2", "a2", "b1", "b2", "b2"].map(id))
         }
     }
 
@@ -123,13 +129,25 @@ import VolumeModel
             let promise = Durable.epoch(VolumeEpoch(7), claimant: 1)
             let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
             try journal.rotate(checkpoint: [JournalEntry(segment: Self.segment, record: promise)])
-            let url = URL(fileURLWithPath: directory + "/journal-0000000000000001")
-            var content = try Data(contentsOf: url)
-            content.replaceSubrange(block * 4096..<(block + 1) * 4096, with: Data(count: 4096))
-            try content.write(to: url)
+            try Self.erase(block: block, in: directory)
             var found: [Durable] = []
             _ = try Journal(directory: directory, fileBytes: Self.fileBytes).replay { found.append($0.record) }
             #expect(found == [promise])
+        }
+    }
+
+    @Test(arguments: [1, 2])
+    func `three of six copies of a small batch outlive the loss of a block`(block: Int) throws {
+        try Self.withDirectory { directory in
+            var entry = Self.entry(1)
+            for node in ["a2", "b1", "b2", "c1", "c2"].compactMap({ NodeID($0) }) {
+                _ = entry.add(SegmentID(volume: VolumeID(1), group: .namespace, node: node), entry.record)
+            }
+            let journal = try Journal(directory: directory, fileBytes: Self.fileBytes)
+            try journal.rotate(checkpoint: [])
+            try journal.append([entry])
+            try Self.erase(block: block, in: directory)
+            #expect(try Self.read(try Journal(directory: directory, fileBytes: Self.fileBytes)).found.count == 3)
         }
     }
 

@@ -102,6 +102,18 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a hole that nobody fills does not fill the memory`() throws {
+        try F.run(tailBytesMax: 16 << 10) { fixture in
+            fixture.install([F.a1], on: F.a1)
+            var end = try fixture.append(after: .zero, to: [])
+            try fixture.wait {
+                let held = fixture.host.bytesHeld
+                end = try fixture.append(20, after: end, to: [F.a1])
+                return fixture.host.bytesHeld == held
+            }
+        }
+    }
+
     @Test func `appends wait when a cut hangs and memory is full`() throws {
         let (isCutting, mayGoOn) = (Latch(), Latch())
         @Sendable func hang(_ step: StoreStep) {

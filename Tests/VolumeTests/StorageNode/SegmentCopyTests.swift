@@ -118,8 +118,8 @@ private typealias F = HostFixture
 
     /// a1: | parts 1 to 5, in layers | parts 6 to 25, in layers; or is out |
     /// a2:                           | copies layers, gets the parts ..... | puts them into layers from its journal
-    @Test(arguments: [false, true])
-    func `a segment being copied holds no parts in memory, yet ends up complete`(isAlone: Bool) throws {
+    @Test(arguments: [(false, nil), (true, nil), (true, 1)] as [(Bool, Int?)])
+    func `a segment being copied holds no parts in memory, yet ends up complete`(isAlone: Bool, memory: Int?) throws {
         let (begun, goesOn) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         let isAwaited = Mutex(false)
         @Sendable func pause(_ step: StoreStep) {
@@ -132,7 +132,7 @@ private typealias F = HostFixture
             begun.signal()
             goesOn.wait()
         }
-        try F.run(onLayerStep: pause) { fixture in
+        try F.run(tailBytesMax: memory, onLayerStep: pause) { fixture in
             let host = fixture.host
             fixture.install(F.both, on: F.a1)
             let copied = try fixture.append(5, after: .zero, to: [F.a1])
@@ -142,8 +142,11 @@ private typealias F = HostFixture
             fixture.install(F.both, on: F.a2)
             begun.wait()
             if isAlone { try host.inject(.killNode(F.a1)) }
-            let end = try fixture.append(20, after: copied, to: isAlone ? [F.a2] : F.both)
-            try fixture.wait { host.bytesHeld == 0 }
+            var end = copied
+            for _ in 1...2 {
+                end = try fixture.append(10, after: end, to: isAlone ? [F.a2] : F.both)
+                try fixture.wait { host.bytesHeld == 0 }
+            }
             goesOn.signal()
 
             _ = try content(of: F.a2, at: end, in: fixture)

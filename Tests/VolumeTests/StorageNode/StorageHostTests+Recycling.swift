@@ -29,6 +29,25 @@ extension StorageHostTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a journal that has filled its disk recycles its own files`(restarts: Bool) throws {
+        try Self.withHost(journalFilesMax: 16) { host, directory in
+            var load = Load(host: host, connection: host.connect { _ in })
+            try load.append(until: { host.journalStatistics().files == 3 })
+            // No further file can be made.
+            try FileManager.default.createDirectory(
+                atPath: directory + "/journal/spare-ahead.new", withIntermediateDirectories: false)
+            try load.append(until: { host.status()[0].state == .failed })
+            // Only for its side effect, a layer cut.
+            try host.inject(.corrupt(Self.a1, blocks: 0))
+            if restarts { host.stop() }
+            let running = restarts ? try Self.open(directory) : host
+            defer { running.stop() }
+            try until(state: { "\(running.status())" }) { running.status()[0].state == .up }
+            #expect(running.status()[0].segments[0].layered > 0)
+        }
+    }
+
     @Test func `a volume with an unavailable key keeps its data without blocking journal recycling`()
         throws
     {
