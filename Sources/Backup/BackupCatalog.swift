@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import CBorealis
 internal import Foundation
 internal import LayerCore
 internal import LayerStore
@@ -28,17 +29,32 @@ package struct BackupCatalog: Sendable {
         return String(repeating: "0", count: 16 - text.count) + text
     }
 
+    // MARK: - Documents
+
+    /// A document's first member has the CRC32C of all that follows it. Those of older versions have none.
+    private static let checksumKey = Data(#"{"crc32c":"#.utf8)
+
+    private static func checksummed(members: Data) -> Data {
+        let crc = members.withUnsafeBytes { bx_crc32c(0, $0.baseAddress, $0.count) }
+        return checksumKey + Data("\(crc),".utf8) + members
+    }
+
     private func read<Value: Decodable>(_ name: String) throws -> Value? {
         guard let data = try store.get(name) else { return nil }
-        do { return try JSONDecoder().decode(Value.self, from: data) } catch {
-            throw ObjectStoreError("\(store.address)/\(name) is damaged: \(error)", remedy: "restore it, or remove it")
+        func damaged(_ what: String) -> ObjectStoreError {
+            ObjectStoreError("\(store.address)/\(name) is damaged: \(what)", remedy: "restore it, or remove it")
         }
+        let members = data.drop { $0 != UInt8(ascii: ",") }.dropFirst()
+        guard !data.starts(with: Self.checksumKey) || data == Self.checksummed(members: members) else {
+            throw damaged("its checksum is wrong")
+        }
+        do { return try JSONDecoder().decode(Value.self, from: data) } catch { throw damaged("\(error)") }
     }
 
     private func write(_ value: some Encodable, to name: String) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        try store.put(name, encoder.encode(value))
+        try store.put(name, Self.checksummed(members: encoder.encode(value).dropFirst()))
     }
 
     // MARK: - Snapshots
@@ -71,6 +87,8 @@ package struct BackupCatalog: Sendable {
     /// The region that backs the volume up; nil if the store has nothing of the volume.
     func owner(of volume: VolumeID) throws -> String? { try note(of: volume)?.region }
 
+    static func name(_ volume: VolumeID, point lsn: UInt64) -> String { "\(volume)/points/\(digits(lsn)).json" }
+
     /// The LSNs of the volume's restore points, ascending.
     func lsns(of volume: VolumeID) throws -> [UInt64] {
         try store.list("\(volume)/points/").compactMap { name in
@@ -84,11 +102,11 @@ package struct BackupCatalog: Sendable {
     }
 
     package func point(_ lsn: UInt64, of volume: VolumeID) throws -> RestorePoint? {
-        try read("\(volume)/points/\(Self.digits(lsn)).json")
+        try read(Self.name(volume, point: lsn))
     }
 
     func save(_ point: RestorePoint, of volume: VolumeID) throws {
-        try write(point, to: "\(volume)/points/\(Self.digits(point.lsn)).json")
+        try write(point, to: Self.name(volume, point: point.lsn))
     }
 
     // MARK: - Layers
@@ -126,20 +144,23 @@ package struct BackupCatalog: Sendable {
     /// Removes all restore points except `points`, and every object that these do not need. No backup of the volume may
     /// run concurrently.
     ///
-    /// - Parameter points: if empty, nothing is left of the volume
+    /// - Parameters:
+    ///   - points: if empty, nothing is left of the volume
+    ///   - lost: the LSNs of restore points that are needed too, but missing
     /// - Returns: the names of needed objects that are missing and of damaged manifests, ascending
     @discardableResult
-    package func removeAll(but points: [RestorePoint], of volume: VolumeID) throws -> [String] {
+    package func removeAll(but points: [RestorePoint], lost: Set<UInt64> = [], of volume: VolumeID) throws -> [String] {
         try removePoints(but: points, of: volume)
         var needed = NeededObjects(of: volume, in: self)
         try needed.add(points.flatMap(\.groups))
+        try needed.add(lostPoints: lost)
         return try removeObjects(but: needed)
     }
 
     func removePoints(but points: [RestorePoint], of volume: VolumeID) throws {
         let kept = Set(points.map(\.lsn))
         for lsn in try lsns(of: volume) where !kept.contains(lsn) {
-            try store.remove("\(volume)/points/\(Self.digits(lsn)).json")
+            try store.remove(Self.name(volume, point: lsn))
         }
     }
 

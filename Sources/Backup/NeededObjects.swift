@@ -22,6 +22,13 @@ struct NeededObjects {
         for layer in segment.layers { names.insert(BackupCatalog.name(volume, group, layer: layer.number)) }
     }
 
+    /// The operator may still recover such a restore point, and it may need any object.
+    mutating func add(lostPoints lsns: Set<UInt64>) throws {
+        guard !lsns.isEmpty else { return }
+        names.formUnion(lsns.map { BackupCatalog.name(volume, point: $0) })
+        names.formUnion(try catalog.store.list("\(volume)/g"))
+    }
+
     /// Reads the manifests that have not been added yet. An idle group shares one across many restore points.
     mutating func add(_ entries: some Sequence<RestorePoint.Group>) throws {
         for entry in entries {

@@ -14,6 +14,11 @@ package struct RestorePoint: Codable, Sendable, Equatable {
         package var bytes: UInt64
     }
 
+    package struct Timestamp: Codable, Sendable, Equatable {
+        package var lsn: UInt64
+        package var time: UInt64
+    }
+
     /// Every LSN from `from` to `lsn`, both included, can be restored.
     package var from: UInt64
     package var lsn: UInt64
@@ -28,6 +33,8 @@ package struct RestorePoint: Codable, Sendable, Equatable {
     package var groups: [Group]
     /// The time at which `from` was written, if the clock has since been set back to before it.
     package var originalFromTime: UInt64?
+    /// The last timestamp in its log. A volume that lacks it has been rolled back, and has another history since.
+    package var witness: Timestamp?
 }
 
 extension RestorePoint {

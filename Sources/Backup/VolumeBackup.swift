@@ -39,6 +39,8 @@ package final class VolumeBackup: Sendable {
         var points: [RestorePoint]?
         /// How often they were loaded. A reload means that the store may have been changed by someone else.
         var loads = 0
+        /// Whether the volume is known to continue the log of these points.
+        var isContinued = false
         var unfinished = UnfinishedBackup()
     }
 
@@ -98,12 +100,13 @@ package final class VolumeBackup: Sendable {
 
     /// Removes restore points and the objects that only they needed.
     ///
-    /// - Parameter choose: given all restore points, ascending, returns the LSNs of those to keep
+    /// - Parameter choose: given all restore points, ascending, returns the LSNs of those to keep. Any other LSN
+    ///   counts as a lost restore point
     /// - Returns: the remaining restore points, ascending, and the names of their objects that are lost
     package func expire(keeping choose: ([RestorePoint]) throws -> Set<UInt64>) throws
         -> (points: [RestorePoint], lost: [String])
     {
-        let (kept, loads) = try state.withLock { state in
+        let (chosen, kept, loads) = try state.withLock { state in
             let all = try points(&state)
             let chosen = try choose(all)
             let kept = all.filter { chosen.contains($0.lsn) }
@@ -111,7 +114,7 @@ package final class VolumeBackup: Sendable {
             // backup.
             state.points = kept
             try catalog.removePoints(but: kept, of: volume)
-            return (kept, state.loads)
+            return (chosen, kept, state.loads)
         }
         // With weeks of history this takes minutes, and backups must go on. They rewrite no manifest that is older than
         // the newest restore point.
@@ -121,6 +124,7 @@ package final class VolumeBackup: Sendable {
             let points = try points(&state)
             if state.loads != loads { needed = NeededObjects(of: volume, in: catalog) }
             try needed.add(points.flatMap(\.groups) + state.unfinished.groups.values)
+            try needed.add(lostPoints: chosen.subtracting(points.map(\.lsn)))
             for (group, segment) in state.unfinished.segments { needed.add(segment, of: group) }
             return (points, try catalog.removeObjects(but: needed))
         }
@@ -146,6 +150,8 @@ package final class VolumeBackup: Sendable {
         // Never end below the last restore point. The node that was furthest ahead then may be down now, and if the
         // volume was rolled back, its new history would be mixed up with the old.
         let tail = try Self.tail(reader, atLeast: max(lsn, LSN(last?.lsn ?? 0)))
+        if !state.isContinued, let witness = last?.witness { try Self.find(witness, in: reader) }
+        state.isContinued = true
         try claim()
         state.owner = try catalog.owner(of: volume)
         if var last, last.lsn == tail.lsn.value, state.unfinished.broken.isEmpty {
@@ -163,6 +169,7 @@ package final class VolumeBackup: Sendable {
         var point = RestorePoint(
             from: tail.lsn.value, lsn: tail.lsn.value, fromTime: time, time: time, first: first,
             bytes: groups.reduce(0) { $0 + $1.bytes }, groups: groups)
+        point.witness = reader.timestamp(before: tail.lsn).map { .init(lsn: $0.lsn.value, time: $0.microseconds) }
         if let last, last.from == oldest.value {
             point.from = last.from
             point.date(time, after: last)
@@ -238,14 +245,31 @@ package final class VolumeBackup: Sendable {
         try catalog.save(segment, volume, group, manifest: lsn.value)
     }
 
+    private static let rollbackRemedy = """
+        the backup will retry; if the region was restored from an older copy, choose a new location with \
+        `borealis up --backups`
+        """
+
     private static func tail(_ reader: VolumeReader, atLeast lsn: LSN) throws -> VolumeTail {
         do { return try reader.tail(reaching: lsn) } catch {
             throw ObjectStoreError(
-                "cannot read \(reader.volume) from the storage nodes: \(error)",
-                remedy: """
-                    the backup will retry; if the region was restored from an older copy, choose a new location with \
-                    `borealis up --backups`
-                    """)
+                "cannot read \(reader.volume) from the storage nodes: \(error)", remedy: rollbackRemedy)
+        }
+    }
+
+    /// A log that was rolled back soon reaches its former LSNs again, because each takeover skips some. Its restore
+    /// points would then seem to make the earlier ones redundant, which have the only copy of the lost writes.
+    private static func find(_ witness: RestorePoint.Timestamp, in reader: VolumeReader) throws {
+        let wanted = TimelinePoint(microseconds: witness.time, lsn: LSN(witness.lsn))
+        let timeline = reader.timeline(around: wanted.lsn)
+        guard let first = timeline.first else {
+            throw ObjectStoreError(
+                "no storage node has the history of \(reader.volume)", remedy: "the backup will retry")
+        }
+        // If the nodes' history begins after it, so will the new restore point's.
+        guard timeline.contains(wanted) || first.lsn > wanted.lsn else {
+            throw ObjectStoreError(
+                "the storage nodes lack writes to \(reader.volume) that its newest backup has", remedy: rollbackRemedy)
         }
     }
 

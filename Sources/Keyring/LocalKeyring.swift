@@ -2,7 +2,7 @@
 
 package import Crypto
 internal import Files
-internal import Foundation
+package import Foundation
 internal import Glibc
 internal import Synchronization
 
@@ -120,7 +120,7 @@ package final class LocalKeyring: KeyProvider {
     }
 
     /// The keys whose waiting period for deletion is over. They remain until `remove` is called.
-    package var expired: Set<String> { keys.withLock { $0.expired(now: Self.now) } }
+    package func expired(at moment: Date) -> Set<String> { keys.withLock { $0.expired(now: moment) } }
 
     /// Permanently removes expired keys, which makes everything sealed under them unreadable.
     package func remove(_ expired: Set<String>) throws { try change { $0.remove(expired, now: Self.now) } }

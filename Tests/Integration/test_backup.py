@@ -315,6 +315,7 @@ def test_a_clock_that_was_set_back(make_region):
     region.down()
     for file in (region.directory / "backups").glob("vol-*/points/*.json"):
         point = json.loads(file.read_text())
+        del point["crc32c"]
         file.write_text(json.dumps({**point, "time": point["time"] + 7200 * 10**6}))
     region.up()
     with region.connect() as connection:

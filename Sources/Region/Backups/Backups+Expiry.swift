@@ -102,9 +102,8 @@ extension Backups {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
         let since = onlyNewest ? .max : Self.moment(daysAgo: former.backupDays)
-        guard try expire(former.id, nil, since: former.keptUntil > Self.expiryTime ? since : nil).isEmpty else {
-            return
-        }
+        let left = try expire(former.id, nil, since: former.keptUntil > Self.expiryTime ? since : nil)
+        guard left.isEmpty, damage(of: former.id) == nil else { return }
         try setup.metadata.forget(former)
         state.withLock { $0.volumes[former.id] = nil }
     }
@@ -120,7 +119,7 @@ extension Backups {
     /// - Returns: the restore points that are left
     private func expire(_ volume: VolumeID, _ backup: VolumeBackup?, since moment: UInt64?) throws -> [RestorePoint] {
         func choose(_ points: [RestorePoint]) throws -> Set<UInt64> {
-            let needed = moment.map { RestorePoint.needed(points, since: $0) } ?? []
+            let needed = moment.map { Array(RestorePoint.needed(points, since: $0)) } ?? []
             // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
             let origins = try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin)
             return try state.withLock { state in
@@ -133,10 +132,11 @@ extension Backups {
                 known.promised.removeAll { $0.until < .now }
                 let all = Set(points.map(\.lsn))
                 // A restore point that a running backup has just created is not pinned yet.
-                let kept = known.running > 0 ? all : needed.union(named).union(known.promised.map(\.lsn))
+                let kept = known.running > 0 ? all : all.intersection(needed + named + known.promised.map(\.lsn))
                 known.doomed = all.subtracting(kept)
                 state.volumes[volume] = known
-                return kept
+                // A lost restore point keeps all objects, which must not defeat a cleanup for lack of space.
+                return moment == .max ? kept : kept.union(named)
             }
         }
         defer { state.withLock { $0.volumes[volume]?.doomed = [] } }
@@ -148,7 +148,7 @@ extension Backups {
             points = try catalog.points(of: volume)
             let kept = try choose(points)
             points.removeAll { !kept.contains($0.lsn) }
-            lost = try catalog.removeAll(but: points, of: volume)
+            lost = try catalog.removeAll(but: points, lost: kept.subtracting(points.map(\.lsn)), of: volume)
         }
         let known = state.withLock { exchange(&$0.volumes[volume, default: Volume()].lost, with: lost) }
         if known != lost, let damage = damage(of: volume) {

@@ -122,7 +122,8 @@ final class Backups: Sendable {
         let lost = state.withLock { $0.volumes[volume]?.lost ?? [] }
         return lost.first.map { name in
             "missing or damaged: \(store.address)/\(name)\(lost.count > 1 ? " and \(lost.count - 1) more" : "") "
-                + "(older snapshots and restore points may be unusable; check what deletes from the store)"
+                + "(older snapshots and restore points may be unusable; check what deletes from the store, and put it back "
+                + "or delete what `borealis backup verify` reports)"
         }
     }
 
@@ -274,13 +275,13 @@ final class Backups: Sendable {
     /// volumes, and would overwrite our layers. The region that started last wins, unless it is behind.
     func claim(_ id: VolumeID, _ note: ClusterNote) throws {
         let found = try catalog.note(of: id)
-        if found == note { return }
         if let found, found.region != region, state.withLock({ $0.volumes[id]?.isClaimed }) == true {
             throw RegionError(
                 "a copy of this region is also backing up \(note.cluster) to \(store.address)",
                 remedy: "give one of them another location with `borealis up --backups`")
         }
-        try catalog.save(note, of: id)
+        // An earlier attempt may have saved it and then failed.
+        if found != note { try catalog.save(note, of: id) }
         state.withLock { $0.volumes[id]?.isClaimed = true }
     }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Foundation
 internal import Glibc
 internal import Keyring
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import VolumeDriver
 
 /// Master key maintenance. Only the supervisor changes the key ring; other processes send requests or read the file.
 extension Supervisor {
@@ -50,7 +52,7 @@ extension Supervisor {
 
     /// Deletes keys whose waiting period is over. Deletion is deferred while it would lose data.
     func removeExpiredKeys() {
-        let expired = setup.keyring.expired
+        let expired = setup.keyring.expired(at: Date(microseconds: Backups.expiryTime))
         guard !expired.isEmpty else { return }
         do {
             let gone = try expired.subtracting(backups.masterKeysInUse())

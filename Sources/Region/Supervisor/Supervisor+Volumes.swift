@@ -4,6 +4,7 @@ internal import Foundation
 internal import Keyring
 internal import Logging
 internal import StorageNode
+internal import VolumeDriver
 internal import VolumeModel
 
 /// Reclaiming the space of removed clusters' volumes.
@@ -20,8 +21,8 @@ extension Supervisor {
         var announced: Set<VolumeID> = []
         while !isEnding {
             do {
-                try setup.metadata.expireFormerVolumes(
-                    now: Date(timeIntervalSince1970: Double(Backups.expiryTime) / 1e6))
+                let now = Date(microseconds: Backups.expiryTime)
+                try setup.metadata.expireFormerVolumes(now: now)
                 for volume in try setup.metadata.removedVolumes()
                 where isForgotten(volume, &announced) && removeFromNodes(volume) {
                     CrashPoint.pass("volume-told")
@@ -29,7 +30,7 @@ extension Supervisor {
                     CrashPoint.pass("volume-erased")
                     try setup.saveRoles()
                     // The deletion of an expired master key may have been waiting for this volume.
-                    if !setup.keyring.expired.isEmpty { backups.leftovers.signal() }
+                    if !setup.keyring.expired(at: now).isEmpty { backups.leftovers.signal() }
                     logger.notice(
                         "a removed volume has been erased from all nodes", metadata: ["volume": "\(volume)"])
                 }

@@ -73,6 +73,15 @@ extension VolumeReader {
         return found.good.first ?? []
     }
 
+    /// The last timestamp before a durable LSN; nil if no node answers.
+    package func timestamp(before lsn: LSN) -> TimelinePoint? {
+        let nodes = transport.nodes
+        let found = transport.answers(
+            from: nodes, enough: Membership.readQuorum, beside: Membership.readQuorum,
+            to: { .timeline(volume: volume, node: $0, around: lsn) }, read: { try TimelinePoint.decode($1) })
+        return found.good.joined().filter { $0.lsn < lsn }.max { $0.lsn < $1.lsn }
+    }
+
     /// The oldest time that a node knows, microseconds since 1970.
     package func earliestTime() -> UInt64? { timeline(around: .zero).first?.microseconds }
 

@@ -412,6 +412,52 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a backup is refused if the volume has another history than its newest restore point`(differs: Bool) throws {
+        try run { fixture, ring in
+            ring.create("a", as: 1, "1")
+            try Self.settle(fixture, ring)
+            var point = try fixture.take()
+            point.witness?.time += differs ? 1 : 0
+            let name = try #require(try fixture.store.list("\(Self.volume)/points/").first)
+            try fixture.store.put(name, JSONEncoder().encode(point))
+            let restarted = VolumeBackup(
+                Self.volume, dataKey: SymmetricKey(size: .bits256), to: fixture.catalog,
+                staging: "\(fixture.scratch)/other", historyBytes: 1 << 30)
+            #expect(((try? restarted.take(fixture.reader)) == nil) == differs)
+        }
+    }
+
+    @Test func `a lost restore point is reported, and is usable once it is put back`() throws {
+        try run { fixture, ring in
+            ring.create("a", as: 1, "1")
+            try Self.settle(fixture, ring)
+            let first = try fixture.take()
+            ring.write("2", to: 1)
+            try Self.settle(fixture, ring)
+            let second = try fixture.take()
+            let name = try #require(try fixture.store.list("\(Self.volume)/points/").first)
+            let document = try #require(try fixture.store.get(name))
+            try fixture.store.remove(name)
+            #expect(try fixture.backup.expire { _ in [first.lsn, second.lsn] }.lost == [name])
+            #expect(try fixture.catalog.removeAll(but: [], lost: [first.lsn], of: Self.volume) == [name])
+            try fixture.store.put(name, document)
+            #expect(try fixture.restore(first) == ["a": "1"])
+        }
+    }
+
+    @Test func `a document with a changed digit is refused`() throws {
+        try run { fixture, ring in
+            ring.create("a", as: 1, "1")
+            try Self.settle(fixture, ring)
+            let point = try fixture.take()
+            let name = try #require(try fixture.store.list("\(Self.volume)/points/").first)
+            let text = String(decoding: try #require(try fixture.store.get(name)), as: UTF8.self)
+            try fixture.store.put(name, Data(text.replacing(#""group":0"#, with: #""group":1"#).utf8))
+            #expect(throws: ObjectStoreError.self) { try fixture.catalog.point(point.lsn, of: Self.volume) }
+        }
+    }
+
     @Test func `verification follows damage into the successor of a point that has expired`() throws {
         try run { fixture, ring in
             ring.enter(Int(BX_OP_CREATE), file: 1, offset: 0o600, body: Array("a\0".utf8))
