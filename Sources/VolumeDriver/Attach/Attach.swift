@@ -129,14 +129,13 @@ extension VolumeDriver {
     private func survey(for lsn: LSN?) throws -> (vdl: LSN, end: LSN) {
         let started = bx_monotonic_ns()
         while true {
-            let (vdl, end, answered) = surveyOnce()
+            let (vdl, end, missing) = surveyOnce()
             let elapsed = bx_monotonic_ns() - started
             if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
-            if answered >= Membership.readQuorum {
+            if missing <= 0 {
                 if vdl >= lsn ?? .zero || elapsed > 3_000_000_000 { return (vdl, end) }
             } else if elapsed > 15_000_000_000 {
-                throw DriverError(
-                    "only \(answered) of \(transport.nodes.count) nodes answer; a mount needs \(Membership.readQuorum)")
+                throw DriverError("too few nodes with a copy answer; a mount needs \(missing) more")
             }
             usleep(50_000)
         }
@@ -144,24 +143,28 @@ extension VolumeDriver {
 
     /// Looks at group 0, which has a part of every batch.
     /// - Returns: the newest LSN that a node both holds and knows to be durable; the end of the longest log, durable or
-    ///   not; and how many nodes answered. A hung node is ignored once enough others have answered.
-    private func surveyOnce() -> (vdl: LSN, end: LSN, answered: Int) {
+    ///   not; and how many more answers are needed. A hung node is ignored once enough others have answered.
+    private func surveyOnce() -> (vdl: LSN, end: LSN, missing: Int) {
         let nodes = transport.nodes
-        func read(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus {
+        func read(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus.Segment {
             let status = try HostInventory(decoding: answer).nodes.first { $0.node == node && $0.state == .up }
-            guard let status else { throw DriverError("\(node) is not up") }
-            return status
+            let segment = status?.segments.first {
+                $0.volume == configuration.volume.description && $0.group == GroupID.namespace.value
+            }
+            // A node that has lost its disk is no witness.
+            guard let segment else { throw DriverError("\(node) is not up, or has no copy") }
+            return segment
         }
         // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
         let enough = nodes.count - Membership.writeQuorum + 1
         let found = transport.answers(
             from: nodes, enough: enough, beside: nodes.count, to: { _ in .inventory }, read: read)
         var (vdl, end) = (LSN.zero, LSN.zero)
-        for segment in found.good.flatMap(\.segments)
-        where segment.volume == configuration.volume.description && segment.group == GroupID.namespace.value {
+        for segment in found.good {
             vdl = max(vdl, LSN(min(segment.scl, segment.vdl)))
             end = max(end, LSN(segment.scl))
         }
-        return (vdl, end, found.good.count)
+        let members = found.good.flatMap(\.sets).map(\.count).max() ?? Membership.copies
+        return (vdl, end, members - Membership.writeQuorum + 1 - found.good.count)
     }
 }

@@ -37,40 +37,45 @@ extension VolumeDriver {
         return try attachWriter(nil) { [logger] in logger.notice("attach", metadata: ["progress": "\($0)"]) }
     }
 
-    /// Drains a dead engine's ring into the next batch. Nil if the cache cannot be trusted: the ring cannot be read to
-    /// the end, holds an unfinished namespace operation, was failed by the engine, or is lost.
+    /// Drains a dead engine's ring into the next batch. Nil if the cache cannot be trusted: the ring cannot be drained
+    /// to the end, was failed by the engine, or is lost.
     private func settleRing(_ core: inout Core) -> [InDoubt]? {
-        guard core.phase == .attached, let ring = core.ring, core.builder != nil else { return nil }
-        var inDoubt: [InDoubt] = []
-        var isSound = !ring.isFailed
+        guard core.phase == .attached, let ring = core.ring, let builder = core.builder else { return nil }
+        let hasFailed = ring.isFailed
         // Keeps any surviving engine process from changing files.
         ring.fail()
-        reading: while ring.head < ring.tail {
-            // Valid entries never add up to this much, and they all go into one batch.
-            guard core.builder!.bytes < 2 * configuration.ringBytes else {
-                isSound = false
-                break
-            }
-            switch ring.next() {
-            case .empty:
-                // The producer died before publishing the entry's header, so later entries cannot be located.
-                isSound = false
-                break reading
-            case .nothing(let entry): ring.advance(past: entry)
-            case .reserved(let entry):
-                // The payload was complete before the entry was published; whether the local file has it is not known.
-                let isPossible = core.builder!.add(entry, size: ring.size(of: entry))
-                if isPossible, let doubt = InDoubt(entry.pointee) { inDoubt.append(doubt) } else { isSound = false }
-                ring.advance(past: entry)
-            case .committed(let entry):
-                if !core.builder!.add(entry, size: ring.size(of: entry)) { isSound = false }
-                ring.advance(past: entry)
-            }
-        }
+        let inDoubt = drain(ring, into: builder)
         // `consumed` stays: these entries are in no batch yet, so the next acknowledgement must not cover them.
         ring.release()
         // Checked last, because the ring may have been lost while it was being read.
-        return isSound && !ring.isLost ? inDoubt : nil
+        return hasFailed || ring.isLost ? nil : inDoubt
+    }
+
+    /// Nil if it has stopped early. That loses nothing that was acknowledged, and leaves a prefix in the log.
+    private func drain(_ ring: Ring, into builder: BatchBuilder) -> [InDoubt]? {
+        var inDoubt: [InDoubt] = []
+        func add(_ entry: UnsafeMutablePointer<bx_entry>) -> Bool {
+            // A write was compared with the local bytes, which may lack an earlier write that the log has.
+            if let write = InDoubt(entry.pointee), inDoubt.contains(where: write.overlaps) { return false }
+            guard builder.add(entry, size: ring.size(of: entry)) else { return false }
+            ring.advance(past: entry)
+            return true
+        }
+        while ring.head < ring.tail {
+            // Valid entries never add up to this much, and they all go into one batch.
+            guard builder.bytes < 2 * configuration.ringBytes else { return nil }
+            switch ring.next() {
+            // The producer died before publishing the entry's header, so later entries cannot be located.
+            case .empty: return nil
+            case .nothing(let entry): ring.advance(past: entry)
+            case .committed(let entry): guard add(entry) else { return nil }
+            case .reserved(let entry):
+                // The payload was complete before the entry was published; whether the local file has it is not known.
+                guard let doubt = InDoubt(entry.pointee), add(entry) else { return nil }
+                inDoubt.append(doubt)
+            }
+        }
+        return inDoubt
     }
 
     /// Sends what is gathered and waits until all of it is durable.
@@ -133,4 +138,6 @@ struct InDoubt {
         let start = min(entry.offset, UInt64(BX_FILE_MAX))
         bytes = start..<start + min(entry.length, UInt64(BX_WRITE_MAX))
     }
+
+    func overlaps(_ other: InDoubt) -> Bool { file == other.file && bytes.overlaps(other.bytes) }
 }

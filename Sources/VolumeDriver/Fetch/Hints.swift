@@ -67,16 +67,18 @@ extension VolumeDriver {
     /// after it.
     func endHints() {
         core.withLock { $0.hints = Hints() }
-        // A successor may be waiting. An answer that a slow node sends after the deadline is dropped (`fill`).
+        // A successor may be waiting. An answer that a slow node sends after the deadline is dropped (`store`).
         let deadline = bx_monotonic_ns() + 250_000_000
         while core.withLock({ $0.hintsUnderWay > 0 }), bx_monotonic_ns() < deadline { usleep(1000) }
+        // A write that has begun cannot be dropped.
+        while core.withLock({ $0.storesUnderWay > 0 }) { usleep(1000) }
     }
 
     private func fetch(_ chunk: Hints.Chunk, _ ring: Ring) {
         guard let path = path(of: chunk.file, ring), let (fd, file) = openCached(path, chunk.file, ring)
         else { return }
         defer { close(fd) }
-        guard let bytes = fill([chunk.offset], of: file, fd, ring), bytes > 0 else { return }
+        guard let bytes = fetchAhead([chunk.offset], of: file, fd, ring), bytes > 0 else { return }
         core.withLock { core in
             core.counters.hintedBytes += bytes
             core.prefetch.touched(chunk.file, at: chunk.offset)

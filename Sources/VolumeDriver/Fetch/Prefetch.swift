@@ -92,7 +92,7 @@ extension VolumeDriver {
             if work.ring.absentBlocks(of: file, at: at) != 0 { wanted.append(at) }
             at += chunk
         }
-        guard let bytes = fill(wanted, of: file, fd, work.ring) else { return false }
+        guard let bytes = fetchAhead(wanted, of: file, fd, work.ring) else { return false }
         core.withLock { [at] core in
             core.counters.prefetchedBytes += bytes
             core.prefetch.fetched(work.file, upTo: at < file.size ? at : nil, bytes: bytes)
@@ -102,11 +102,11 @@ extension VolumeDriver {
 
     /// Fetches and stores the absent blocks of those chunks that the engine is not working on.
     /// - Returns: bytes stored; nil if the blocks cannot be fetched or stored
-    func fill(_ chunks: [UInt64], of file: Ring.File, _ fd: Int32, _ ring: Ring) -> UInt64? {
+    func fetchAhead(_ chunks: [UInt64], of file: Ring.File, _ fd: Int32, _ ring: Ring) -> UInt64? {
         do {
             return try ring.withFreeChunks(chunks, of: file) { locked in
                 guard let file = file.resized(fd) else { throw DriverError("the file's size is unknown") }
-                return try locked.reduce(0) { try $0 + fill(at: $1, of: file, fd, ring) }
+                return try locked.reduce(0) { try $0 + store(chunkAt: $1, of: file, fd, ring) }
             }
         } catch {
             logger.debug("prefetch failed", metadata: ["file": "\(file.id)", "error": "\(error)"])
@@ -114,14 +114,18 @@ extension VolumeDriver {
         }
     }
 
-    private func fill(at offset: UInt64, of file: Ring.File, _ fd: Int32, _ ring: Ring) throws -> UInt64 {
+    private func store(chunkAt offset: UInt64, of file: Ring.File, _ fd: Int32, _ ring: Ring) throws -> UInt64 {
         let absent = ring.absentBlocks(of: file, at: offset)
         let end = min(offset + UInt64(BX_FETCH_BYTES), file.size)
         guard absent != 0, offset < end else { return 0 }
         let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: Int(end - offset), alignment: 16)
         defer { buffer.deallocate() }
         try read(file.id, offset: offset, into: buffer, patience: 0)
-        guard isServing(ring) else { throw DriverError("the engine's mount has ended") }
+        try core.withLock { core throws(DriverError) in
+            guard core.isServing(ring) else { throw DriverError("the engine's mount has ended") }
+            core.storesUnderWay += 1
+        }
+        defer { core.withLock { $0.storesUnderWay -= 1 } }
         guard bx_store_blocks(pwrite, fd, absent, buffer.baseAddress, offset, end) else {
             throw DriverError("cannot store fetched blocks: \(String(cString: strerror(errno)))")
         }

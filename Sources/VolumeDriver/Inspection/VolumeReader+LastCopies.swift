@@ -20,7 +20,7 @@ extension VolumeReader {
         package var members: [NodeID]
         /// The members without a copy that are running on an empty disk.
         package var empty: [NodeID]
-        /// Whether the three copies have the same SCL.
+        /// Whether the three copies have the same SCL, as far as gossip can bring that about.
         package var agree: Bool
 
         package var hasVacancy: Bool { members.count < Membership.copies }
@@ -44,12 +44,19 @@ extension VolumeReader {
                 guard lost.count == members.count - Membership.readQuorum,
                     lost.allSatisfy({ empty.contains($0) || failed.contains($0) })
                 else { return nil }
-                let ends = Set(copies.filter { members.contains($0.node) }.map(\.segment.scl))
                 return LastCopies(
-                    volume: volume, group: GroupID(newest.group), members: members, empty: empty, agree: ends.count == 1
-                )
+                    volume: volume, group: GroupID(newest.group), members: members, empty: empty,
+                    agree: Self.agree(copies.filter { members.contains($0.node) }.map(\.segment)))
             }
         }
+    }
+
+    /// Ignores one copy that has missed a takeover and made a promise to the next one, which is waiting for a fourth node.
+    /// Until that one ends, the copy refuses the newest tenure and keeps its annulled parts.
+    private static func agree(_ copies: [NodeStatus.Segment]) -> Bool {
+        let newest = copies.compactMap(\.epoch).max() ?? 0
+        let others = copies.filter { $0.epoch ?? newest == newest || $0.promised <= newest }
+        return Set((others.count > 1 ? others : copies).map(\.scl)).count == 1
     }
 
     /// Readmits a node to the groups that list it as `empty` and whose copies agree. Does not wait for a reply: check

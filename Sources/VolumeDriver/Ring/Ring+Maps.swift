@@ -27,18 +27,19 @@ extension Ring {
 
     /// The absent blocks of the chunk that holds `offset`; none if the file has been removed.
     func absentBlocks(of file: File, at offset: UInt64) -> UInt16 {
-        findMask(file.id, file.inode, offset).map { bx_load_mask($0) } ?? 0
+        findMask(of: file, at: offset).map { bx_load_mask($0) } ?? 0
     }
 
     /// Call under the chunk's range lock, after storing the blocks.
     func markPresent(_ blocks: UInt16, of file: File, at offset: UInt64) {
-        if let mask = findMask(file.id, file.inode, offset) { bx_store_mask(mask, bx_load_mask(mask) & ~blocks) }
+        if let mask = findMask(of: file, at: offset) { bx_store_mask(mask, bx_load_mask(mask) & ~blocks) }
     }
 
-    private func findMask(_ file: FileID, _ inode: UInt64, _ offset: UInt64) -> UnsafeMutablePointer<UInt16>? {
-        guard let slot = slot(inode: inode), let mask = bx_find_mask(maps, files + slot, offset) else { return nil }
+    private func findMask(of file: File, at offset: UInt64) -> UnsafeMutablePointer<UInt16>? {
+        guard let slot = slot(inode: file.inode) else { return nil }
+        let mask = bx_find_mask(maps, files + slot, offset)
         // Checked last, because the slot may have changed hands.
-        return bx_load64(&files[slot].id) == file.value ? mask : nil
+        return bx_load64(&files[slot].id) == file.id.value ? mask : nil
     }
 
     // MARK: The attaching thread, and then the keeper
@@ -87,7 +88,7 @@ extension Ring {
     private func markAbsent(_ range: Range<UInt64>, of file: File) -> Bool {
         var (at, end) = (range.lowerBound, min(range.upperBound, file.size))
         while at < end {
-            guard let mask = findMask(file.id, file.inode, at) else { return false }
+            guard let mask = findMask(of: file, at: at) else { return false }
             bx_store_mask(mask, bx_load_mask(mask) | bx_mask_of(at, end))
             at = bx_chunk_start(at) + UInt64(BX_FETCH_BYTES)
         }

@@ -22,7 +22,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     private static let share = 16
     /// A file table up to this size is fully preallocated.
     private static let smallBytes = 4 << 20
-    /// The map area: enough for 128 TiB of files, even if their maps have just doubled. Only the part in use takes memory.
+    /// The map area: room for 128 TiB of files, even if their maps have just doubled. Only its used part takes memory.
     private static let mapBytes = 4 << 30
 
     let path: String
@@ -65,7 +65,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     private var allocatedMapBytes = 0
     private static let pageBytes = 4096
 
-    private static func aligned(_ bytes: Int) -> Int { (bytes + pageBytes - 1) / pageBytes * pageBytes }
+    private static func aligned(_ bytes: Int) -> Int { bytes.roundedUp(toMultipleOf: pageBytes) }
 
     /// - Parameters:
     ///   - logBytes: size of the log area, a power of two; reduced if `/dev/shm` is small

@@ -43,7 +43,7 @@ struct EngineRing {
     /// - Parameter beforeCommit: runs when the entry is complete, and before the driver can see it
     mutating func enter(
         _ op: Int, file: UInt64 = 0, offset: UInt64 = 0, length: UInt64 = 0, ranges: UInt32 = 0, body: [UInt8] = [],
-        beforeCommit: () -> Void = {}
+        state: Int = BX_COMMITTED, beforeCommit: () -> Void = {}
     ) {
         let entry = (map + end).bindMemory(to: bx_entry.self, capacity: 1)
         let (header, unit) = (MemoryLayout<bx_entry>.size, Int(BX_ALIGN))
@@ -57,8 +57,13 @@ struct EngineRing {
         entry.pointee.ranges = ranges
         entry.pointee.body_length = UInt32(body.count)
         beforeCommit()
-        bx_store32(&entry.pointee.state, UInt32(BX_COMMITTED))
+        bx_store32(&entry.pointee.state, UInt32(state))
+        advance(by: size)
+    }
+
+    private mutating func advance(by size: Int) {
         (last, end) = (end, end + size)
+        map.assumingMemoryBound(to: bx_ring.self).pointee.tail = UInt64(end - logOffset)
     }
 
     /// Leaves an unfinished entry, as a process killed mid-call does.
@@ -68,8 +73,7 @@ struct EngineRing {
         entry.pointee.size = UInt32(BX_ALIGN)
         entry.pointee.pid = UInt32(process)
         if process != 0 { bx_store32(&entry.pointee.state, UInt32(BX_RESERVED)) }
-        (last, end) = (end, end + Int(BX_ALIGN))
-        map.assumingMemoryBound(to: bx_ring.self).pointee.tail = UInt64(end - logOffset)
+        advance(by: Int(BX_ALIGN))
     }
 
     /// Makes a file of the volume with a text in it. The cache does not get it.
@@ -104,11 +108,11 @@ struct EngineRing {
     }
 
     /// Writes text to a file without changing its size.
-    mutating func write(_ text: String, to file: UInt64, at offset: UInt64 = 0) {
+    mutating func write(_ text: String, to file: UInt64, at offset: UInt64 = 0, state: Int = BX_COMMITTED) {
         let length = UInt32(text.utf8.count)
         let range = withUnsafeBytes(of: (UInt32(0).littleEndian, length.littleEndian)) { Array($0) }
         enter(
             Int(BX_OP_WRITE), file: file, offset: offset, length: UInt64(length), ranges: 1,
-            body: range + Array(text.utf8))
+            body: range + Array(text.utf8), state: state)
     }
 }

@@ -25,6 +25,22 @@ import VolumeDriver
         }
     }
 
+    /// The second writer has found "OO" locally, and wants "OB".
+    @Test func `a write that overlaps that of a killed process is not mixed with it`() throws {
+        try VolumeCreationTests().withDriver { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            ring.create("a", as: 1, "OO")
+            try until { ring.isDrained && driver.status().vdl == driver.status().end }
+            ring.write("AA", to: 1, state: BX_RESERVED)
+            ring.write("B", to: 1, at: 1)
+            let next = try EngineRing(mapping: driver.reattachAfterEngineExit().ringPath)
+            defer { next.unmap() }
+            #expect(["OO", "AA"].contains(try next.fetch(2, from: 1)))
+        }
+    }
+
     @Test func `a cache that cannot be scanned after its engine exits is rebuilt`() throws {
         try withFiles { driver, root, _ in
             try FileManager.default.removeItem(atPath: root + "/inner")

@@ -29,4 +29,28 @@ import VolumeModel
             #expect(throws: (any Error).self) { try reader.ends(at: annulled) }
         }
     }
+
+    /// c1 has a part that epoch 2 has annulled, and has promised epoch 3 before hearing of that.
+    @Test func `the last three copies agree although one cannot learn of a truncation`() throws {
+        typealias Host = StorageHostTests
+        try VolumeCreationTests().withDriver { _, host in
+            let nodes = host.nodes
+            let (current, stale) = ([nodes[3], nodes[5]], nodes[4])
+            let driver = host.connect { _ in }
+            func tell(_ node: NodeID, _ message: SegmentMessage) {
+                host.deliver(message, to: Host.id(node), from: .driver(driver), payload: nil, create: true)
+            }
+            Host.make(stale, among: nodes, on: host)
+            _ = try Host.append(after: .zero, to: [stale], on: host, driver)
+            tell(stale, .claim(VolumeEpoch(3), claimant: 1))
+            let tenure = Tenure(
+                truncations: [Truncation(epoch: VolumeEpoch(2), from: .zero, bound: LSN(1000))],
+                membership: Membership(epoch: MembershipEpoch(1), sets: [nodes]))
+            for node in current { tell(node, .install(tenure)) }
+
+            let reader = try VolumeReader(volume: Host.volume, access: .inProcess(host))
+            defer { reader.close() }
+            #expect(reader.lastCopies().map(\.agree) == [true])
+        }
+    }
 }
