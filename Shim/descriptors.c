@@ -194,6 +194,7 @@ static int open_volume(int dir, const char *path, const char *relative, int flag
         errno = EINVAL;
         return -1;
     }
+    if (bx.synced_name[0] && strcmp(basename(relative), bx.synced_name) == 0) flags |= O_SYNC;
     int plain = flags & ~(O_CREAT | O_EXCL | O_TRUNC | O_DIRECT | O_SYNC | O_DSYNC);
     // The old content is read for the comparison, so a write-only descriptor has to be readable underneath.
     if ((plain & O_ACCMODE) == O_WRONLY) plain = (plain & ~O_ACCMODE) | O_RDWR;
@@ -225,16 +226,18 @@ static int open_volume(int dir, const char *path, const char *relative, int flag
     }
 }
 
+static enum bx_where where_is(int fd, enum bx_where if_unknown) {
+    struct bx_place place;
+    if (bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0) return if_unknown;
+    bx_classify(&place);
+    return place.where;
+}
+
 // Tracks a descriptor of unknown origin if it is a file or directory of the volume. Nonzero if it cannot be tracked.
 static int track_if_in_volume(int fd) {
     struct stat st;
     if (fstat(fd, &st) != 0 || st.st_dev != bx.root_device) return 0;
-    if (S_ISDIR(st.st_mode)) {
-        struct bx_place place;
-        if (bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0) return 0;
-        bx_classify(&place);
-        return place.where == BX_VOLUME ? track(fd, BX_KIND_DIRECTORY, 0, st.st_ino, 0, 0) : 0;
-    }
+    if (S_ISDIR(st.st_mode)) return where_is(fd, BX_OUTSIDE) == BX_VOLUME ? track(fd, BX_KIND_DIRECTORY, 0, st.st_ino, 0, 0) : 0;
     if (!S_ISREG(st.st_mode)) return 0;
     uint32_t slot;
     uint64_t id = bx_table_find(st.st_ino, &slot);
@@ -244,6 +247,8 @@ static int track_if_in_volume(int fd) {
         id = bx_new_file_id();
         slot = 0;
     }
+    // It may only have the inode of a volume file that was removed without the shim.
+    if (where_is(fd, BX_VOLUME) == BX_OUTSIDE) return 0;
     return track(fd, BX_KIND_FILE, fd_flags(bx_real.fcntl(fd, F_GETFL, NULL)), st.st_ino, id, slot);
 }
 

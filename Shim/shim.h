@@ -75,6 +75,7 @@ struct bx_state {
     char pattern_text[4096];
     const char *patterns[BX_PATTERNS];
     int pattern_count;
+    char synced_name[256]; // files of this name are opened as if with O_SYNC, because the engine does not sync them
 };
 extern struct bx_state bx;
 

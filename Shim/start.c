@@ -108,6 +108,8 @@ void bx_start(void) {
         bx.root_device = st.st_dev;
         const char *local = getenv("BOREALIS_LOCAL");
         if (local) split_patterns(local);
+        const char *synced = getenv("BOREALIS_SYNCED");
+        if (synced) snprintf(bx.synced_name, sizeof bx.synced_name, "%s", synced);
         map_ring(ring);
         refresh_ids();
         pthread_atfork(NULL, NULL, refresh_ids);

@@ -404,6 +404,15 @@ static void check_closed_companion(void) {
     MUST(pread(fd, other, 1, 1 << 20) == 1 && other[0] == mapped_at(1 << 20));
 }
 
+// A file outside the volume is left alone, even if it has the inode of a volume file that was removed without the shim.
+static void check_heir(void) {
+    int (*unseen)(const char *, const char *) = dlsym(dlopen("libc.so.6", RTLD_NOW), "rename");
+    const char *outside = getenv("HEIR");
+    MUST(unseen("mapped", outside) == 0);
+    int fd = open(outside, O_RDONLY);
+    MUST(fd >= 0 && pread(fd, other, 1, 0) == 1 && other[0] != mapped_at(0));
+}
+
 // Workers that take turns of four chunks are read ahead of. Random reads are not.
 static void check_turns(void) {
     int fd = open("mapped", O_RDONLY);
@@ -442,7 +451,8 @@ int main(int count, char **arguments) {
     } alone[] = {{"--hinted", check_hints}, {"--interrupted", check_interruptions}, {"--short", check_shortage}, {"--regrown", check_regrowth},
                  {"--deserted", check_deserters}, {"--commands", check_commands}, {"--full", check_full_disk},
                  {"--killed", check_killed_fetches}, {"--tampered", check_tampering}, {"--removed", check_removal},
-                 {"--turns", check_turns}, {"--vfork", check_vfork}, {"--closed", check_closed_companion}};
+                 {"--turns", check_turns}, {"--vfork", check_vfork}, {"--closed", check_closed_companion},
+                 {"--heir", check_heir}};
     for (size_t i = 0; count > 1 && i < sizeof alone / sizeof *alone; i++) {
         if (strcmp(arguments[1], alone[i].option)) continue;
         alone[i].check();

@@ -18,6 +18,7 @@ def region(make_region):
     with region.connect() as connection:
         for statement in [
             "CREATE TABLE kept AS SELECT 1 AS n", "ALTER SYSTEM SET port = 1", "ALTER SYSTEM SET hot_standby = off",
+            "ALTER SYSTEM SET primary_conninfo = 'host=/nowhere'", "ALTER SYSTEM SET primary_slot_name = absent",
             "ALTER SYSTEM SET max_worker_processes = 4", "ALTER ROLE postgres SET default_transaction_isolation = serializable",
         ]:
             connection.execute(statement)
@@ -100,14 +101,28 @@ def test_the_database_postgres_comes_back(own):
     reader(own).close()
 
 
+def test_a_reader_drops_the_writers_slots(own):
+    with own.connect() as connection:
+        connection.execute("SELECT pg_create_physical_replication_slot('s' || n) FROM generate_series(1, 9) n")
+    own.command("instance", "add", "--timeout", 30)
+    with reader(own) as connection:
+        assert connection.execute("SELECT count(*) FROM pg_replication_slots").fetchone() == (0,)
+    with own.connect() as connection:
+        assert connection.execute("SELECT count(*) FROM pg_replication_slots").fetchone() == (9,)
+
+
 @pytest.mark.long
-def test_a_reader_says_that_the_master_user_is_locked_out(own):
+@pytest.mark.parametrize("lock, unlock, remedy", [
+    ("ROLE postgres NOLOGIN", "ROLE postgres LOGIN", "LOGIN attribute"),
+    ("DATABASE postgres ALLOW_CONNECTIONS false", "DATABASE postgres ALLOW_CONNECTIONS true", "allow connections"),
+])
+def test_a_reader_says_that_the_master_user_is_locked_out(own, lock, unlock, remedy):
     with connect_as_other_superuser(own) as connection:
-        connection.execute("ALTER ROLE postgres NOLOGIN")
+        connection.execute(f"ALTER {lock}")
         connection.execute("CHECKPOINT")
         own.perform("ensureInstance", cluster="demo", instance="demo-2")
-        own.wait("the status gives the reason", lambda status: "LOGIN attribute" in json.dumps(status), 60)
-        connection.execute("ALTER ROLE postgres LOGIN")
+        own.wait("the status gives the reason", lambda status: remedy in json.dumps(status), 60)
+        connection.execute(f"ALTER {unlock}")
     reader(own).close()
 
 
@@ -120,12 +135,15 @@ def test_an_opened_copy_neither_archives_nor_subscribes(region):
         assert connection.execute("SHOW max_logical_replication_workers").fetchone() == ("0",)
 
 
-def test_a_clone_waits_for_no_standby(region):
+def test_a_clone_waits_for_no_standby_and_leaves_subscriptions_to_its_source(region):
     with region.connect() as connection:
+        connection.execute("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION feed WITH (connect = false)")
+        connection.execute("ALTER SUBSCRIPTION feed ENABLE")
         connection.execute("ALTER SYSTEM SET synchronous_standby_names = 'nobody'")
     url = json.loads(region.command("clone", "spare", "--json", timeout=60).stdout)["url"]
     with psycopg.connect(url) as connection:
         assert connection.execute("SELECT count(*) FROM kept").fetchone() == (1,)
+        assert connection.execute("SELECT subenabled FROM pg_subscription").fetchone() == (False,)
 
 
 def test_a_setting_that_prevents_startup_is_reverted(region):

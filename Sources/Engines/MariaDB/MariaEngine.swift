@@ -229,6 +229,8 @@ package struct MariaEngine: EngineAdapter {
         environment["LANG"] = "C.UTF-8"
         environment["HOME"] = settings.directory
         environment["TMPDIR"] = temporaryDirectory
+        // Without the binlog, CREATE DATABASE and ALTER DATABASE only write this file, and sync nothing.
+        environment["BOREALIS_SYNCED"] = "db.opt"
         if let account = settings.account { environment["USER"] = account.name }
         if let verifier = settings.verifier { environment["BOREALIS_LOGINS"] = "\(verifier.port)" }
         if let zone = getenv("TZ") { environment["TZ"] = String(cString: zone) }

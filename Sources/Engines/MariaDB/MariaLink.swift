@@ -101,6 +101,8 @@ final class MariaLink: EngineLink {
             if state.dead == nil, try isLockedOut(at: beat) { state.dead = "a client's lock is blocking replay" }
         } else {
             try secondary.judge(&state, now, start: start)
+            // A restart would discard what it has received.
+            if try isLockedOut(at: beat) { try secondary.endSessions(Self.isClient) }
         }
         return state
     }

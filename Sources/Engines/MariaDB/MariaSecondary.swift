@@ -108,7 +108,7 @@ struct MariaSecondary {
     }
 
     /// - Parameter condition: an SQL condition on the process list
-    private func endSessions(_ condition: String) throws {
+    func endSessions(_ condition: String) throws {
         for row in try session.run("SELECT id FROM information_schema.processlist WHERE \(condition)") {
             // The session may have ended already.
             _ = try? session.run("KILL \(row["id"] ?? "")")

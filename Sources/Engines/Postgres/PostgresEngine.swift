@@ -92,12 +92,9 @@ package struct PostgresEngine: EngineAdapter {
     package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? { nil }
 
     /// With this file the server first replays the WAL that is there, as after any crash, and then streams from the
-    /// writer.
+    /// writer. Its content tells `startScript` that this is a reader.
     package func prepareReader(root: String) throws {
-        try writeOwn("", to: "\(root)/\(dataDirectory)/\(Self.standbySignal)")
-        // The writer's replication slots would never advance here: they would retain WAL on the reader and dead rows on
-        // the writer.
-        EngineFile.emptyDirectory("\(root)/\(dataDirectory)/pg_replslot", of: settings.account)
+        try writeOwn("reader\n", to: "\(root)/\(dataDirectory)/\(Self.standbySignal)")
     }
 
     package func prepareSecondary(root: String) throws {
@@ -181,6 +178,9 @@ package struct PostgresEngine: EngineAdapter {
     var configurationFile: String { "\(settings.directory)/postgresql.conf" }
 
     /// Single-user mode has no networking and needs no password. The administrator may have been renamed in the backup.
+    ///
+    /// Subscriptions are disabled. Their slots are ahead of the copy, and may be in use: a source that is still running
+    /// would miss whatever the copy confirms.
     package func adoption(_ mount: EngineMount) throws -> Launch {
         let statements = "\(settings.directory)/adoption.sql"
         let name = PostgresLink.identifier(settings.superuser)
@@ -192,6 +192,7 @@ package struct PostgresEngine: EngineAdapter {
             SET default_transaction_read_only = off
             DO \(PostgresLink.literal(making))
             ALTER ROLE \(name) SUPERUSER LOGIN PASSWORD \(verifier) VALID UNTIL 'infinity'
+            UPDATE pg_catalog.pg_subscription SET subenabled = false
 
             """, to: statements)
         return server(mount, mode: Self.singleUser, statements: statements)
@@ -270,11 +271,15 @@ package struct PostgresEngine: EngineAdapter {
     ///
     /// There are statements to run only for files restored from a backup. Their replication slots have no consumers:
     /// the retained WAL would fill the volume, and a server with a lower `wal_level` would not start. The slots are
-    /// therefore removed: postgresql.org/docs/15/continuous-archiving.html.
+    /// therefore removed: postgresql.org/docs/15/continuous-archiving.html. So are a reader's, which would retain WAL
+    /// there and dead rows on the writer. That must happen through the shim, or the file table would keep their inodes.
+    ///
+    /// A standby's source is the region's choice, whatever ALTER SYSTEM says.
     private static let startScript = """
         facts=$("$1/pg_controldata" "$0")
         limits=$2 statements=$3 reset=$4 global=$5
         shift 5
+        if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
         case $facts in
             *'in archive recovery'* | *'shut down in recovery'*) [ -z "$global" ] || : >"$0/standby.signal" ;;
         esac
@@ -295,7 +300,9 @@ package struct PostgresEngine: EngineAdapter {
                     set -- "$@" -c "$name=$last"
             fi
         done
-        [ ! -s "$statements" ] || rm -rf "$0"/pg_replslot/*
+        if [ -e "$0/standby.signal" ] && grep -qs '^primary_' "$0/postgresql.auto.conf"; then
+            sed -i '/^primary_/d' "$0/postgresql.auto.conf"
+        fi
         [ -z "$statements" ] || exec "$@" template0 <"$statements"
         exec "$@"
         """

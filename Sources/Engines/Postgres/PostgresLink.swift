@@ -246,6 +246,8 @@ package final class PostgresLink: EngineLink {
         return switch sqlState {
         case "28000":
             EngineError(problem, remedy: "restore the master user's name and LOGIN attribute", cause: .loginRefused)
+        case "55000": EngineError(problem, remedy: "allow connections to it on the writer", cause: .loginRefused)
+        case "58P01": EngineError(problem, remedy: "correct session_preload_libraries", cause: .loginRefused)
         case "3D000": EngineError(problem, remedy: "create it on the writer", cause: .databaseMissing)
         default: EngineError(problem, remedy: "see its log")
         }

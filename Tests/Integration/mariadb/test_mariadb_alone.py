@@ -14,6 +14,7 @@ SETUP = [
     "CREATE TABLE t.dropped (i INT) ENGINE=InnoDB", "CREATE TABLE t.old (i INT) ENGINE=InnoDB",
     "CREATE TABLE t.cleared (i INT PRIMARY KEY) ENGINE=InnoDB", "INSERT INTO t.cleared VALUES (1), (2)",
     "CREATE TABLE t.rebuilt (i INT PRIMARY KEY, v INT) ENGINE=InnoDB", "INSERT INTO t.rebuilt VALUES (1, 1)",
+    "CREATE DATABASE altered", "CREATE DATABASE gone",
 ]
 
 # name -> the action, and a query with its expected result after the crash.
@@ -34,6 +35,16 @@ ACTS = {
     "drop": (["DROP TABLE t.dropped"], "SHOW TABLES FROM t LIKE 'dropped'", []),
     "rename": (["RENAME TABLE t.old TO t.renamed"], "SHOW TABLES FROM t LIKE 'renamed'", [("renamed",)]),
     "truncate": (["TRUNCATE TABLE t.cleared"], "SELECT COUNT(*) FROM t.cleared", [("0",)]),
+    "create database": (["CREATE DATABASE made"], "SHOW DATABASES LIKE 'made'", [("made",)]),
+    "alter database": (
+        ["ALTER DATABASE altered COMMENT 'new'"],
+        "SELECT schema_comment FROM information_schema.schemata WHERE schema_name = 'altered'", [("new",)]),
+    "drop database": (["DROP DATABASE gone"], "SHOW DATABASES LIKE 'gone'", []),
+    "view": (["CREATE VIEW t.seen AS SELECT 1 AS i"], "SELECT i FROM t.seen", [("1",)]),
+    "trigger": (
+        ["CREATE TRIGGER t.fired BEFORE DELETE ON t.x FOR EACH ROW SET @i = 1"],
+        "SELECT trigger_name FROM information_schema.triggers WHERE trigger_schema = 't'", [("fired",)]),
+    "routine": (["CREATE FUNCTION t.one() RETURNS INT DETERMINISTIC RETURN 1"], "SELECT t.one()", [("1",)]),
     "account": (["CREATE USER u@'%' IDENTIFIED BY 'p'"], "SELECT User FROM mysql.global_priv WHERE User = 'u'", [("u",)]),
     "xa prepare": (
         ["XA START 'three'", "INSERT INTO t.x VALUES (5, 1)", "XA END 'three'", "XA PREPARE 'three'"],
@@ -43,7 +54,7 @@ MODES = {
     "without binlog": ["log_bin=off"], "with binlog": ["log_bin=on"],
     "with binlog and redo synced": ["log_bin=on", "innodb_flush_log_at_trx_commit=3"],
 }
-SHORT = ["autocommit", "transaction", "xa commit", "create", "account", "xa prepare"]
+SHORT = ["autocommit", "transaction", "xa commit", "create", "alter database", "account", "xa prepare"]
 
 
 def parameters(names, short):

@@ -93,6 +93,19 @@ def test_a_secondary_resumes_from_its_own_volume_and_feeds_its_readers(regions, 
     assert volumes(regions) == before
 
 
+@pytest.mark.long
+def test_an_idle_transaction_does_not_stop_a_secondary_for_good(regions):
+    with regions.connect(AWAY) as idle, regions.connect(HOME) as connection:
+        idle.execute("BEGIN")
+        idle.execute("SELECT * FROM commits.exact")
+        connection.execute("ALTER TABLE commits.exact ADD COLUMN later INT")
+
+        def has_column():
+            with regions.connect(AWAY) as other:
+                return other.execute("SELECT 1 FROM information_schema.columns WHERE column_name = 'later'")
+        until("the secondary has replayed it", has_column, 120, 1, context=regions.context)
+
+
 @pytest.mark.parametrize("target, other", [(AWAY, HOME), (HOME, AWAY)])
 def test_a_switchover_loses_nothing(regions, committer, target, other):
     before = volumes(regions)
