@@ -164,3 +164,9 @@ extension Encodable {
         print(String(decoding: try encoder.encode(self), as: UTF8.self))
     }
 }
+
+/// - Parameter range: by default, the ports of an engine
+func validatePort(_ port: Int?, _ option: String = "--port", in range: ClosedRange<Int> = Ports.unprivileged) throws {
+    guard let port, !range.contains(port) else { return }
+    throw ValidationError("\(option) \(port) is not between \(range.lowerBound) and \(range.upperBound)")
+}

@@ -19,9 +19,7 @@ struct NewCluster: ParsableArguments {
                 letter
                 """)
         }
-        if let port, !(1...65535).contains(port) {
-            throw ValidationError("--port \(port) is not between 1 and 65535")
-        }
+        try validatePort(port)
     }
 
     /// Creates the cluster, without an instance.

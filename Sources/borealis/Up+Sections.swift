@@ -72,8 +72,8 @@ extension Up {
         var pauseAfter: TimeSpan?
 
         func validate() throws {
-            try Up.validate(port: port, "--port")
-            try Up.validate(port: mariaPort, "--mariadb-port")
+            try validatePort(port)
+            try validatePort(mariaPort, "--mariadb-port")
             if let readers, !(0...15).contains(readers) {
                 throw ValidationError("--readers \(readers) is not between 0 and 15")
             }
@@ -330,7 +330,7 @@ extension Up {
         var audit: AuditedCalls?
 
         func validate() throws {
-            try Up.validate(port: apiPort, "--api-port")
+            try validatePort(apiPort, "--api-port", in: 1...65535)
             if let state, state != "sqlite", EtcdAddress(state) == nil {
                 throw ValidationError("--state \(state) is not sqlite, etcd://host:port or https://host:port")
             }
@@ -364,10 +364,6 @@ extension Up {
                 key: stateKey.map(DataDirectory.resolve))
             options.auditedCalls = audit
         }
-    }
-
-    private static func validate(port: Int?, _ name: String) throws {
-        if let port, !(1...65535).contains(port) { throw ValidationError("\(name) \(port) is not between 1 and 65535") }
     }
 }
 

@@ -153,7 +153,8 @@ struct Up: ParsableCommand {
 
     private func startDetached() throws -> StatusReport {
         try DetachedStart.run(
-            directory: region.directory, arguments: foregroundArguments, timeoutSeconds: timeout
+            directory: region.directory, arguments: foregroundArguments, timeoutSeconds: timeout,
+            hasNewSettings: !clusters.settings.isEmpty
         ) { text in if !json { Terminal.note(text) } }
     }
 

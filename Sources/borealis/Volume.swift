@@ -167,11 +167,7 @@ extension Volume {
                 "An empty directory for the local files. Default: inside the data directory.", valueName: "dir"))
         var directory: String?
 
-        func validate() throws {
-            if let port, !(1...65535).contains(port) {
-                throw ValidationError("--port \(port) is not between 1 and 65535")
-            }
-        }
+        func validate() throws { try validatePort(port) }
 
         func run() throws {
             var command = VolumeCommand(nil, cluster: target.cluster)

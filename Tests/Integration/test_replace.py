@@ -143,6 +143,8 @@ def test_cancel_a_replacement(region, bank):
     if region.layout == "compact":
         pytest.skip("needs a process per zone; unit tests cover cancellation in the state machine")
     region.fault("kill-az", "c")
+    region.wait_nodes("down", ["c1", "c2"])
+    assert "commits would stop" in region.command("volume", "replace", "a1", check=False).stderr
     with replacing(region, "c1", "c3") as command:
         bank.wait_for_commits(20)
         region.command("volume", "replace", "c1", "--undo")

@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import pwd
 import shutil
 import signal
@@ -252,6 +253,13 @@ def test_port_in_use(make_region):
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         refuse(region, "--detach", "--port", taken.getsockname()[1], says=["in use", "--port"])
+    with contextlib.closing(sqlite3.connect(region.directory / "metadata.sqlite")) as database:
+        assert database.execute("SELECT port FROM cluster").fetchall() == [(15432,)], "a refused port is not remembered"
+
+
+def test_a_port_that_an_engine_may_not_use(make_region):
+    first = int(pathlib.Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").read_text())
+    refuse(make_region(), "--detach", "--port", max(first - 1, 0), says=f"between {max(first, 1)} and 65535")
 
 
 def test_what_up_remembers(make_region):
@@ -539,11 +547,10 @@ def test_tls_on_request(region):
         assert connection.pgconn.ssl_in_use
 
 
-@pytest.mark.long
 def test_a_setting_that_the_engine_refuses_is_reverted(region):
     region.down()
-    result = region.command("up", "--detach", "--timeout", "10", "--set", "no_such=1", check=False)
-    assert result.returncode != 0 and "no_such" in result.stderr, result.stderr
+    result = region.command("up", "--detach", "--set", "no_such=1", check=False)
+    assert result.returncode != 0 and all(text in result.stderr.splitlines()[-1] for text in ["no_such", "--unset"]), result.stderr
     region.down()
     refuse(region, "--detach", "--unset", "nosuch", says=["nosuch", "no_such"])
     region.up("--unset", "no_such")

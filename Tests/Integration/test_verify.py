@@ -33,8 +33,7 @@ def region(request, make_region):
 def verify(region):
     """Returns (exit code, report, all output)."""
     result = region.command("volume", "verify", "--json", check=False)
-    lines = [line for line in result.stdout.splitlines() if line.startswith("{")]
-    return result.returncode, json.loads(lines[-1]) if lines else None, result.stdout + result.stderr
+    return result.returncode, json.loads(result.stdout or "null"), result.stdout + result.stderr
 
 
 def becomes_sound(region):

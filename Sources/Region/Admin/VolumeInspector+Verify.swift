@@ -35,6 +35,7 @@ extension VolumeInspector {
     private struct Verification {
         let first: View
         let view: View
+        /// Takes one line for each finding.
         let emit: (String) -> Bool
         let progress: (String) -> Bool
         var result: Result
@@ -64,7 +65,7 @@ extension VolumeInspector {
             try withoutActuallyEscaping(progress) { progress in
                 guard let (view, unread) = try caughtUp(first, progress) else { return }
                 var work = Verification(
-                    first: first, view: view, emit: emit, progress: progress,
+                    first: first, view: view, emit: json ? progress : emit, progress: progress,
                     result: Result(vdl: first.vdl.value, unread: unread.map(\.description)))
                 work.result.groupsWithVacancies = first.groups.count { view.wanted($0).count < Membership.copies }
                 let isDone = try first.reader.holding(first.vdl) {
@@ -198,7 +199,9 @@ extension VolumeInspector {
             throw RegionError(
                 "\(result.damagedLayers) damaged layers, \(result.damagedLogParts) damaged parts of the log, "
                     + "\(result.disagreements) blocks that differ between copies, \(result.unreadable) failed reads",
-                remedy: "damaged copies are being repaired from peers: run verify again")
+                remedy: result.disagreements > 0
+                    ? "replace the node that differs from the others, with `borealis volume replace`"
+                    : "damaged copies are being repaired from peers: run verify again")
         }
         guard result.unread.isEmpty else {
             throw RegionError(

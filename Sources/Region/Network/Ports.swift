@@ -8,6 +8,12 @@ package enum Ports {
     /// Below Linux's ephemeral range (32768 and up), so that no outgoing connection takes a port while we are down.
     private static let range = 20000...29999
 
+    /// The ports that an engine can listen on, since it never runs as root.
+    package static var unprivileged: ClosedRange<Int> {
+        let first = Int(KernelFile.text("/proc/sys/net/ipv4/ip_unprivileged_port_start").prefix(while: \.isNumber))
+        return min(max(first ?? 1024, 1), 65535)...65535
+    }
+
     /// Whether the port can currently be bound.
     package static func isFree(_ port: Int, host: String = "127.0.0.1") -> Bool {
         LocalSocket.isFree(host: host, port: port)

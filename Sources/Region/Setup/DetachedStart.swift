@@ -39,13 +39,14 @@ package enum DetachedStart {
     /// - Parameters:
     ///   - arguments: the `borealis` arguments for a foreground start
     ///   - isHost: return as soon as the process answers, since a host receives its commands later
+    ///   - hasNewSettings: stop waiting once a writer has failed a few times, since it probably rejects them
     ///   - progress: called when the progress text changes
     /// - Returns: the first report in which everything is available
     /// - Throws: the supervisor's own error if it exits. On timeout, an error that says what is missing; the supervisor
     ///   then keeps trying.
     package static func run(
         directory: DataDirectory, arguments: [String], timeoutSeconds: Int, isHost: Bool = false,
-        progress: (String) -> Void
+        hasNewSettings: Bool = false, progress: (String) -> Void
     ) throws -> StatusReport {
         if let pid = FileLock.holder(directory.lock) { throw RegionError.isRunning(pid) }
         try directory.make()
@@ -67,6 +68,11 @@ package enum DetachedStart {
             let client = AdminClient(path: directory.regionSocket)
             if let report = try? client.send(AdminRequest(.status), timeoutSeconds: 10).region {
                 if isHost || report.host != nil || report.hasStarted { return report }
+                if hasNewSettings, let cluster = report.clusters.first(where: \.keepsFailing) {
+                    throw RegionError(
+                        "\(cluster.id) does not start: \(cluster.reason ?? "see its log")",
+                        remedy: "run `borealis down`, then `borealis up` with a corrected --set, or with --unset")
+                }
                 let now = report.progressText
                 if now != last { progress(now) }
                 last = now
@@ -89,6 +95,13 @@ package enum DetachedStart {
             return RemoteError(description: String(line.dropFirst(marker.count)))
         }
         return RegionError("the supervisor ended with \(exit)", remedy: "read \(log)")
+    }
+}
+
+extension StatusReport.Cluster {
+    /// Only of the clusters that `--set` applies to.
+    fileprivate var keepsFailing: Bool {
+        id.hasPrefix(RegionDefaults.cluster) && status != .available && writer?.restarts ?? 0 >= 3
     }
 }
 

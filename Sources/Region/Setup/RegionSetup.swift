@@ -89,6 +89,9 @@ struct RegionSetup {
         try writeInvitations()
         try chooseNodes()
         let former = try metadata.clusters()
+        var isComplete = false
+        // A refused port must not stop the next start.
+        defer { if !isComplete { try? restorePorts(of: former) } }
         for kind in kinds { try prepareCluster(kind, settings[kind] ?? [], isAlone: kinds.count == 1) }
         try completeInstances()
         try addReaders(to: kinds)
@@ -100,10 +103,15 @@ struct RegionSetup {
         try metadata.set(MachineRole.argumentsSetting, to: try MetadataStore.text(options.lastingArguments))
         if let bytes = options.prefetchBytes { try metadata.set("prefetchBytes", to: "\(bytes)") }
         if let bytes = options.cacheBytes { try metadata.set("cacheBytes", to: "\(bytes)") }
-        do { try checkPorts() } catch {
-            // A refused port must not stop the next start.
-            for cluster in former { try metadata.setPort(cluster.port, cluster: cluster.id) }
-            throw error
+        try checkPorts()
+        isComplete = true
+    }
+
+    /// New clusters get their engine's usual port.
+    private func restorePorts(of former: [ClusterRecord]) throws {
+        for cluster in try metadata.clusters() {
+            let port = former.first { $0.id == cluster.id }?.port ?? cluster.engine.defaultPort
+            try metadata.setPort(port, cluster: cluster.id)
         }
     }
 

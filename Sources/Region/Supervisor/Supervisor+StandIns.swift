@@ -48,19 +48,24 @@ extension Supervisor {
     {
         let isSameNode = standIns.withLock { exchange(&$0.node, with: new) == new }
         endStandIns { !isSameNode || !volumes.contains($0.configuration.volume) || $0.isFenced }
-        for volume in volumes where standIns.withLock({ $0.drivers[volume] == nil }) {
-            let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
-            // The takeover may need the new node for its quorum.
-            instruct(driver)
-            let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
-            try driver.standIn {
-                guard ContinuousClock.now < deadline, !isEnding, let clusters = try? setup.metadata.clusters() else {
-                    return false
-                }
-                return clusters.filter { $0.volume == volume }.allSatisfy(isUnattended)
+        // One volume that cannot be taken over must not hold the others back.
+        let results = volumes.filter { volume in standIns.withLock { $0.drivers[volume] == nil } }
+            .map { volume in Result { try startStandIn(for: volume, instruct: instruct) } }
+        for result in results { try result.get() }
+    }
+
+    private func startStandIn(for volume: VolumeID, instruct: (VolumeDriver) -> Void) throws {
+        let driver = try setup.driverWithoutEngine(of: volume, logger: logger)
+        // The takeover may need the new node for its quorum.
+        instruct(driver)
+        let deadline = ContinuousClock.now + RegionSetup.takeoverPatience
+        try driver.standIn {
+            guard ContinuousClock.now < deadline, !isEnding, let clusters = try? setup.metadata.clusters() else {
+                return false
             }
-            standIns.withLock { $0.drivers[volume] = driver }
+            return clusters.filter { $0.volume == volume }.allSatisfy(isUnattended)
         }
+        standIns.withLock { $0.drivers[volume] = driver }
     }
 
     private func endStandIns(where isOver: (VolumeDriver) -> Bool) {

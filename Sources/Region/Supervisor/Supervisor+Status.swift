@@ -49,10 +49,7 @@ extension Supervisor {
     func processes(_ question: AdminRequest.Command = .status) -> [String: ProcessStatus] {
         let answers = Mutex<[String: ProcessStatus]>([:])
         // A frozen process would delay every status request.
-        let live = volumeKeepers.filter { keeper in
-            keeper.pid != nil
-                && memory.withLock { $0.heard[keeper.role]?.at.duration(to: .now) ?? .zero } <= Self.frozenAfter
-        }
+        let live = volumeKeepers.filter { $0.pid != nil && !isFrozen($0) }
         @Sendable func ask(_ keeper: any RoleKeeper) {
             let answer = try? keeper.client.send(AdminRequest(question), timeoutSeconds: 2).process
             answers.withLock { $0[keeper.role] = answer }
@@ -61,6 +58,11 @@ extension Supervisor {
         // All processes of a faulty machine may time out.
         live.filter { $0.machine != nil }.forEachAtOnce(ask)
         return answers.withLock { $0 }
+    }
+
+    private func isFrozen(_ keeper: any RoleKeeper) -> Bool {
+        keeper.pid != nil
+            && memory.withLock { $0.heard[keeper.role]?.at.duration(to: .now) ?? .zero } > Self.frozenAfter
     }
 
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }
@@ -178,10 +180,10 @@ extension Supervisor {
                     "run `borealis volume replace \(record.id)`"
                 }
             let advice = isEmpty ? "it has lost its copies (\(remedy))" : nil
+            let silence = keeper.flatMap { isFrozen($0) ? "its process does not answer" : $0.reason }
             return StatusReport.Node(
                 id: "\(record.id)", az: record.id.zoneName, pid: keeper?.pid, state: detail?.state ?? .down,
-                scl: detail?.scl, reason: detail == nil ? keeper?.reason : detail?.reason ?? advice, detail: detail
-            )
+                scl: detail?.scl, reason: detail == nil ? silence : detail?.reason ?? advice, detail: detail)
         }
     }
 
