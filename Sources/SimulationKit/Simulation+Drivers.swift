@@ -34,7 +34,10 @@ extension Simulation {
     }
 
     private func perform(_ actions: [RecoveryAction], of driver: SimulatedDriver) {
-        if let epoch = driver.recovery?.epoch { driver.epoch = epoch }
+        if let epoch = driver.recovery?.epoch, epoch != driver.epoch {
+            totals.restartedTakeovers += 1
+            driver.epoch = epoch
+        }
         if !driver.hasDecided, let vdl = driver.recovery?.decidedVDL {
             driver.hasDecided = true
             note("driver \(driver.id) \(driver.epoch) decides \(vdl)")

@@ -56,6 +56,8 @@ package struct SimulationTotals: Sendable, Hashable {
     package var durableBatches = 0
     package var takeovers = 0
     package var attempts = 0
+    /// Takeovers that started over in the next epoch by themselves.
+    package var restartedTakeovers = 0
     package var blocked = 0
     package var fenced = 0
     package var driverCrashes = 0
@@ -120,7 +122,8 @@ package struct SimulationTotals: Sendable, Hashable {
     /// By name, in a fixed order.
     package static let fields: [(name: String, path: any WritableKeyPath<SimulationTotals, Int> & Sendable)] = [
         ("events", \.events), ("batches", \.batches), ("durableBatches", \.durableBatches), ("takeovers", \.takeovers),
-        ("attempts", \.attempts), ("blocked", \.blocked), ("fenced", \.fenced), ("driverCrashes", \.driverCrashes),
+        ("attempts", \.attempts), ("restartedTakeovers", \.restartedTakeovers),
+        ("blocked", \.blocked), ("fenced", \.fenced), ("driverCrashes", \.driverCrashes),
         ("driverPauses", \.driverPauses), ("nodeCrashes", \.nodeCrashes), ("lostMessages", \.lostMessages),
         ("doubledMessages", \.doubledMessages), ("lateMessages", \.lateMessages), ("partitions", \.partitions),
         ("slowNodes", \.slowNodes), ("powerFailures", \.powerFailures), ("tornRecords", \.tornRecords),
