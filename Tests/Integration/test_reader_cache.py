@@ -76,6 +76,16 @@ def test_replayed_pages_are_evicted_once_the_volume_has_them(pair):
 
 
 @pytest.mark.long
+def test_a_sequence_is_not_evicted(pair):
+    """The writer's page has the same LSN as the reader's, and a lower value than it may hand out without logging."""
+    pair.write(f"CREATE SEQUENCE ids; SELECT nextval('ids'); CREATE TABLE later AS {ROWS}")
+    for _ in range(3):
+        until("a newer table is evicted", lambda: pair.agree() or pair.is_evicted("later"), pause=1)
+        pair.reader.execute("SELECT count(*) FROM later")
+    assert pair.reader.execute("SELECT last_value FROM ids").fetchone() == (33,)
+
+
+@pytest.mark.long
 def test_eviction_keeps_the_all_visible_flag(pair):
     """Replay sets it without a new page LSN. A base backup that lacks it would break index-only scans."""
     pair.write(f"CREATE EXTENSION pg_visibility; CREATE TABLE vacuumed AS {ROWS}")

@@ -26,8 +26,9 @@ extension VolumeDriver {
         guard taken >= Membership.readQuorum else {
             throw DriverError("LSN \(lsn) cannot be kept readable: \(failures.joined(separator: "; "))")
         }
-        // A driver that has stopped in the meantime does not release the pin: that could block on hung nodes.
-        core.withLock { if $0.failure == nil { $0.pin = pin } }
+        // A driver that has stopped in the meantime does not release the pin: that could block on hung nodes. One that
+        // has been remounted at a later point keeps the pin on that.
+        core.withLock { if $0.failure == nil, lsn >= $0.vdl { $0.pin = pin } }
     }
 
     /// Renews the lease in time. Does not block.

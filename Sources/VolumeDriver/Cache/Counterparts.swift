@@ -55,6 +55,10 @@ extension VolumeDriver {
         }
     }
 
+    /// A sequence is a single page. Its log record is ahead of the writer's page, which changes without a new LSN, so
+    /// the volume's copy would take a reader back.
+    func mayBeSequence(_ file: Ring.File) -> Bool { configuration.replayed != nil && file.size <= BX_BLOCK }
+
     /// What a fetch of these chunks would get now, by their offsets.
     func volumeCopies(of chunks: [UInt64], in file: FileID) throws -> [UInt64: [UInt8]] {
         var copies: [UInt64: [UInt8]] = [:]

@@ -120,7 +120,7 @@ extension VolumeDriver {
             guard !locked.isEmpty else { return 0 }
             // Writes need these locks too, so no later entry affects the chunks.
             try awaitDurable(ring.tail, in: ring)
-            guard let open = open.resized(fd) else { return 0 }
+            guard let open = open.resized(fd), !mayBeSequence(open) else { return 0 }
             let spare = RangeSet(
                 locked.flatMap { at in
                     guard isMount else { return [at..<at + chunkBytes] }
