@@ -179,6 +179,19 @@ def test_a_cluster_under_a_key(own):
 
 
 @pytest.mark.long
+def test_a_key_ring_that_lacks_one_key_stops_only_its_cluster(own):
+    path = own.region.directory / "keys/keyring.json"
+    other, outdated = own.create(), path.read_text()
+    name = own.create(KmsKeyId=own.client("kms").create_key()["KeyMetadata"]["KeyId"])
+    current = path.read_text()
+    restart(own, lambda: path.write_text(outdated))
+    until("the other cluster is available", lambda: state(own.region, other)["status"] == "available")
+    assert state(own.region, name)["status"] == "locked"
+    restart(own, lambda: path.write_text(current))
+    until("the cluster is available", lambda: state(own.region, name)["status"] == "available")
+
+
+@pytest.mark.long
 def test_a_key_is_disabled_during_a_backtrack(own):
     """The backtrack completes once the key is enabled again."""
     kms, region = own.client("kms"), own.region

@@ -162,6 +162,27 @@ def test_only_the_supervisor_cannot_reach_a_lone_writer(start):
         assert refused.returncode != 0 and "unreachable" in refused.stderr, refused.stderr
 
 
+def test_a_writer_that_knows_of_no_reader_yields_to_its_successor(start):
+    machines = start(writer="b")
+    region = machines.region
+    for zone in "ac":
+        region.command("instance", "remove", instance_in(region, zone)["id"])
+    old = region.cluster()["writer"]["id"]
+    log = machines.by_zone["b"].directory / f"logs/instance-{old}.log"
+    with broken_link("a", "b"):
+        region.wait_nodes("down", ["b1", "b2"])
+        region.command("instance", "add", "--az", "a", check=False)
+        wait_writer_other_than(region, old)
+        epoch = region.cluster()["epoch"]
+        # Its next write shows the old writer that it is fenced.
+        with contextlib.suppress(psycopg.Error), psycopg.connect(url_through(machines, "b"), connect_timeout=5) as connection:
+            connection.execute("CREATE TABLE stale ()")
+        until("the old writer is fenced", lambda: "another writer" in log.read_text())
+        with commits_through(machines, "a") as committer:
+            committer.wait(200)
+        assert region.cluster()["epoch"] == epoch
+
+
 @pytest.mark.parametrize("engine", CLIENTS)
 def test_a_lone_writer_is_replaced_by_hand_after_its_machine_is_lost(start, engine):
     """New instances avoid the lost zone, although it has the fewest."""

@@ -173,9 +173,11 @@ def test_a_backtrack_serves_only_when_a_host_knows_of_it(machines):
         copy.unlink()
         copy.mkdir()
     result = region.command("backtrack", "--to", timestamp(time.time()), "--timeout", 12, check=False)
+    machines.kill("a")
+    restart = region.command("up", "--detach", "--timeout", 8, check=False)
     for copy in copies:
         copy.rmdir()
-    assert "is not available" in result.stderr
+    assert "is not available" in result.stderr and "not available after" in restart.stderr
     assert wait_all(region, 3)["volume"] != before["volume"]
 
 

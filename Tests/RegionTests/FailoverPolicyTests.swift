@@ -135,6 +135,15 @@ import Testing
             Self.loss(.gone(forMilliseconds: Policy.absenceLimitMilliseconds + 1, wasAvailable: true), waiting) != nil)
     }
 
+    @Test func `a writer that stays frozen is replaced by a reader that is waiting for it`() {
+        func loss(silent: Int) -> String? {
+            let frozen = Self.status(.writer, silent: silent, answering: 6)
+            return Self.loss(.seen(frozen, agoMilliseconds: 100), [Self.reader("r", phase: .attaching)])
+        }
+        #expect(loss(silent: 10_000) == nil)
+        #expect(loss(silent: 30_000) != nil)
+    }
+
     @Test func `a writer that starts is given time`() {
         #expect(Self.loss(.gone(forMilliseconds: 1000, wasAvailable: false)) == nil)
         #expect(Self.loss(.gone(forMilliseconds: Policy.absenceLimitMilliseconds + 1, wasAvailable: false)) != nil)

@@ -460,7 +460,9 @@ extension InstanceRunner {
         // A writer that has never served is not reported as lost, so it would get no verdict.
         guard role.part == .writer, !isFenced || state.withLock({ $0.tending.answered != nil }) else { return }
         waitUntil(timeout: isFenced ? nil : Self.verdictPatience, every: .milliseconds(5)) {
-            engine.settings.replication?.hasReaders != true || isStopping || state.withLock { $0.tending.mayGoOn }
+            // A writer that is cut off from the supervisor may not have heard of the reader that has fenced it.
+            let isAlone = !isFenced && engine.settings.replication?.hasReaders != true
+            return isAlone || isStopping || state.withLock { $0.tending.mayGoOn }
         }
     }
 

@@ -23,7 +23,9 @@ extension RegionSetup {
         let running = Set(try clusters().map(\.id))
         for instance in try metadata.instances() where running.contains(instance.cluster) && instance.isRunning {
             guard try mayRun(instance) else { continue }
-            let settings = try self.instance(instance)
+            let settings: RoleConfiguration.Instance
+            // One cluster's missing key must not stop the others. Its status says what is wrong.
+            do { settings = try self.instance(instance) } catch is KeyringError { continue }
             switch layout {
             case .compact: roles[0].instances.append(settings)
             case .zones:

@@ -140,11 +140,11 @@ package struct FailoverPolicy {
     ///
     /// If the writer fails to start, the cause may affect every instance. Its successor must therefore have reached a
     /// quorum of storage nodes for long enough that the writer would have reported one too, and must not have been
-    /// abandoned itself. In that case, or if the writer's machine is lost, the successor need not be serving yet: a
-    /// MariaDB reader waits for its writer before it serves.
+    /// abandoned itself. In that case, or if the writer is lost or long silent, the successor need not be serving yet:
+    /// a MariaDB reader waits for its writer before it serves.
     package var candidate: Member? {
         if !isFailing, let ready = ranked.first(where: { reaches($0) != false }) ?? ranked.first { return ready }
-        guard isFailing || isLost else { return nil }
+        guard isFailing || isLost || isLongSilent else { return nil }
         return (ranked + ranked(by: Self.isWaiting)).first {
             reaches($0, forMilliseconds: Self.silenceLimitMilliseconds) == true && !givenUp.contains($0.id)
         }
@@ -158,6 +158,11 @@ package struct FailoverPolicy {
         case .gone(let milliseconds, _): milliseconds > Self.absenceLimitMilliseconds
         case .away, .seen, nil: false
         }
+    }
+
+    private var isLongSilent: Bool {
+        guard case .seen(let status, let ago) = members.first(where: { $0.id == writer })?.sight else { return false }
+        return ago + (status.watch.silentMilliseconds ?? 0) > Self.absenceLimitMilliseconds
     }
 
     /// The serving readers with a working disk, in promotion order.

@@ -182,8 +182,7 @@ extension Supervisor {
         // Wait for the endpoint process to free the instance's address. If that process has exited, it is already free.
         let address = EndpointRecord.id(instance: record.id)
         waitUntil(timeout: Self.endpointPatience) { !endpointReports.contains { $0.id == address } }
-        // After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
-        waitUntil { isEnding || !Succession.isEnough(hosts.count - 1) || Succession.isEnough(setup.copies.carried) }
+        awaitMetadataCopy()
         memory.withLock { _ = $0.resuming.remove(record.id) }
         adoptCurrent(record.id, keyKnown: true)
     }

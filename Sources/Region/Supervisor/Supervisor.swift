@@ -222,7 +222,7 @@ package final class Supervisor: Sendable {
             disk.start(in: directory)
             Thread.detachNewThread { [self] in watchControlState() }
         }
-        for keeper in keepers { keeper.start() }
+        try startKeepers()
         for keeper in volumeKeepers { watchProcess(keeper) }
         Thread.detachNewThread { [setup] in setup.announceNetwork() }
         Thread.detachNewThread { [self] in watchClusters() }
@@ -236,6 +236,25 @@ package final class Supervisor: Sendable {
         Thread.detachNewThread { [self] in watchAwaited() }
     }
 
+    /// The last supervisor may have ended between giving a cluster another volume and telling the hosts.
+    private func startKeepers() throws {
+        let exchanged = try setup.clusters().filter { $0.state == .cloned }.compactMap(\.writer).map {
+            "instance-\($0)"
+        }
+        for keeper in keepers where !exchanged.contains(keeper.role) { keeper.start() }
+        for keeper in keepers where exchanged.contains(keeper.role) {
+            Thread.detachNewThread { [self] in
+                awaitMetadataCopy()
+                keeper.start()
+            }
+        }
+    }
+
+    /// After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
+    func awaitMetadataCopy() {
+        waitUntil { isEnding || !Succession.isEnough(hosts.count - 1) || Succession.isEnough(setup.copies.carried) }
+    }
+
     /// Stops the instances, then the storage processes, gives the network's addresses back, and closes the socket.
     /// Other machines' processes keep running if `leavesRegionRunning`.
     package func stop() {
@@ -243,8 +262,10 @@ package final class Supervisor: Sendable {
         logger.notice("\(isLeaving ? "this machine" : "the region") is shutting down")
         if isLeaving { moveWritersAway() }
         isStopping.store(true, ordering: .releasing)
-        if !isLeaving { sayGoodbye() }
-        var keepers: [any RoleKeeper] { self.keepers.filter { !isLeaving || $0.machine == nil } }
+        // A host may still obey a superseded supervisor, and would then refuse to elect another.
+        let endsRegion = !isLeaving && superseded == nil
+        if endsRegion { sayGoodbye() }
+        var keepers: [any RoleKeeper] { self.keepers.filter { endsRegion || $0.machine == nil } }
         // A frozen process could not handle the stop signal.
         try? thaw()
         backups.isEnding.store(true, ordering: .releasing)
