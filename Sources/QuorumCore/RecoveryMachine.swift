@@ -65,8 +65,8 @@ public struct RecoveryMachine: Sendable {
     public private(set) var obstacle: RecoveryObstacle?
     /// Counts the ticks.
     var round = 0
-    /// The last round with progress (a payload pulled, a copy or a tenure flushed), and how many rounds may pass without
-    /// any.
+    /// The last round with progress (a payload pulled, a copy or a tenure flushed), and how many rounds may pass
+    /// without any.
     var progressRound = 0
     var patience = 5
     /// Whether step 4 runs ahead of step 3, and so decides nothing.

@@ -5,6 +5,7 @@ nothing is lost."""
 import json
 import re
 import signal
+import subprocess
 import threading
 import time
 
@@ -12,7 +13,7 @@ import psycopg
 import pytest
 
 from harness.bank import SETTINGS, create, transfers
-from harness.region import kill, until
+from harness.region import free_port, kill, until
 
 NODES = ["a1", "a2", "b1", "b2", "c1", "c2"]
 
@@ -227,6 +228,27 @@ def test_a_crash_is_logged_without_the_slow_lookup_of_symbols(region, bank):
     kill(pid)
     assert " in borealis" not in log.read_text()
     bank.wait_for_commits(20)
+
+
+def test_a_lone_writer_takes_its_volume_back_from_an_intruder(region, bank):
+    """The intruder is a second process with the same settings, but a directory and a port of its own."""
+    if region.layout == "compact":
+        pytest.skip("needs a process per instance")
+    bank.may_break = True
+    bank.pause()
+    text = (region.directory / "run/instance-demo-1.json").read_text()
+    settings = json.loads(text.replace("run/instance-demo-1", "run/intruder").replace("instances/demo-1", "instances/intruder"))
+    settings["instances"][0]["engine"]["port"] = free_port()
+    (region.directory / "instances/intruder").mkdir(0o711)
+    path = region.directory / "run/intruder.json"
+    path.write_text(json.dumps(settings))
+    before = region.cluster()["epoch"]
+    with subprocess.Popen([region.program, "instance", "--config", path], stderr=subprocess.PIPE, text=True) as intruder:
+        assert any("started" in line and "program" in line for line in intruder.stderr)
+        intruder.terminate()
+    bank.resume()
+    bank.wait_for_commits(20)
+    assert region.cluster()["epoch"] > before + 1
 
 
 @pytest.mark.long

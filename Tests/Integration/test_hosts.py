@@ -175,9 +175,10 @@ def test_a_backtrack_serves_only_when_a_host_knows_of_it(machines):
     result = region.command("backtrack", "--to", timestamp(time.time()), "--timeout", 12, check=False)
     machines.kill("a")
     restart = region.command("up", "--detach", "--timeout", 8, check=False)
+    writer = region.cluster().get("writer")
     for copy in copies:
         copy.rmdir()
-    assert "is not available" in result.stderr and "not available after" in restart.stderr
+    assert "is not available" in result.stderr and restart.returncode != 0 and writer is None
     assert wait_all(region, 3)["volume"] != before["volume"]
 
 

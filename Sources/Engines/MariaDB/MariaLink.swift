@@ -28,9 +28,9 @@ final class MariaLink: EngineLink {
     private let authority: String?
     /// Reader: the time of the latest writer start that has been replayed; empty if none was logged.
     private var writerStart: String?
-    /// Reader: the latest heartbeat that has been replayed, and when to look for locks if no other follows.
+    /// The latest heartbeat that has been replayed, and when to look for locks if no other follows.
     private var replayed: (beat: Int64?, due: ContinuousClock.Instant)?
-    /// How long a client's lock may hold up a reader's replay. Aurora restarts a reader that is this far behind.
+    /// How long a client's lock may hold up replay. Aurora restarts a reader that is this far behind.
     private static let lockPatience = Duration.seconds(60)
     private var secondary: MariaSecondary
 
@@ -101,8 +101,10 @@ final class MariaLink: EngineLink {
             if state.dead == nil, try isLockedOut(at: beat) { state.dead = "a client's lock is blocking replay" }
         } else {
             try secondary.judge(&state, now, start: start)
-            // A restart would discard what it has received.
-            if try isLockedOut(at: beat) { try secondary.endSessions(Self.isClient) }
+            // Unlike a reader it is not restarted, because its relay log may have the last copy of some commits.
+            if try isLockedOut(at: beat) {
+                try secondary.endSessions(Self.isClient(besides: replication.settings.account))
+            }
         }
         return state
     }
@@ -127,12 +129,13 @@ final class MariaLink: EngineLink {
         ).compactMap { $0["id"] }
     }
 
+    private static func isClient(besides readers: ReplicationAccount) -> String {
+        "\(isClient) AND user <> \(MariaAccounts.literal(readers.user))"
+    }
+
     func users(besides readers: ReplicationAccount) throws -> Int {
         let row = try session.run(
-            """
-            SELECT COUNT(*) AS users FROM information_schema.processlist
-            WHERE \(Self.isClient) AND user <> \(MariaAccounts.literal(readers.user))
-            """
+            "SELECT COUNT(*) AS users FROM information_schema.processlist WHERE \(Self.isClient(besides: readers))"
         ).first
         guard let count = row?["users"].flatMap({ Int($0) }) else {
             throw EngineSilence("MariaDB did not report its session count")

@@ -367,6 +367,8 @@ package struct WatchFacts: Codable, Sendable, Equatable {
     package var deafMilliseconds: Int?
     /// Writer: the newest position of the stream that was durable when the volume was durable up to `vdl`.
     package var mark: StreamMark?
+    /// True while it waits for permission to take the volume back from another writer, else nil.
+    package var isFenced: Bool?
 }
 
 /// Ties the engine's stream to the volume: a reader that has replayed up to `position` has all changes that the volume

@@ -90,8 +90,8 @@ extension Backups {
             guard try isKept ? known.isClaimed : catalog.note(of: cluster.volume) != nil else { return }
             try claim(cluster.volume, note)
         }
-        let since = onlyNewest ? .max : Self.moment(daysAgo: cluster.backupDaysKept)
-        let left = try expire(cluster.volume, backup(of: cluster.volume, note), since: isKept ? since : nil)
+        let days = isKept ? cluster.backupDaysKept : nil
+        let left = try expire(cluster.volume, backup(of: cluster.volume, note), days: days, onlyNewest: onlyNewest)
         state.withLock { state in
             state.volumes[cluster.volume]?.points = left
             state.volumes[cluster.volume]?.untidyBytes = 0
@@ -101,8 +101,8 @@ extension Backups {
     private func tidy(_ former: FormerVolume, onlyNewest: Bool) throws {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
-        let since = onlyNewest ? .max : Self.moment(daysAgo: former.backupDays)
-        let left = try expire(former.id, nil, since: former.keptUntil > Self.expiryTime ? since : nil)
+        let days = former.keptUntil > Self.expiryTime ? former.backupDays : nil
+        let left = try expire(former.id, nil, days: days, onlyNewest: onlyNewest)
         guard left.isEmpty, damage(of: former.id) == nil else { return }
         try setup.metadata.forget(former)
         state.withLock { $0.volumes[former.id] = nil }
@@ -114,10 +114,12 @@ extension Backups {
 
     /// - Parameters:
     ///   - backup: the volume's backup task; nil if it is no longer backed up
-    ///   - moment: the start of the restore window, in microseconds since 1970; if nil, only referenced restore points
-    ///     are kept
+    ///   - days: the length of the restore window; if nil, only referenced restore points are kept
     /// - Returns: the restore points that are left
-    private func expire(_ volume: VolumeID, _ backup: VolumeBackup?, since moment: UInt64?) throws -> [RestorePoint] {
+    private func expire(_ volume: VolumeID, _ backup: VolumeBackup?, days: Int?, onlyNewest: Bool) throws
+        -> [RestorePoint]
+    {
+        let moment = days.map { onlyNewest ? .max : Self.moment(daysAgo: $0) }
         func choose(_ points: [RestorePoint]) throws -> Set<UInt64> {
             let needed = moment.map { Array(RestorePoint.needed(points, since: $0)) } ?? []
             // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
@@ -136,7 +138,7 @@ extension Backups {
                 known.doomed = all.subtracting(kept)
                 state.volumes[volume] = known
                 // A lost restore point keeps all objects, which must not defeat a cleanup for lack of space.
-                return moment == .max ? kept : kept.union(named)
+                return onlyNewest ? kept : kept.union(named)
             }
         }
         defer { state.withLock { $0.volumes[volume]?.doomed = [] } }

@@ -122,8 +122,8 @@ final class Backups: Sendable {
         let lost = state.withLock { $0.volumes[volume]?.lost ?? [] }
         return lost.first.map { name in
             "missing or damaged: \(store.address)/\(name)\(lost.count > 1 ? " and \(lost.count - 1) more" : "") "
-                + "(older snapshots and restore points may be unusable; check what deletes from the store, and put it back "
-                + "or delete what `borealis backup verify` reports)"
+                + "(older snapshots and restore points may be unusable; check what deletes from the store, and "
+                + "put it back or delete what `borealis backup verify` reports)"
         }
     }
 

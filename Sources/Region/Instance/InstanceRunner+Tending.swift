@@ -53,6 +53,8 @@ struct Tending {
     var isRestarting = false
     /// The supervisor has no replacement for this instance, so the engine may restart.
     var mayGoOn = false
+    /// Another writer has taken the volume, and this one is waiting for a verdict.
+    var isFenced = false
 
     mutating func takeNews() -> Bool {
         defer { hasNews = false }
@@ -459,6 +461,12 @@ extension InstanceRunner {
     func awaitVerdict(isFenced: Bool = false) {
         // A writer that has never served is not reported as lost, so it would get no verdict.
         guard role.part == .writer, !isFenced || state.withLock({ $0.tending.answered != nil }) else { return }
+        if isFenced {
+            // A verdict on an earlier loss does not count.
+            state.withLock { ($0.tending.isFenced, $0.tending.mayGoOn) = (true, false) }
+            onChange()
+        }
+        defer { state.withLock { $0.tending.isFenced = false } }
         waitUntil(timeout: isFenced ? nil : Self.verdictPatience, every: .milliseconds(5)) {
             // A writer that is cut off from the supervisor may not have heard of the reader that has fenced it.
             let isAlone = !isFenced && engine.settings.replication?.hasReaders != true
@@ -504,7 +512,7 @@ extension InstanceRunner {
             commitsWait: isSilent && facts?.waiting != nil,
             stillMilliseconds: facts.map { Int(stillness($0.vdl) / .milliseconds(1)) },
             deafMilliseconds: deafSince.map { Int($0.duration(to: .now) / .milliseconds(1)) },
-            mark: isWriter ? state.tending.mark : nil)
+            mark: isWriter ? state.tending.mark : nil, isFenced: state.tending.isFenced ? true : nil)
     }
 
     /// Whether the instance has failed to start for long enough to warrant a failover.

@@ -244,7 +244,7 @@ package final class InstanceRunner: Sendable {
         }
         state.withLock { state in
             // Settings that arrive before a loss are not a verdict on it.
-            if state.tending.lost != nil { state.tending.mayGoOn = true }
+            if state.tending.lost != nil || state.tending.isFenced { state.tending.mayGoOn = true }
             if old.replication != new.replication || old.overrides != new.overrides { state.tending.hasNews = true }
         }
         if isNew || state.withLock({ $0.isOutdated }) { try tellEngine(changesSince: old) }

@@ -62,13 +62,13 @@ package enum DetachedStart {
         let supervisor = try ChildProcess.spawn(launch)
         let end = ContinuousClock.now + .seconds(timeoutSeconds)
         let pacer = StatusPacer()
-        var last = ""
+        var (last, failures) = ("", FailureWatch())
         while ContinuousClock.now < end {
             if let exit = supervisor.poll() { throw failure(log: log, from: logged, exit: exit) }
             let client = AdminClient(path: directory.regionSocket)
             if let report = try? client.send(AdminRequest(.status), timeoutSeconds: 10).region {
                 if isHost || report.host != nil || report.hasStarted { return report }
-                if hasNewSettings, let cluster = report.clusters.first(where: \.keepsFailing) {
+                if hasNewSettings, let cluster = failures.failing(in: report) {
                     throw RegionError(
                         "\(cluster.id) does not start: \(cluster.reason ?? "see its log")",
                         remedy: "run `borealis down`, then `borealis up` with a corrected --set, or with --unset")
@@ -98,10 +98,19 @@ package enum DetachedStart {
     }
 }
 
-extension StatusReport.Cluster {
-    /// Only of the clusters that `--set` applies to.
-    fileprivate var keepsFailing: Bool {
-        id.hasPrefix(RegionDefaults.cluster) && status != .available && writer?.restarts ?? 0 >= 3
+/// Notices when the writer of a cluster that `--set` applies to keeps failing.
+private struct FailureWatch {
+    private static let clusters = ([""] + EngineKind.allCases.map(\.clusterSuffix)).map { RegionDefaults.cluster + $0 }
+    /// A writer on another machine may have restarted before.
+    private var earlierRestarts: [String: Int] = [:]
+
+    mutating func failing(in report: StatusReport) -> StatusReport.Cluster? {
+        report.clusters.first { cluster in
+            guard Self.clusters.contains(cluster.id), let restarts = cluster.writer?.restarts else { return false }
+            let earlier = min(restarts, earlierRestarts[cluster.id] ?? restarts)
+            earlierRestarts[cluster.id] = earlier
+            return cluster.status != .available && restarts - earlier >= 3
+        }
     }
 }
 

@@ -24,7 +24,7 @@ extension RegionSetup {
         for instance in try metadata.instances() where running.contains(instance.cluster) && instance.isRunning {
             guard try mayRun(instance) else { continue }
             let settings: RoleConfiguration.Instance
-            // One cluster's missing key must not stop the others. Its status says what is wrong.
+            // One cluster's missing key must not stop the others.
             do { settings = try self.instance(instance) } catch is KeyringError { continue }
             switch layout {
             case .compact: roles[0].instances.append(settings)

@@ -57,8 +57,8 @@ extension Supervisor {
     private func begin(_ command: NodeCommand, emit: (AdminReply) -> Bool) throws -> (old: NodeID, new: NodeID) {
         guard let node = try setup.metadata.nodes().first(where: { "\($0.id)" == command.node && $0.state != .leaving })
         else { throw RegionError("there is no node \(command.node)", remedy: "`borealis status` lists them") }
-        try regainWriteQuorum(by: node.id, emit: emit)
         try checkIsDispensable(node.id)
+        try regainWriteQuorum(by: node.id, emit: emit)
         return try replacing.withLock { _ in try beginReplacing(node.id, directory: command.directory) }
     }
 
@@ -66,12 +66,11 @@ extension Supervisor {
     /// they wait until it has copied everything.
     private func checkIsDispensable(_ node: NodeID) throws {
         let nodes = try status().nodes
-        let down = nodes.filter { $0.state == .down }.map(\.id)
-        let hasCopies = nodes.contains { $0.id == "\(node)" && $0.state == .up && $0.detail?.segments.isEmpty == false }
-        guard hasCopies, nodes.count - down.count == Membership.writeQuorum else { return }
+        let lacking = nodes.filter { $0.state != .up || $0.detail?.segments.isEmpty != false }.map(\.id)
+        guard nodes.count - lacking.count == Membership.writeQuorum, !lacking.contains("\(node)") else { return }
         throw RegionError(
-            "commits would stop during the replacement, because \(node) is one of only four nodes that are up",
-            remedy: "first start or replace \(down.joined(separator: " or "))")
+            "commits would stop during the replacement, because \(node) is one of only four working nodes",
+            remedy: "first start or replace \(lacking.joined(separator: " or "))")
     }
 
     private func beginReplacing(_ node: NodeID, directory: String?) throws -> (old: NodeID, new: NodeID) {

@@ -171,6 +171,12 @@ extension Supervisor {
             }
         }
         startMissing(records, of: cluster)
+        guard records.count > 1 else {
+            if let (status, ago) = heard(of: writer), status.watch.isFenced == true, ago < Self.commonSilence {
+                Thread.detachNewThread { [self] in adoptAtOnce(writer) }
+            }
+            return
+        }
         let givenUp = memory.withLock { $0.givenUp.filter { $0.value.duration(to: .now) < Self.retryInterval } }
         let members = records.map(member)
         // Read after `members`: one of them may have been the first to wake.

@@ -238,13 +238,16 @@ package final class Supervisor: Sendable {
 
     /// The last supervisor may have ended between giving a cluster another volume and telling the hosts.
     private func startKeepers() throws {
-        let exchanged = try setup.clusters().filter { $0.state == .cloned }.compactMap(\.writer).map {
-            "instance-\($0)"
-        }
-        for keeper in keepers where !exchanged.contains(keeper.role) { keeper.start() }
-        for keeper in keepers where exchanged.contains(keeper.role) {
+        let waiting = try setup.clusters().filter { $0.state == .cloned }.compactMap(\.writer).map { "instance-\($0)" }
+        for keeper in keepers {
+            guard waiting.contains(keeper.role) else {
+                keeper.start()
+                continue
+            }
             Thread.detachNewThread { [self] in
                 awaitMetadataCopy()
+                // A keeper has to run in order to be stopped.
+                if isEnding { keeper.hold(by: "shutdown") }
                 keeper.start()
             }
         }

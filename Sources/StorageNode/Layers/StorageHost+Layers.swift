@@ -46,8 +46,8 @@ extension StorageHost {
         }
     }
 
-    /// What lies beyond a hole cannot become a layer. If the writer reaches a node that cannot reach its peers, the hole stays.
-    /// A segment that is being copied holds no memory, and needs the new parts to end up complete.
+    /// What lies beyond a hole cannot become a layer. If the writer reaches a node that cannot reach its peers, the
+    /// hole stays. A segment that is being copied holds no memory, and needs the new parts to end up complete.
     private func limitBacklogs() {
         state.withLock { state in
             for segment in state.segments.values where segment.machine.hasHoles && !segment.isCopying {

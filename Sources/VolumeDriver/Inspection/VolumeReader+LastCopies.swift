@@ -51,8 +51,8 @@ extension VolumeReader {
         }
     }
 
-    /// Ignores one copy that has missed a takeover and made a promise to the next one, which is waiting for a fourth node.
-    /// Until that one ends, the copy refuses the newest tenure and keeps its annulled parts.
+    /// Ignores one copy that has missed a takeover and made a promise to the next one, which is waiting for a fourth
+    /// node. Until that one ends, the copy refuses the newest tenure and keeps its annulled parts.
     private static func agree(_ copies: [NodeStatus.Segment]) -> Bool {
         let newest = copies.compactMap(\.epoch).max() ?? 0
         let others = copies.filter { $0.epoch ?? newest == newest || $0.promised <= newest }
