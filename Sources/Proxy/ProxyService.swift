@@ -36,7 +36,14 @@ package enum ProxyService {
             configuration: configuration, prometheus: prometheus, logger: logger, threads: threads)
         do {
             try await proxy.start()
-            for await changed in changes { await proxy.configure(changed) }
+            var reload: Task<Void, Never>?
+            for await changed in changes {
+                reload?.cancel()
+                await reload?.value
+                reload = Task { await proxy.reload(changed) }
+            }
+            reload?.cancel()
+            await reload?.value
         } catch {
             try? await proxy.stop()
             throw error
@@ -224,25 +231,28 @@ actor RunningProxy {
 
     // MARK: Reloading
 
+    /// Retries until it succeeds or is cancelled: nobody repeats the signal, and the change may remove users.
+    func reload(_ wanted: ProxyConfiguration) async {
+        repeat {
+            do { return try await configure(wanted) } catch {
+                logger.error("reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
+            }
+        } while (try? await Task.sleep(for: .seconds(5))) != nil
+    }
+
     /// Applies a new configuration and keeps existing clients and connections. Timeouts and pool sizes take effect
-    /// immediately, other changes for new connections. Changes that need a restart are logged and ignored. If a
-    /// certificate cannot be read or a port cannot be bound, nothing changes.
-    func configure(_ wanted: ProxyConfiguration) async {
+    /// immediately, other changes for new connections. Changes that need a restart are logged and ignored.
+    /// - Throws: if a certificate cannot be read or a port cannot be bound; nothing has changed then
+    private func configure(_ wanted: ProxyConfiguration) async throws {
         let fixed = configuration.differences(needingRestart: wanted)
         if !fixed.isEmpty {
             logger.warning(
                 "restart the proxy to apply these settings", metadata: ["settings": "\(fixed.joined(separator: ", "))"])
         }
         guard wanted.groups.map(\.engine) == configuration.groups.map(\.engine) else { return }
-        let settings: [GroupSettings]
-        let places: [(place: Place, context: ListenerContext)]
-        do {
-            settings = try wanted.groups.map(GroupSettings.init)
-            places = try contexts(wanted)
-            try await open(places)
-        } catch {
-            return logger.error("reload failed; keeping the previous configuration", metadata: ["error": "\(error)"])
-        }
+        let settings = try wanted.groups.map(GroupSettings.init)
+        let places = try contexts(wanted)
+        try await open(places)
         configuration = wanted.keeping(configuration)
         let configuration = self.configuration
         state.name = configuration.name

@@ -17,7 +17,7 @@ public struct PinReasons: OptionSet, Sendable, Hashable, CustomStringConvertible
     public static let listen = PinReasons(rawValue: 4)
     /// DECLARE ... WITH HOLD.
     public static let holdCursor = PinReasons(rawValue: 8)
-    /// LOAD, or a function known to keep state in the server process (dblink_connect).
+    /// LOAD, SET insert_id, or a function known to keep state in the server process (dblink_connect).
     public static let processState = PinReasons(rawValue: 16)
     /// A statement text longer than the classifier reads, or more prepared statements than the proxy tracks.
     public static let largeStatement = PinReasons(rawValue: 32)

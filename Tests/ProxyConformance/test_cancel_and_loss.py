@@ -63,6 +63,34 @@ def test_requests_that_are_cancelled_in_the_queue_never_run(cluster, requests):
         assert c.execute("SELECT count(*) FROM queued").fetchone() == (0,)
 
 
+def test_a_client_that_is_gone_borrows_nothing(cluster):
+    """The proxy answers the Close itself, and finds out only then that the client has reset the connection."""
+    c = cluster.connect(sslmode="disable")
+    c.execute("SELECT 1")
+    cluster.proxy.send_signal(signal.SIGSTOP)
+    try:
+        with socket.socket(fileno=os.dup(c.fileno())) as wire:
+            wire.sendall(message(b"C", b"Sx\0") + message(b"Q", b"BEGIN\0"))
+            wire.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        # Without a Terminate message.
+        os.dup2(os.open(os.devnull, os.O_RDWR), c.fileno())
+    finally:
+        cluster.proxy.send_signal(signal.SIGCONT)
+    with cluster.connect() as other:
+        other.execute("SELECT 1")
+    assert cluster.none_borrowed()
+
+
+def test_a_backend_whose_statements_were_deallocated_is_replaced(cluster):
+    with cluster.connect() as c:
+        with c.transaction():
+            c.execute("SELECT 41", prepare=True)
+            c.execute("DO $$BEGIN EXECUTE 'DEALLOCATE ALL'; END$$")
+        with contextlib.suppress(psycopg.errors.InvalidSqlStatementName):
+            c.execute("SELECT 41", prepare=True)
+        assert c.execute("SELECT 41", prepare=True).fetchone() == (41,)
+
+
 def test_clients_queue_and_time_out(cluster):
     holders = [cluster.connect(autocommit=False) for _ in range(4)]
     for h in holders:

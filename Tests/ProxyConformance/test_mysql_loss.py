@@ -34,6 +34,18 @@ def test_kill_reaches_the_right_backend(maria, spell):
     assert one(bystander, "SELECT 1") == 1
 
 
+def test_a_waiting_client_is_not_read_without_limit(maria_impatient):
+    with contextlib.ExitStack() as stack:
+        *holders, waiter = [stack.enter_context(maria_impatient.connect()) for _ in range(3)]
+        for holder in holders:
+            run(holder, "BEGIN", "SELECT 1")
+        waiter._execute_command(pymysql.constants.COMMAND.COM_QUERY, "SELECT 1")
+        waiter._sock.settimeout(0.3)
+        with pytest.raises(TimeoutError):
+            for _ in range(64):
+                waiter._sock.sendall(bytes(1 << 20))
+
+
 def test_a_kill_never_hits_the_next_statement(maria):
     with maria.connect() as c, maria.connect() as killer:
         run(c, "BEGIN")

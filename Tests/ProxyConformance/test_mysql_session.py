@@ -232,6 +232,14 @@ def test_autocommit_and_transactions(maria):
     assert maria.no_pins()
 
 
+def test_a_forced_insert_id_is_not_used_by_others(maria):
+    with maria.connect() as c, maria.connect() as d:
+        run(c, "CREATE TABLE forced (id int AUTO_INCREMENT PRIMARY KEY)", "SET insert_id = 1000", "SELECT 1")
+        run(d, "INSERT INTO forced VALUES ()")
+        run(c, "INSERT INTO forced VALUES ()")
+        assert (d.insert_id(), c.insert_id()) == (1, 1000)
+
+
 def test_last_insert_id(maria):
     c, d = maria.connect(), maria.connect()
     run(c, "CREATE TABLE ids (id int AUTO_INCREMENT PRIMARY KEY, v int)")

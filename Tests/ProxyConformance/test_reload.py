@@ -226,3 +226,15 @@ def test_busy_clients_leave_pool_slots_for_clients_with_other_flags(maria):
         stop.set()
         for worker in workers:
             worker.join(30)
+
+
+def test_a_failed_reload_is_retried(cluster):
+    text = cluster.config.read_text()
+    try:
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            port, before = taken.getsockname()[1], said(cluster, "reload failed")
+            cluster.reload_proxy(text.replace(f"port: {cluster.reader_port}, role: READ_ONLY", f"port: {port}"))
+            assert until(lambda: said(cluster, "reload failed") > before, 10)
+        assert until(lambda: gets_in(cluster, port=port), 30)
+    finally:
+        cluster.reconfigure(text)

@@ -50,6 +50,8 @@ class ClientConnection: RelayEnd, ProxyClient {
 
     override final var isClient: Bool { true }
     final var id: Int { Int(number) }
+    /// Any write may close the connection, if the client has reset it.
+    final var isClosed: Bool { if case .closed = stage { true } else { false } }
     final var listenerName: String { listener.name }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext, stage: Stage) {
@@ -116,7 +118,7 @@ class ClientConnection: RelayEnd, ProxyClient {
     override final func channelInactive(context: ChannelHandlerContext) { end() }
 
     private func end() {
-        if case .closed = stage { return }
+        guard !isClosed else { return }
         stage = .closed
         endpoint.metrics.clientConnectionsClosed += 1
         if number != 0 { loop.unregister(number) } else { loop.forget(self) }

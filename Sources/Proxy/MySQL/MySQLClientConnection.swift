@@ -99,6 +99,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             pool.releaseAfterReset(backend, rollBack: true, discard: true)
         } else {
             if !state.isQuiet { sendKill(to: backend) }
+            session.abandonBackend()
             pool.discard(backend)
         }
     }
@@ -219,6 +220,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         guard let bytes = login?.ok(status: greetedStatus) else { return }
         login = nil
         write(bytes, flush: true)
+        guard !isClosed else { return }
         if !isChangingUser { endpoint.metrics.clientConnectionsSetupSucceeded += 1 }
         isChangingUser = false
         stage = .open
@@ -265,6 +267,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             advance()
         }
         isDriving = false
+        if session?.pendingBytes ?? 0 > MySQLClientSession.readAhead { pauseReads() }
     }
 
     private func advance() {
@@ -290,8 +293,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
             if let bytes = toClient.take() {
                 lastActive = Clock.now()
                 write(bytes, flush: true)
+                guard !isClosed else { return }
             }
-            if session.pendingBytes > MySQLClientSession.readAhead { pauseReads() }
             switch need {
             case .bytes:
                 if session.isIdlyLinked { startLingering() }

@@ -55,6 +55,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             pool.releaseAfterReset(backend, rollBack: inTransaction, discard: session.leavesState)
         } else {
             sendCancel(to: backend)
+            session.abandonBackend()
             pool.discard(backend)
         }
     }
@@ -241,6 +242,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         bytes.writePostgresBackendKey(processID: number, secret: secret)
         bytes.writePostgresReady(.idle)
         write(bytes, flush: true)
+        guard !isClosed else { return }
         endpoint.metrics.clientConnectionsSetupSucceeded += 1
         stage = .open
         lastActive = Clock.now()
@@ -296,6 +298,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             if let bytes = out.take() {
                 lastActive = Clock.now()
                 write(bytes, flush: true)
+                guard !isClosed else { return }
             }
             switch need {
             case .bytes: break
@@ -433,6 +436,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         case .fail(let error):
             if let connection = backend {
                 backend = nil
+                session?.abandonBackend()
                 lender?.discard(connection)
             }
             var fatal = error

@@ -532,7 +532,9 @@ extension MySQLClassifier {
             effects.timestampReset = effects.changes.count
             effects.changes.append(.forget(name))
         case "last_insert_id", "identity": effects.flags.insert(.changesInsertID)
-        case "insert_id", "rand_seed1", "rand_seed2", "gtid_seq_no": effects.flags.insert(.oneShot)
+        // It waits for the next generated value, however many statements come first.
+        case "insert_id": effects.pins.insert(.processState)
+        case "rand_seed1", "rand_seed2", "gtid_seq_no": effects.flags.insert(.oneShot)
         case "tx_isolation", "tx_read_only", "transaction_isolation", "transaction_read_only":
             // Without a scope, these apply to the next transaction only.
             if assignment.isUnscoped { effects.flags.insert(.setsTransaction) }

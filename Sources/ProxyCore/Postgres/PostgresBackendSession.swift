@@ -59,6 +59,8 @@ public final class PostgresBackendSession {
     /// A COPY has failed, perhaps before the server read such a Sync. It would then answer it after all, and nothing
     /// tells the two cases apart. Another client could get this one's responses.
     public private(set) var mayBeOutOfStep = false
+    /// A client may have deallocated the proxy's statements behind its back, as a function can.
+    public private(set) var hasLostStatements = false
     /// The server has carried out part of a batch, and commits it with the Sync that is still to come.
     private(set) var isBatchOpen = false
     /// Which of the pool's unnamed statements the server has; nil when it may have none.
@@ -353,6 +355,7 @@ public final class PostgresBackendSession {
             internalError = error
             return false
         }
+        if error.code == "26000", front.kind != .query || front.detail?.renaming != nil { hasLostStatements = true }
         client?.failed(code: error.code)
         if front.kind == .query || front.kind == .functionCall {
             if let detail = front.detail { client?.failed(detail) }

@@ -301,7 +301,7 @@ public final class PostgresClientSession {
     }
 
     /// Unlinks without recording settings on the backend, which is lost or unchanged.
-    func abandonBackend() {
+    public func abandonBackend() {
         backend?.client = nil
         backend = nil
         phase = .unlinked
