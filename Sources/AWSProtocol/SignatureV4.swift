@@ -226,11 +226,10 @@ extension SignatureV4 {
         init(presigned request: HTTPRequestMessage) throws(AWSError) {
             var fields: [String: String] = [:]
             for (name, value) in PercentEncoding.form(request.query.utf8) {
-                let name = String(decoding: name, as: UTF8.self)
-                guard
-                    fields.updateValue(String(decoding: value, as: UTF8.self), forKey: name) == nil
-                        || !name.hasPrefix("X-Amz-")
-                else { throw Self.incomplete("The query has \(name) twice.") }
+                let (name, value) = (try String(received: name) ?? "", try String(received: value) ?? "")
+                guard fields.updateValue(value, forKey: name) == nil || !name.hasPrefix("X-Amz-") else {
+                    throw Self.incomplete("The query has \(name) twice.")
+                }
             }
             for name in ["Algorithm", "Credential", "Date", "Expires", "SignedHeaders", "Signature"] {
                 guard fields["X-Amz-\(name)"] != nil else {

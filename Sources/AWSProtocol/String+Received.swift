@@ -3,7 +3,7 @@
 internal import ClientText
 
 extension String {
-    /// Decodes a string from a request's body. Nil if it is not UTF-8.
+    /// Decodes a string from a request. Nil if it is not UTF-8.
     init?(received bytes: [UInt8]) throws(AWSError) {
         self.init(validating: bytes, as: UTF8.self)
         if hasExcessiveMarks {

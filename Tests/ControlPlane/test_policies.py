@@ -230,6 +230,17 @@ def test_a_proxy_gets_only_secrets_that_its_owner_may_read(api, user):
     secrets.delete_secret(SecretId=arn, ForceDeleteWithoutRecovery=True)
 
 
+def test_a_proxy_gets_the_master_user_only_from_whoever_may_modify_the_cluster(api, user):
+    one = user(statement("Allow", "rds:*"), statement("Deny", "rds:ModifyDBCluster"))
+    rds, wish = one.client("rds"), proxy(api.name("proxy"), IAMAuth="REQUIRED")
+    name = rds.create_db_proxy(**wish)["DBProxy"]["DBProxyName"]
+    assert "ModifyDBCluster" in one.refusal(rds.register_db_proxy_targets, DBProxyName=name, DBClusterIdentifiers=["demo"])
+    api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=["demo"])
+    for change in [{"Auth": wish["Auth"]}, {"DefaultAuthScheme": "IAM_AUTH"}]:
+        assert "ModifyDBCluster" in one.refusal(rds.modify_db_proxy, DBProxyName=name, **change)
+    api.rds.delete_db_proxy(DBProxyName=name)
+
+
 def test_a_proxy_s_arn_is_not_taken_for_another_s_name(api):
     tags = [{"Key": "team", "Value": "web"}]
     real = api.rds.create_db_proxy(**proxy(api.name("proxy")), Tags=tags)["DBProxy"]

@@ -21,7 +21,7 @@ extension RDSService {
 
     // MARK: - Targets
 
-    private func target(_ input: Input, in state: DesiredState) throws(AWSError) -> ProxyRecord.Target {
+    func target(_ input: Input, in state: DesiredState) throws(AWSError) -> ProxyRecord.Target {
         let clusters = input.strings("DBClusterIdentifiers") ?? []
         let instances = input.strings("DBInstanceIdentifiers") ?? []
         guard clusters.count + instances.count == 1 else {

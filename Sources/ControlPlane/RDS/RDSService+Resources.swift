@@ -77,17 +77,31 @@ extension RDSService {
         }
         if let arn = input.string("ResourceName") { found.append(resource(tagged: arn, in: state)) }
         if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
-        // A proxy presents its secrets to servers that the caller may control, and no role limits which it can read.
-        var secrets = (input.structures("Auth") ?? []).compactMap { $0.string("SecretArn") }
-        if operation == "RegisterDBProxyTargets", let proxy = try? proxy(input.required("DBProxyName"), in: state) {
-            secrets = proxy.logins.compactMap(\.secret)
+        return try await found + proxyCredentials(of: operation, input, in: state) + keyResources(of: operation, input)
+    }
+
+    /// The credentials that a call hands to a proxy, or opens to more of its clients. A proxy presents them to servers
+    /// that the caller may control, and no role limits which it can read.
+    private func proxyCredentials(of operation: String, _ input: Input, in state: DesiredState) -> [CallResource] {
+        var proxy = try? proxy(input.required("DBProxyName"), in: state)
+        // An empty ARN stands for the master user.
+        var secrets = input.structures("Auth").map { $0.isEmpty ? [""] : $0.map { $0.string("SecretArn") ?? "" } }
+        let isRegistration = operation == "RegisterDBProxyTargets"
+        if isRegistration { proxy?.target = try? target(input, in: state) }
+        if isRegistration || secrets == nil && input.string("DefaultAuthScheme") == "IAM_AUTH" {
+            secrets = proxy?.allowedLogins.map { $0.secret ?? "" }
         }
-        for arn in secrets where !arn.isEmpty {
-            var secret = CallResource(secret: arn, in: state, of: account)
-            secret.action = "secretsmanager:GetSecretValue"
-            found.append(secret)
+        return (secrets ?? []).compactMap { arn in
+            var resource =
+                arn.isEmpty
+                ? proxy.flatMap(state.cluster(of:)).map {
+                    CallResource(arn: account.arn("cluster", $0.id), tags: $0.tags)
+                }
+                : CallResource(secret: arn, in: state, of: account)
+            // Logging in as the master user is as good as resetting its password.
+            resource?.action = arn.isEmpty ? "rds:ModifyDBCluster" : "secretsmanager:GetSecretValue"
+            return resource
         }
-        return try await found + keyResources(of: operation, input)
     }
 
     /// Tag operations accept the ARN of any resource.

@@ -180,7 +180,10 @@ extension RDSService {
         var backups = sources(in: state).filter { $0.window != nil }
         for member in ["DbClusterResourceId", "DBClusterIdentifier"] {
             guard let name = input.string(member)?.lowercased(), !name.isEmpty else { continue }
-            backups = backups.filter { [$0.cluster.resourceID.lowercased(), $0.cluster.id].contains(name) }
+            // As in the authorization, a name does not stand for a resource ID.
+            backups = backups.filter {
+                $0.cluster.resourceID.lowercased() == name || member == "DBClusterIdentifier" && $0.cluster.id == name
+            }
             guard !backups.isEmpty else { throw noBackup(of: name) }
         }
         let filters = try Filters<Source>(
