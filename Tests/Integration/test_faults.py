@@ -243,7 +243,7 @@ def test_a_lone_writer_takes_its_volume_back_from_an_intruder(region, bank):
     path = region.directory / "run/intruder.json"
     path.write_text(json.dumps(settings))
     before = region.cluster()["epoch"]
-    with subprocess.Popen([region.program, "instance", "--config", path], stderr=subprocess.PIPE, text=True) as intruder:
+    with subprocess.Popen(["timeout", "120", region.program, "instance", "--config", path], stderr=subprocess.PIPE, text=True) as intruder:
         assert any("started" in line and "program" in line for line in intruder.stderr)
         intruder.terminate()
     bank.resume()

@@ -29,6 +29,8 @@ package struct PostgresEngine: EngineAdapter {
     )
     /// None: its temporary files are in its data directory.
     package let scratchDirectories: [String] = []
+    /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
+    package static let awaitsCheckpoint: Int32 = 75
     private static let standbySignal = "standby.signal"
 
     package var logFile: String { EngineLog.postgresql.path(in: settings.directory) }
@@ -274,11 +276,17 @@ package struct PostgresEngine: EngineAdapter {
     /// therefore removed: postgresql.org/docs/15/continuous-archiving.html. So are a reader's, which would retain WAL
     /// there and dead rows on the writer. That must happen through the shim, or the file table would keep their inodes.
     ///
+    /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
+    /// would believe that, and serve newer pages under older snapshots.
+    ///
     /// A standby's source is the region's choice, whatever ALTER SYSTEM says.
     private static let startScript = """
         facts=$("$1/pg_controldata" "$0")
         limits=$2 statements=$3 reset=$4 global=$5
         shift 5
+        [ ! -s "$0/standby.signal" ] ||
+            printf '%s\\n' "$facts" | grep -Eq 'in archive recovery|down in recovery|ending location: *0/0+$' ||
+            exit \(awaitsCheckpoint)
         if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
         case $facts in
             *'in archive recovery'* | *'shut down in recovery'*) [ -z "$global" ] || : >"$0/standby.signal" ;;

@@ -507,6 +507,11 @@ package final class InstanceRunner: Sendable {
         }
         // The reason for the exit may be only in the activity file.
         collector?.finish()
+        if role.part == .reader, exit == .code(PostgresEngine.awaitsCheckpoint) {
+            // It may have to replace that writer.
+            countAnsweringNodes()
+            throw ReaderWaits(description: "the writer has not completed a checkpoint since its promotion")
+        }
         // Report the exit first. A failover need not wait for the remaining processes, because they get fenced.
         let end = noteEnd(exit)
         try killLeftovers()

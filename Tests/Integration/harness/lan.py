@@ -31,7 +31,8 @@ def network():
                 ip("-n", NAME + zone, *line)
         yield
     finally:
-        for line in [["link", "delete", NAME], *(["netns", "delete", NAME + zone] for zone in ADDRESSES)]:
+        # A namespace would take its link with it only some time later, when the next network needs the name.
+        for line in [["link", "delete", NAME], *([kind, "delete", NAME + zone] for zone in ADDRESSES for kind in ("link", "netns"))]:
             subprocess.run(["ip", *line], capture_output=True)
 
 
