@@ -197,7 +197,8 @@ def test_stop_and_start_as_a_whole(api, trio):
     wait_settled(api, trio)
     cluster = api.cluster(trio)
     assert ask(cluster["Endpoint"], "SELECT count(*) > 1000 FROM t") is True
-    assert ask(cluster["ReaderEndpoint"], "SELECT pg_is_in_recovery()") is True
+    # The endpoint learns of the readers a moment after the API does, and leads to the writer until then.
+    until("the endpoint leads to a reader", lambda: ask(cluster["ReaderEndpoint"], "SELECT pg_is_in_recovery()"), 30)
 
 
 def test_deleting_the_writer_promotes_a_reader(api):
