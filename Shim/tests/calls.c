@@ -23,6 +23,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <sys/xattr.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -572,6 +573,10 @@ int main(int count, char **arguments) {
     fd = open("direct", O_WRONLY | O_TRUNC);
     MUST(fd >= 0 && size_of("direct") == 0 && write(fd, page, 77) == 77);
     close(fd);
+    // `cp -p` sets the mode through an access control list, unless the file system has none.
+    FAILS(setxattr("direct", "user.note", "x", 1, 0) < 0, ENOTSUP);
+    FAILS(lsetxattr("direct", "user.note", "x", 1, 0) < 0, ENOTSUP);
+    MUST(system("chmod 754 direct && cp -p direct preserved") == 0);
     fd = creat("direct", 0600);
     MUST(fd >= 0 && write(fd, page, 78) == 78);
     close(fd);
