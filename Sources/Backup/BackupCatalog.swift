@@ -146,14 +146,14 @@ package struct BackupCatalog: Sendable {
     ///
     /// - Parameters:
     ///   - points: if empty, nothing is left of the volume
-    ///   - lost: the LSNs of restore points that are needed too, but missing
+    ///   - wanted: the LSNs of the restore points to keep, if some may be missing from `points`
     /// - Returns: the names of needed objects that are missing and of damaged manifests, ascending
     @discardableResult
-    package func removeAll(but points: [RestorePoint], lost: Set<UInt64> = [], of volume: VolumeID) throws -> [String] {
+    package func removeAll(but points: [RestorePoint], wanted: Set<UInt64> = [], of volume: VolumeID) throws -> [String]
+    {
         try removePoints(but: points, of: volume)
         var needed = NeededObjects(of: volume, in: self)
-        try needed.add(points.flatMap(\.groups))
-        try needed.add(lostPoints: lost)
+        try needed.add(points, of: wanted)
         return try removeObjects(but: needed)
     }
 

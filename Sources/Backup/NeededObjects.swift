@@ -22,10 +22,13 @@ struct NeededObjects {
         for layer in segment.layers { names.insert(BackupCatalog.name(volume, group, layer: layer.number)) }
     }
 
-    /// The operator may still recover such a restore point, and it may need any object.
-    mutating func add(lostPoints lsns: Set<UInt64>) throws {
-        guard !lsns.isEmpty else { return }
-        names.formUnion(lsns.map { BackupCatalog.name(volume, point: $0) })
+    /// - Parameter wanted: the LSNs of the restore points to keep. Any that is not among `points` is lost. The operator
+    ///   may still recover it, and it may need any object
+    mutating func add(_ points: [RestorePoint], of wanted: Set<UInt64>) throws {
+        try add(points.flatMap(\.groups))
+        let lost = wanted.subtracting(points.map(\.lsn))
+        guard !lost.isEmpty else { return }
+        names.formUnion(lost.map { BackupCatalog.name(volume, point: $0) })
         names.formUnion(try catalog.store.list("\(volume)/g"))
     }
 

@@ -123,8 +123,8 @@ package final class VolumeBackup: Sendable {
         return try state.withLock { state in
             let points = try points(&state)
             if state.loads != loads { needed = NeededObjects(of: volume, in: catalog) }
-            try needed.add(points.flatMap(\.groups) + state.unfinished.groups.values)
-            try needed.add(lostPoints: chosen.subtracting(points.map(\.lsn)))
+            try needed.add(points, of: chosen)
+            try needed.add(state.unfinished.groups.values)
             for (group, segment) in state.unfinished.segments { needed.add(segment, of: group) }
             return (points, try catalog.removeObjects(but: needed))
         }

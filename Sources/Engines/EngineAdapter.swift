@@ -186,6 +186,8 @@ package protocol EngineAdapter: Sendable {
     /// Prepares the fresh mount of a reader (`settings.replication` has a source) before the engine starts on it. The
     /// changes stay local.
     func prepareReader(root: String) throws
+    /// What a reader is waiting for, if its engine's exit means that it is too early to start.
+    func readerObstacle(after exit: ChildProcess.Exit) -> String?
     /// On the instance that owns a secondary cluster's volume, sets the engine up to start as a read-only replica.
     func prepareSecondary(root: String) throws
     /// Opens a session with the running engine that does not depend on a user's password.
@@ -210,6 +212,7 @@ extension EngineAdapter {
     /// An empty file that shows that a volume has been converted to this version.
     package func upgradeMark(in root: String) -> String { "\(root)/upgraded-to-\(settings.majorVersion ?? 0)" }
 
+    package func readerObstacle(after exit: ChildProcess.Exit) -> String? { nil }
     package func recovery(_ mount: EngineMount) throws -> Launch { throw noUpgrade }
     package func upgrade(from former: InstalledEngine, _ mount: EngineMount) throws -> Launch { throw noUpgrade }
 

@@ -13,8 +13,8 @@ extension DataDirectory {
     ///
     /// Only the control plane knows which proxies exist. A proxy that it has removed has no settings file.
     package func removeLeftovers(except instances: Set<String>) {
-        for mount in processes("mount-") where FileLock.holder(lock(of: mount)) == nil { removeMount(mount) }
-        let kept = Set(instances.map { "instance-\($0)" } + processes("mount-") + processes("proxy-"))
+        for mount in processes(.mount) where FileLock.holder(lock(of: mount)) == nil { removeMount(mount) }
+        let kept = Set(instances.map(RoleKind.instance.role) + processes(.mount) + processes(.proxy))
         for folder in [run, "\(path)/logs", tls] {
             for name in Self.names(in: folder) {
                 guard let role = Self.role(ofFile: name), !kept.contains(role) else { continue }
@@ -25,7 +25,7 @@ extension DataDirectory {
 
     /// Removes mounts that were killed. A mount whose process has not taken its lock yet is kept.
     package func removeKilledMounts() {
-        for mount in processes("mount-") where FileLock.isAbandoned(lock(of: mount)) { removeMount(mount) }
+        for mount in processes(.mount) where FileLock.isAbandoned(lock(of: mount)) { removeMount(mount) }
     }
 
     /// Removes all of a mount's local files, and kills its engine if that is still running.
@@ -59,9 +59,9 @@ extension DataDirectory {
         key?.withdraw()
     }
 
-    /// The roles with the given prefix that have a settings file.
-    private func processes(_ kind: String) -> [String] {
-        let settings = Self.names(in: run).filter { $0.hasPrefix(kind) && $0.hasSuffix(".json") }
+    /// The roles of a kind that have a settings file.
+    private func processes(_ kind: RoleKind) -> [String] {
+        let settings = Self.names(in: run).filter { kind.includes($0) && $0.hasSuffix(".json") }
         return settings.map { String($0.dropLast(".json".count)) }
     }
 
@@ -75,9 +75,9 @@ extension DataDirectory {
     private static func role(ofFile name: String) -> String? {
         var stem = name.prefix { $0 != "." }
         let isEngine = stem.hasPrefix("engine-")
-        let isProxy = stem.hasPrefix("proxy-") && (name.hasSuffix(".pem") || name.hasSuffix(".key"))
+        let isProxy = RoleKind.proxy.includes(stem) && (name.hasSuffix(".pem") || name.hasSuffix(".key"))
         if isEngine || isProxy, let hash = stem.lastIndex(of: "-") { stem = stem[..<hash] }
-        if isEngine { return "instance-\(stem.dropFirst("engine-".count))" }
-        return ["instance-", "proxy-", "mount-", "backup-"].contains { stem.hasPrefix($0) } ? String(stem) : nil
+        if isEngine { return RoleKind.instance.role(stem.dropFirst("engine-".count)) }
+        return RoleKind.allCases.contains { $0.includes(stem) } ? String(stem) : nil
     }
 }

@@ -304,12 +304,12 @@ package final class VolumeDriver: Sendable {
 
     /// - Parameter isBrief: without the protection groups' members, of which a large volume has very many
     package func status(isBrief: Bool = false) -> DriverStatus {
-        let takeover = core.withLock { $0.phase == .recovering } ? takeoverProgress : nil
+        let nodes = transport.nodes
         return core.withLock { core in
             let known = isBrief ? nil : core.writer
             let counters = core.ring?.counters
             let end = core.writer?.end ?? core.vdl
-            var waiting = takeover
+            var waiting = core.phase == .recovering ? core.takeoverProgress(among: nodes) : nil
             if let batch = core.inFlight.first, let writer = core.writer {
                 let behind = Set(
                     batch.parts.flatMap { part in

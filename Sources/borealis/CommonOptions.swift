@@ -166,7 +166,9 @@ extension Encodable {
 }
 
 /// - Parameter range: by default, the ports of an engine
-func validatePort(_ port: Int?, _ option: String = "--port", in range: ClosedRange<Int> = Ports.unprivileged) throws {
-    guard let port, !range.contains(port) else { return }
+func validatePort(_ port: Int?, _ option: String = "--port", in range: ClosedRange<Int>? = nil) throws {
+    guard let port else { return }
+    let range = range ?? Ports.unprivileged
+    guard !range.contains(port) else { return }
     throw ValidationError("\(option) \(port) is not between \(range.lowerBound) and \(range.upperBound)")
 }

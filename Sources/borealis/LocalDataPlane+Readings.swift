@@ -20,13 +20,10 @@ extension LocalDataPlane {
         return await withTaskGroup(of: [MetricReading].self) { group in
             // Query concurrently, so that an unresponsive process loses only its own readings and costs at most one
             // timeout.
-            for process in report.processes where process.role.hasPrefix("proxy-") {
-                guard let pid = process.pid else { continue }
+            for process in report.processes {
+                guard let id = RoleKind.proxy.name(in: process.role), let pid = process.pid else { continue }
                 let file = DataDirectory(path: report.directory).configuration(process.role)
-                group.addTask {
-                    let id = String(process.role.dropFirst("proxy-".count))
-                    return (try? await Blocking.run { try Self.proxy(id, pid, file) }) ?? []
-                }
+                group.addTask { (try? await Blocking.run { try Self.proxy(id, pid, file) }) ?? [] }
             }
             for instance in report.clusters.flatMap(\.members) where instance.pid != nil {
                 group.addTask { Self.engine(instance.id, try? await inspect(instance.id, .machine).machine) }

@@ -187,7 +187,7 @@ struct ProxyRole: ParsableCommand {
             let directory = try region.readableDirectory().run
             let files = (try? Directory.names(in: directory)) ?? []
             let found = files.filter {
-                $0.hasPrefix("proxy-") && $0.hasSuffix(".json") && !$0.hasSuffix(".targets.json")
+                RoleKind.proxy.includes($0) && $0.hasSuffix(".json") && !$0.hasSuffix(".targets.json")
             }
             guard !found.isEmpty else {
                 throw RegionError(

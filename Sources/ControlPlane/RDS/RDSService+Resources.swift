@@ -84,22 +84,24 @@ extension RDSService {
     /// that the caller may control, and no role limits which it can read.
     private func proxyCredentials(of operation: String, _ input: Input, in state: DesiredState) -> [CallResource] {
         var proxy = try? proxy(input.required("DBProxyName"), in: state)
-        // An empty ARN stands for the master user.
-        var secrets = input.structures("Auth").map { $0.isEmpty ? [""] : $0.map { $0.string("SecretArn") ?? "" } }
+        var logins = input.structures("Auth").map { entries in
+            entries.isEmpty ? [ProxyRecord.Login()] : entries.map { ProxyRecord.Login(secret: $0.string("SecretArn")) }
+        }
         let isRegistration = operation == "RegisterDBProxyTargets"
         if isRegistration { proxy?.target = try? target(input, in: state) }
-        if isRegistration || secrets == nil && input.string("DefaultAuthScheme") == "IAM_AUTH" {
-            secrets = proxy?.allowedLogins.map { $0.secret ?? "" }
+        if isRegistration || logins == nil && input.string("DefaultAuthScheme") == "IAM_AUTH" {
+            logins = proxy?.allowedLogins
         }
-        return (secrets ?? []).compactMap { arn in
-            var resource =
-                arn.isEmpty
-                ? proxy.flatMap(state.cluster(of:)).map {
-                    CallResource(arn: account.arn("cluster", $0.id), tags: $0.tags)
-                }
-                : CallResource(secret: arn, in: state, of: account)
-            // Logging in as the master user is as good as resetting its password.
-            resource?.action = arn.isEmpty ? "rds:ModifyDBCluster" : "secretsmanager:GetSecretValue"
+        return (logins ?? []).compactMap { login in
+            var resource: CallResource?
+            if let secret = login.secret, !secret.isEmpty {
+                resource = CallResource(secret: secret, in: state, of: account)
+                resource?.action = "secretsmanager:GetSecretValue"
+            } else if let cluster = proxy.flatMap(state.cluster(of:)) {
+                // Logging in as the master user is as good as resetting its password.
+                resource = CallResource(arn: account.arn("cluster", cluster.id), tags: cluster.tags)
+                resource?.action = "rds:ModifyDBCluster"
+            }
             return resource
         }
     }

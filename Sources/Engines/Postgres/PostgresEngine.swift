@@ -30,7 +30,7 @@ package struct PostgresEngine: EngineAdapter {
     /// None: its temporary files are in its data directory.
     package let scratchDirectories: [String] = []
     /// The exit code of a reader whose writer has not completed a checkpoint since its promotion.
-    package static let awaitsCheckpoint: Int32 = 75
+    private static let awaitsCheckpoint: Int32 = 75
     private static let standbySignal = "standby.signal"
 
     package var logFile: String { EngineLog.postgresql.path(in: settings.directory) }
@@ -92,6 +92,10 @@ package struct PostgresEngine: EngineAdapter {
     }
 
     package func startPoint<P>(_ find: () throws -> P) throws -> (found: P, obstacle: String?)? { nil }
+
+    package func readerObstacle(after exit: ChildProcess.Exit) -> String? {
+        exit == .code(Self.awaitsCheckpoint) ? "the writer has not completed a checkpoint since its promotion" : nil
+    }
 
     /// With this file the server first replays the WAL that is there, as after any crash, and then streams from the
     /// writer. Its content tells `startScript` that this is a reader.

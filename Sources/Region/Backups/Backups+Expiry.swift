@@ -150,7 +150,7 @@ extension Backups {
             points = try catalog.points(of: volume)
             let kept = try choose(points)
             points.removeAll { !kept.contains($0.lsn) }
-            lost = try catalog.removeAll(but: points, lost: kept.subtracting(points.map(\.lsn)), of: volume)
+            lost = try catalog.removeAll(but: points, wanted: kept, of: volume)
         }
         let known = state.withLock { exchange(&$0.volumes[volume, default: Volume()].lost, with: lost) }
         if known != lost, let damage = damage(of: volume) {

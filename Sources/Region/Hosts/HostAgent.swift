@@ -196,7 +196,7 @@ package final class HostAgent: Sendable {
     /// Called after a process exits and before it is restarted.
     private func awaitPermission(for role: String) {
         defer { news.signal() }
-        guard role.hasPrefix("instance-") else { return }
+        guard RoleKind.instance.includes(role) else { return }
         // Leftover engine processes can no longer commit, but would keep their clients waiting.
         _ = try? signalEngine(of: role, SIGKILL)
         waiting.withLock { _ = $0.insert(role) }
@@ -319,9 +319,9 @@ package final class HostAgent: Sendable {
             children.withLock { $0[role] = nil }
         case .hold(let role, let fault): children.withLock { $0[role] }?.hold(by: fault)
         case .signal(let role, let number): children.withLock { $0[role] }?.signal(number)
-        case .signalEngine(let id, let number): return try signalEngine(of: "instance-\(id)", number)
+        case .signalEngine(let id, let number): return try signalEngine(of: RoleKind.instance.role(id), number)
         case .removeInstance(let id):
-            let settings = try? RoleConfiguration.load(directory.configuration("instance-\(id)"))
+            let settings = try? RoleConfiguration.load(directory.configuration(RoleKind.instance.role(id)))
             try machine.removeInstance(id, settings?.instances.first?.engine)
         case .makeNodeDirectory(let path): try machine.makeNodeDirectory(path)
         case .keep: try parcel?.unpack(in: directory)

@@ -48,7 +48,7 @@ struct LocalMachine: Machine {
         // What the engine's account could not remove may still be under its control.
         EngineFile.removeDirectory(directory.instance(id), of: nil)
         // The process's settings contain the master password.
-        try? FileManager.default.removeItem(atPath: directory.configuration("instance-\(id)"))
+        try? FileManager.default.removeItem(atPath: directory.configuration(RoleKind.instance.role(id)))
     }
 
     func makeNodeDirectory(_ path: String) throws {

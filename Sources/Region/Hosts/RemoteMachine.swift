@@ -167,7 +167,7 @@ final class RemoteMachine: Machine {
 
     /// On a lost host, removal is deferred until the host is back: see `Supervisor.tidy`.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
-        try? FileManager.default.removeItem(atPath: directory.configuration("instance-\(id)"))
+        try? FileManager.default.removeItem(atPath: directory.configuration(RoleKind.instance.role(id)))
         if contact != nil { try perform(.removeInstance(id), timeoutSeconds: Self.removalSeconds) }
     }
 

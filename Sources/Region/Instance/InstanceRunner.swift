@@ -507,10 +507,10 @@ package final class InstanceRunner: Sendable {
         }
         // The reason for the exit may be only in the activity file.
         collector?.finish()
-        if role.part == .reader, exit == .code(PostgresEngine.awaitsCheckpoint) {
-            // It may have to replace that writer.
+        if role.part == .reader, let obstacle = engine.readerObstacle(after: exit) {
+            // It may have to replace the writer that it waits for.
             countAnsweringNodes()
-            throw ReaderWaits(description: "the writer has not completed a checkpoint since its promotion")
+            throw ReaderWaits(description: obstacle)
         }
         // Report the exit first. A failover need not wait for the remaining processes, because they get fenced.
         let end = noteEnd(exit)

@@ -93,7 +93,9 @@ extension RegionSetup {
     func host(ofRole role: String) throws -> HostRecord? {
         guard !hosts.isEmpty else { return nil }
         if let node = try metadata.nodes().first(where: { $0.role == role }) { return host(ofZone: node.id.zoneName) }
-        return try metadata.instances().first { "instance-\($0.id)" == role }.flatMap { host(ofZone: $0.zone) }
+        return try metadata.instances().first { RoleKind.instance.role($0.id) == role }.flatMap {
+            host(ofZone: $0.zone)
+        }
     }
 
     /// The address of a zone's machine. Nil in a single-machine region, or if the machine is lost.

@@ -29,7 +29,7 @@ extension RegionSetup {
             switch layout {
             case .compact: roles[0].instances.append(settings)
             case .zones:
-                var configuration = try base("instance-\(instance.id)")
+                var configuration = try base(RoleKind.instance.role(instance.id))
                 configuration.instances = [settings]
                 roles.append(configuration)
             }

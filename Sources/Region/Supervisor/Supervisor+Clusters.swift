@@ -296,7 +296,7 @@ extension Supervisor {
         try release(id)
         CrashPoint.pass("instance-released")
         guard !instances().contains(where: { $0.id == id }),
-            setup.layout == .compact || !keepers.contains(where: { $0.role == "instance-\(id)" })
+            setup.layout == .compact || !keepers.contains(where: { $0.role == RoleKind.instance.role(id) })
         else { return }
         let role = try? setup.instance(stopped)
         // The directory may hold the only record that the volume is filled. Without that record, the next instance
@@ -343,7 +343,7 @@ extension Supervisor {
         }
         guard setup.layout == .zones else { return tellStorageProcesses(Adoption(key: key, instance: settings)) }
         if !keyKnown { tellStorageProcesses(Adoption(key: key, instance: nil)) }
-        let role = "instance-\(record.id)"
+        let role = RoleKind.instance.role(record.id)
         guard let keeper = keepers.first(where: { $0.role == role }) else {
             guard let configuration = try setup.roles().first(where: { $0.role == role }) else { return }
             return try startProcess(configuration)
@@ -440,7 +440,7 @@ extension Supervisor {
             for keeper in keepers where keeper.hostsNodes && keeper.pid != nil {
                 _ = try keeper.client.send(request, timeoutSeconds: 10)
             }
-        case .zones: endProcess("instance-\(id)")
+        case .zones: endProcess(RoleKind.instance.role(id))
         }
     }
 

@@ -174,6 +174,6 @@ extension Supervisor {
 
     func hasEnded(_ instance: String) -> Bool {
         heard(of: instance) == nil
-            && (setup.layout == .compact || !keepers.contains { $0.role == "instance-\(instance)" })
+            && (setup.layout == .compact || !keepers.contains { $0.role == RoleKind.instance.role(instance) })
     }
 }

@@ -163,8 +163,7 @@ extension Supervisor {
     /// Called before an instance's process is restarted. A writer's restart waits for the outcome of the failover, so
     /// that it cannot use stale settings to take the volume from its successor.
     func awaitVerdict(role: String) {
-        guard role.hasPrefix("instance-"), !isEnding else { return }
-        let id = String(role.dropFirst("instance-".count))
+        guard let id = RoleKind.instance.name(in: role), !isEnding else { return }
         // Leftover engine processes can no longer commit, but would keep their clients waiting.
         _ = try? signalEngine(of: id, SIGKILL)
         let decision = ContinuousClock.now + .seconds(2)

@@ -51,7 +51,8 @@ extension Supervisor {
         switch setup.layout {
         case .zones:
             let keeper = try keeper(ofZone: zone)
-            let lost = [keeper] + keepers.filter { keeper in instances.contains { keeper.role == "instance-\($0)" } }
+            let lost =
+                [keeper] + keepers.filter { keeper in instances.contains { keeper.role == RoleKind.instance.role($0) } }
             let names = lost.map { "\($0.role) (\($0.pid.map { "process \($0)" } ?? "not running"))" }
             for keeper in lost { keeper.hold(by: fault.text) }
             return "SIGKILL sent to \(names.joined(separator: ", ")), down until `borealis fault heal`\(remark)"
@@ -168,7 +169,7 @@ extension Supervisor {
     private func freezeWriter(_ fault: FaultCommand) throws -> String {
         let id = try runningWriter(of: clusterID(fault.cluster))
         frozen.withLock { _ = $0.insert(id) }
-        let own = keepers.first { $0.role == "instance-\(id)" }
+        let own = keepers.first { $0.role == RoleKind.instance.role(id) }
         let what = own?.pid.map { "the process of \(id), \($0), and " } ?? ""
         own?.signal(SIGSTOP)
         let count = try signalEngine(of: id, SIGSTOP)
@@ -186,7 +187,7 @@ extension Supervisor {
     func thaw() throws {
         for id in frozen.withLock({ $0 }) {
             _ = try signalEngine(of: id, SIGCONT)
-            keepers.first { $0.role == "instance-\(id)" }?.signal(SIGCONT)
+            keepers.first { $0.role == RoleKind.instance.role(id) }?.signal(SIGCONT)
             frozen.withLock { _ = $0.remove(id) }
             // The instance may have missed a change of writer.
             guard !isEnding, let record = try setup.metadata.instances().first(where: { $0.id == id }) else { continue }

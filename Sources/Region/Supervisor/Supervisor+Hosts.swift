@@ -136,14 +136,14 @@ extension Supervisor {
     private func end(_ report: HostReport, on host: RemoteMachine) throws {
         let records = try setup.metadata.instances()
         // An instance's name may since have been reused in another zone.
-        let elsewhere = Set(records.filter { $0.zone != host.line.host.zone }.map { "instance-\($0.id)" })
+        let elsewhere = Set(records.filter { $0.zone != host.line.host.zone }.map { RoleKind.instance.role($0.id) })
         func isKept(_ role: String) -> Bool { keepers.contains { $0.role == role } && !elsewhere.contains(role) }
-        let instances = report.processes.map(\.role).filter { $0.hasPrefix("instance-") }
+        let instances = report.processes.map(\.role).filter(RoleKind.instance.includes)
         for role in instances where !isKept(role) {
             try host.perform(.end(role: role, seconds: Self.endSeconds), timeoutSeconds: Self.endSeconds * 2)
         }
         let known = Set(records.filter { $0.zone == host.line.host.zone }.map(\.id))
-        for id in report.instances.keys where !known.contains(id) && !isKept("instance-\(id)") {
+        for id in report.instances.keys where !known.contains(id) && !isKept(RoleKind.instance.role(id)) {
             try host.removeInstance(id, nil)
         }
     }

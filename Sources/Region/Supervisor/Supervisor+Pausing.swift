@@ -177,7 +177,7 @@ extension Supervisor {
 
     private func startAgain(_ record: InstanceRecord) {
         // An exiting process accepts no commands.
-        let role = "instance-\(record.id)"
+        let role = RoleKind.instance.role(record.id)
         waitUntil { isEnding || !keepers.contains { $0.role == role && $0.isEnding } }
         // Wait for the endpoint process to free the instance's address. If that process has exited, it is already free.
         let address = EndpointRecord.id(instance: record.id)

@@ -11,13 +11,11 @@ extension Supervisor {
     /// The name of a proxy's default listener. Other listeners are named after their endpoints.
     private static let ownEndpoint = "default"
 
-    private static func role(ofProxy name: String) -> String { "proxy-\(name)" }
-
     /// Writes a proxy's settings and runs its process with them. Returns whether it is listening.
     ///
     /// A running process reloads its settings without dropping clients.
     func ensureProxy(_ command: ProxyCommand) throws -> Bool {
-        let role = Self.role(ofProxy: command.name)
+        let role = RoleKind.proxy.role(command.name)
         let encoder = JSONEncoder()
         encoder.outputFormatting = .sortedKeys
         try ConfigurationFile.write(try encoder.encode(command.targets), to: targetsFile(role))
@@ -37,7 +35,7 @@ extension Supervisor {
 
     /// The proxy's log and certificates stay until the next start, since it may only be without targets for a while.
     func removeProxy(_ name: String) {
-        let role = Self.role(ofProxy: name)
+        let role = RoleKind.proxy.role(name)
         if let keeper = keepers.first(where: { $0.role == role }) {
             keeper.stop(timeoutSeconds: Self.proxyStopSeconds)
             forget(keeper)

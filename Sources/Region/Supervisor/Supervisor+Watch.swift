@@ -287,7 +287,7 @@ extension Supervisor {
     func process(of instance: String) -> String {
         switch setup.layout {
         case .compact: keepers.first(where: \.hostsNodes)?.role ?? "storage"
-        case .zones: "instance-\(instance)"
+        case .zones: RoleKind.instance.role(instance)
         }
     }
 

@@ -26,7 +26,7 @@ package final class Supervisor: Sendable {
     var keepers: [any RoleKeeper] { children.withLock { $0 } }
     /// The processes that host storage nodes or instances and have an admin socket.
     var volumeKeepers: [any RoleKeeper] {
-        keepers.filter { $0.hostsNodes || $0.role.hasPrefix("instance") }
+        keepers.filter { $0.hostsNodes || RoleKind.instance.includes($0.role) }
     }
     /// The endpoint process's latest report.
     let endpointReport = Mutex(EndpointReport(endpoints: []))
@@ -238,7 +238,8 @@ package final class Supervisor: Sendable {
 
     /// The last supervisor may have ended between giving a cluster another volume and telling the hosts.
     private func startKeepers() throws {
-        let waiting = try setup.clusters().filter { $0.state == .cloned }.compactMap(\.writer).map { "instance-\($0)" }
+        let waiting = try setup.clusters().filter { $0.state == .cloned }.compactMap(\.writer).map(
+            RoleKind.instance.role)
         for keeper in keepers {
             guard waiting.contains(keeper.role) else {
                 keeper.start()
@@ -274,11 +275,12 @@ package final class Supervisor: Sendable {
         backups.isEnding.store(true, ordering: .releasing)
         // Stop the services first, so that no new requests arrive.
         let services = keepers.filter {
-            [ControlConfiguration.role, EndpointConfiguration.role].contains($0.role) || $0.role.hasPrefix("proxy-")
+            [ControlConfiguration.role, EndpointConfiguration.role].contains($0.role)
+                || RoleKind.proxy.includes($0.role)
         }
         services.forEachAtOnce { $0.stop(timeoutSeconds: Self.storageStopSeconds) }
         if isLeaving { handOverState() }
-        let instances = keepers.filter { $0.role.hasPrefix("instance") }
+        let instances = keepers.filter { RoleKind.instance.includes($0.role) }
         instances.forEachAtOnce { $0.stop(timeoutSeconds: Self.instanceStopSeconds) }
         let seconds = setup.layout == .compact ? Self.instanceStopSeconds : Self.storageStopSeconds
         keepers.filter(\.hostsNodes).forEachAtOnce { $0.stop(timeoutSeconds: seconds) }
@@ -472,7 +474,7 @@ package final class Supervisor: Sendable {
         return try mounts.withLock { [command] number in
             directory.removeKilledMounts()
             number += 1
-            let role = "mount-\(number)-\(getpid())"
+            let role = RoleKind.mount.role("\(number)-\(getpid())")
             let path = directory.configuration(role)
             try ConfigurationFile.save(try setup.mount(command, role: role), to: path)
             return path

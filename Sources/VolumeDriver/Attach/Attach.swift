@@ -156,15 +156,17 @@ extension VolumeDriver {
             return segment
         }
         // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
-        let enough = nodes.count - Membership.writeQuorum + 1
+        func witnesses(among count: Int) -> Int { count - Membership.writeQuorum + 1 }
+        // The members are not known until the nodes have answered.
         let found = transport.answers(
-            from: nodes, enough: enough, beside: nodes.count, to: { _ in .inventory }, read: read)
+            from: nodes, enough: witnesses(among: nodes.count), beside: nodes.count, to: { _ in .inventory }, read: read
+        )
         var (vdl, end) = (LSN.zero, LSN.zero)
         for segment in found.good {
             vdl = max(vdl, LSN(min(segment.scl, segment.vdl)))
             end = max(end, LSN(segment.scl))
         }
         let members = found.good.flatMap(\.sets).map(\.count).max() ?? Membership.copies
-        return (vdl, end, members - Membership.writeQuorum + 1 - found.good.count)
+        return (vdl, end, witnesses(among: members) - found.good.count)
     }
 }

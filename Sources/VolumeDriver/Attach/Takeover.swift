@@ -92,14 +92,9 @@ extension VolumeDriver {
     }
 
     /// What a takeover is waiting for.
-    var takeoverProgress: String {
+    private var takeoverProgress: String {
         let nodes = transport.nodes
-        return core.withLock { core in
-            let away = nodes.filter { !core.reachable.contains($0) }.map(\.description).joined(separator: ", ")
-            let needed = core.obstacle.map { "log records that no responding node has: \($0)" }
-            return "taking over: needs \(needed ?? "answers from 4 of 6 nodes")"
-                + (away.isEmpty ? "" : "; unreachable: \(away)")
-        }
+        return core.withLock { $0.takeoverProgress(among: nodes) }
     }
 
     /// The message that a recovery action sends to a segment, if any.
@@ -116,5 +111,14 @@ extension VolumeDriver {
             SegmentCommand(id: id(group, node), message: .push(header, epoch: epoch), payload: payloads[header])
         case .release, .blocked, .ready, .lost: nil
         }
+    }
+}
+
+extension VolumeDriver.Core {
+    func takeoverProgress(among nodes: [NodeID]) -> String {
+        let away = nodes.filter { !reachable.contains($0) }.map(\.description).joined(separator: ", ")
+        let needed = obstacle.map { "log records that no responding node has: \($0)" }
+        return "taking over: needs \(needed ?? "answers from 4 of 6 nodes")"
+            + (away.isEmpty ? "" : "; unreachable: \(away)")
     }
 }

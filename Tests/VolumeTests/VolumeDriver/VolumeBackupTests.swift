@@ -440,7 +440,7 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
             let document = try #require(try fixture.store.get(name))
             try fixture.store.remove(name)
             #expect(try fixture.backup.expire { _ in [first.lsn, second.lsn] }.lost == [name])
-            #expect(try fixture.catalog.removeAll(but: [], lost: [first.lsn], of: Self.volume) == [name])
+            #expect(try fixture.catalog.removeAll(but: [], wanted: [first.lsn], of: Self.volume) == [name])
             try fixture.store.put(name, document)
             #expect(try fixture.restore(first) == ["a": "1"])
         }
