@@ -151,8 +151,8 @@ extension VolumeDriver {
             let segment = status?.segments.first {
                 $0.volume == configuration.volume.description && $0.group == GroupID.namespace.value
             }
-            // A node that has lost its disk is no witness.
-            guard let segment else { throw DriverError("\(node) is not up, or has no copy") }
+            // A node that has lost its disk is no witness, nor is one that has yet to join.
+            guard let segment, segment.isMember else { throw DriverError("\(node) is not up, or has no copy") }
             return segment
         }
         // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
@@ -166,7 +166,8 @@ extension VolumeDriver {
             vdl = max(vdl, LSN(min(segment.scl, segment.vdl)))
             end = max(end, LSN(segment.scl))
         }
-        let members = found.good.flatMap(\.sets).map(\.count).max() ?? Membership.copies
+        // Vacancies count, because they may have been filled unknown to these nodes.
+        let members = max(Set(found.good.flatMap(\.sets).joined()).count, Membership.copies)
         return (vdl, end, witnesses(among: members) - found.good.count)
     }
 }

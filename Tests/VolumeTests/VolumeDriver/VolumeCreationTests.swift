@@ -63,6 +63,13 @@ import VolumeModel
         }
     }
 
+    @Test func `nodes that have yet to join a volume do not tell where its log ends`() throws {
+        try withDriver { driver, host in
+            for node in Self.nodes.suffix(3) { StorageHostTests.make(node, among: Array(Self.nodes[..<4]), on: host) }
+            #expect(throws: DriverError.self) { try driver.newestEnd() }
+        }
+    }
+
     @Test func `the segments of a takeover share their flushes`() throws {
         try withDriver { driver, host in
             #expect(try driver.createVolume())
