@@ -102,7 +102,11 @@ extension SegmentMachine {
     /// which may never happen.
     public var released: LSN {
         // The tenure that annulled them may not be flushed yet either.
-        guard lastToken <= flushedToken else { return floor.lsn }
+        lastToken <= flushedToken ? releasedByCheckpoint : floor.lsn
+    }
+
+    /// What `released` becomes once `checkpoint` is on disk.
+    public var releasedByCheckpoint: LSN {
         let last = LSN(.max)
         let needed = min(firstRetained ?? last, lost.map(\.end).min() ?? last)
         return LSN(needed.value - 1)

@@ -502,16 +502,16 @@ package final class StorageHost: Sendable {
 
     /// A new journal file that starts with every segment's state.
     func rotate(_ device: inout Device) throws(StorageFailure) {
-        let (entries, floors) = state.withLock { state in
+        let (entries, released) = state.withLock { state in
             (
                 checkpoint(of: state.segments.keys.sorted(), in: state),
-                state.absentees.isEmpty ? state.segments.mapValues(\.machine.floor.lsn) : nil
+                state.absentees.isEmpty ? state.segments.mapValues(\.machine.releasedByCheckpoint) : nil
             )
         }
         do { try device.journal.rotate(checkpoint: entries) } catch {
             // The journal may have filled its disk, and no new floor can be written to release its files.
-            guard let floors else { throw error }
-            try device.journal.makeRoom(checkpoint: entries) { floors[$0] }
+            guard let released else { throw error }
+            try device.journal.makeRoom(checkpoint: entries) { released[$0] }
             try device.journal.rotate(checkpoint: entries)
         }
     }

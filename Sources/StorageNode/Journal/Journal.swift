@@ -179,17 +179,17 @@ package final class Journal {
 
     /// Recycles files although the disk has no room for the next one. The floors that release them must be on disk
     /// first, so the checkpoint gets a file of just its own length. Call `rotate` afterwards.
-    /// - Parameter floors: those in the checkpoint; nil for an unknown segment
-    package func makeRoom(checkpoint: [JournalEntry], floors: (SegmentID) -> LSN?) throws(StorageFailure) {
+    /// - Parameter released: up to where the checkpoint makes a segment's parts obsolete; nil for an unknown segment
+    package func makeRoom(checkpoint: [JournalEntry], released: (SegmentID) -> LSN?) throws(StorageFailure) {
         closeFile()
-        guard let oldest = older.first, Self.isReleased(oldest.ends, floors) else { return }
+        guard let oldest = older.first, Self.isReleased(oldest.ends, released) else { return }
         do { try startFile(checkpoint: checkpoint, made: createEmptyFile) } catch {
             // Otherwise each retry would leave a file.
             if current.take() != nil { unlink(path(of: sequence)) }
             throw error
         }
         closeFile()
-        recycle(released: floors)
+        recycle(released: released)
     }
 
     private func closeFile() {

@@ -33,6 +33,7 @@ extension StorageHostTests {
     func `a journal that has filled its disk recycles its own files`(restarts: Bool) throws {
         try Self.withHost(journalFilesMax: 16) { host, directory in
             var load = Load(host: host, connection: host.connect { _ in })
+            try Self.leaveAnnulledPart(in: VolumeID(2), on: host, load.connection)
             try load.append(until: { host.journalStatistics().files == 3 })
             // No further file can be made.
             try FileManager.default.createDirectory(
@@ -46,6 +47,17 @@ extension StorageHostTests {
             try until(state: { "\(running.status())" }) { running.status()[0].state == .up }
             #expect(running.status()[0].segments[0].layered > 0)
         }
+    }
+
+    /// No floor will ever pass that part.
+    private static func leaveAnnulledPart(in volume: VolumeID, on host: StorageHost, _ connection: UInt64) throws {
+        make(a1, of: volume, on: host)
+        let end = try append(after: .zero, of: volume, on: host, connection)
+        let tenure = Tenure(
+            truncations: [Truncation(epoch: VolumeEpoch(1), from: .zero, bound: end)],
+            membership: Membership(epoch: MembershipEpoch(1), sets: [[a1]]))
+        let id = SegmentID(volume: volume, group: .namespace, node: a1)
+        host.deliver(.install(tenure), to: id, from: .driver(connection), payload: nil, create: false)
     }
 
     @Test func `a volume with an unavailable key keeps its data without blocking journal recycling`()
