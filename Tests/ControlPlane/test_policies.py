@@ -2,11 +2,14 @@
 """What the users of access keys may do: their policies, in IAM's language."""
 
 import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
 
 from conftest import ONCE, PASSWORD
+from harness.region import until
 from test_audit import found
 from test_protocol import code
 
@@ -239,6 +242,29 @@ def test_a_proxy_gets_the_master_user_only_from_whoever_may_modify_the_cluster(a
     for change in [{"Auth": wish["Auth"]}, {"DefaultAuthScheme": "IAM_AUTH"}]:
         assert "ModifyDBCluster" in one.refusal(rds.modify_db_proxy, DBProxyName=name, **change)
     api.rds.delete_db_proxy(DBProxyName=name)
+
+
+def test_concurrent_calls_do_not_get_a_proxy_the_master_user(api, user):
+    """Either call alone is allowed: the login while the proxy has no target, the target while it has only a secret."""
+    secret = api.client("secretsmanager").create_secret(Name=api.name("db"), SecretString='{"username": "u", "password": "p"}')
+    rds = user(statement("Allow", "*"), statement("Deny", "rds:ModifyDBCluster")).client("rds")
+    both = threading.Barrier(2, timeout=30)
+
+    def send_together(**_):
+        both.wait()
+
+    for operation in "RegisterDBProxyTargets", "ModifyDBProxy":
+        rds.meta.events.register(f"before-send.rds.{operation}", send_together)
+    for _ in range(3):
+        name = rds.create_db_proxy(**proxy(api.name("proxy"), SecretArn=secret["ARN"]))["DBProxy"]["DBProxyName"]
+        until("the proxy runs", lambda: rds.describe_db_proxies(DBProxyName=name)["DBProxies"][0]["Status"] == "available")
+        with ThreadPoolExecutor() as pool:
+            calls = [
+                pool.submit(rds.register_db_proxy_targets, DBProxyName=name, DBClusterIdentifiers=["demo"]),
+                pool.submit(rds.modify_db_proxy, DBProxyName=name, Auth=proxy(name, IAMAuth="REQUIRED")["Auth"])]
+        api.rds.delete_db_proxy(DBProxyName=name)
+        refusals = [call.exception() for call in calls if call.exception()]
+        assert len(refusals) == 1, refusals
 
 
 def test_a_proxy_s_arn_is_not_taken_for_another_s_name(api):

@@ -93,6 +93,9 @@ package struct APIEndpoint: Sendable {
     ) async throws(AWSError) -> HTTPResponseMessage {
         let (operation, input) = try WireCodec.read(request, model)
         record.begin(operation.name, input, of: model)
+        let lock = service.lock(for: operation.name)
+        await lock?.acquire()
+        defer { lock?.release() }
         let value: AWSValue
         do {
             let asked = Input(input)

@@ -80,6 +80,11 @@ extension RDSService {
         return try await found + proxyCredentials(of: operation, input, in: state) + keyResources(of: operation, input)
     }
 
+    /// One call sets a proxy's logins and another its target. Each is authorized for the combination.
+    func lock(for operation: String) -> AsyncLock? {
+        ["CreateDBProxy", "ModifyDBProxy", "RegisterDBProxyTargets"].contains(operation) ? proxyLock : nil
+    }
+
     /// The credentials that a call hands to a proxy, or opens to more of its clients. A proxy presents them to servers
     /// that the caller may control, and no role limits which it can read.
     private func proxyCredentials(of operation: String, _ input: Input, in state: DesiredState) -> [CallResource] {

@@ -15,6 +15,7 @@ package struct RDSService: HandlerService {
     let topics: TopicFile
     let keys: any KeyPlane
     let scratch = ScratchCatalogs()
+    let proxyLock = AsyncLock()
     /// Nil: there is no other region.
     let regions: RegionLink?
 

@@ -9,8 +9,7 @@ internal import Synchronization
 package actor StateKeeper {
     private let store: any StateStore
     private let current: Mutex<(state: DesiredState, version: Int)>
-    private var isWriting = false
-    private var waiting: [CheckedContinuation<Void, Never>] = []
+    private let writing = AsyncLock()
     /// Tasks waiting for a change, keyed by a unique number.
     private var watchers: [Int: CheckedContinuation<Void, Never>] = [:]
     private var lastWatcher = 0
@@ -29,8 +28,8 @@ package actor StateKeeper {
     package func update<Result: Sendable>(
         _ body: @Sendable (inout DesiredState) throws -> Result
     ) async throws -> Result {
-        await enter()
-        defer { leave() }
+        await writing.acquire()
+        defer { writing.release() }
         let old = state
         var new = old
         let result = try body(&new)
@@ -60,17 +59,4 @@ package actor StateKeeper {
     }
 
     private func wake(_ number: Int) { watchers.removeValue(forKey: number)?.resume() }
-
-    private func enter() async {
-        guard isWriting else {
-            isWriting = true
-            return
-        }
-        await withCheckedContinuation { waiting.append($0) }
-    }
-
-    /// Hands the turn to the next writer, if one waits.
-    private func leave() {
-        if waiting.isEmpty { isWriting = false } else { waiting.removeFirst().resume() }
-    }
 }
