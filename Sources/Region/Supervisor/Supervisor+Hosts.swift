@@ -18,13 +18,16 @@ extension Supervisor {
 
     // MARK: - Heartbeats
 
-    /// Sends heartbeats to a host while the region runs. The last one announces the deliberate shutdown.
+    /// Sends heartbeats to a host while the region runs. The last one announces the deliberate shutdown. A superseded
+    /// supervisor just falls silent, because a host that still hears it would take part in no election.
     func lead(_ host: RemoteMachine) {
         farewells.enter()
         Thread.detachNewThread { [self] in
-            while !isSayingGoodbye.load(ordering: .acquiring) {
+            while !isSayingGoodbye.load(ordering: .acquiring), superseded == nil {
                 var sent = Heartbeat()
-                do { try host.tell { sent.isLast ? nil : nextHeartbeat(to: host, after: &sent) } } catch {
+                do {
+                    try host.tell { sent.isLast || superseded != nil ? nil : nextHeartbeat(to: host, after: &sent) }
+                } catch {
                     logger.debug("cannot send a heartbeat to a host", metadata: ["error": "\(error)"])
                 }
                 usleep(UInt32(Self.newsMilliseconds) * 1000)

@@ -57,8 +57,7 @@ extension Supervisor {
     private func begin(_ command: NodeCommand, emit: (AdminReply) -> Bool) throws -> (old: NodeID, new: NodeID) {
         guard let node = try setup.metadata.nodes().first(where: { "\($0.id)" == command.node && $0.state != .leaving })
         else { throw RegionError("there is no node \(command.node)", remedy: "`borealis status` lists them") }
-        try checkIsDispensable(node.id)
-        try regainWriteQuorum(by: node.id, emit: emit)
+        if try !regainWriteQuorum(by: node.id, emit: emit) { try checkIsDispensable(node.id) }
         return try replacing.withLock { _ in try beginReplacing(node.id, directory: command.directory) }
     }
 
@@ -108,19 +107,22 @@ extension Supervisor {
     }
 
     /// Makes the node the fourth copy of any group that has only three left. A replacement needs a write quorum.
-    private func regainWriteQuorum(by node: NodeID, emit: (AdminReply) -> Bool) throws {
+    /// - Returns: whether there was such a group
+    @discardableResult
+    private func regainWriteQuorum(by node: NodeID, emit: (AdminReply) -> Bool) throws -> Bool {
         // Skip volumes that are being created, whose segments are missing from nodes too.
         let volumes = try replicatedVolumes().filter { $0.cluster?.state != .creating }.map(\.id)
-        guard let any = volumes.first else { return }
+        guard let any = volumes.first else { return false }
         let reader = try setup.reader(of: any)
         defer { reader.close() }
+        var wasNeeded = false
         while true {
             let groups = reader.lastCopies().filter { volumes.contains($0.volume) }
             guard let own = groups.first(where: { $0.empty.contains(node) }) else {
                 // Any group other than group 0 may just be in the middle of its creation. A group with a vacancy gets
                 // its fourth copy from the successor of an absent node.
                 let stuck = groups.filter { $0.group == .namespace && (!$0.hasVacancy || $0.members.contains(node)) }
-                guard let last = stuck.first else { return }
+                guard let last = stuck.first else { return wasNeeded }
                 let otherwise =
                     last.hasVacancy
                     ? "first start or replace a node that was down when the volume was created"
@@ -134,6 +136,7 @@ extension Supervisor {
                 throw RegionError(trouble, remedy: "run `borealis volume replace \(node)` again")
             }
             reader.reinstate(node, in: groups)
+            wasNeeded = true
             sleep(1)
         }
     }
