@@ -28,10 +28,13 @@ final class MariaLink: EngineLink {
     private let authority: String?
     /// Reader: the time of the latest writer start that has been replayed; empty if none was logged.
     private var writerStart: String?
-    /// The latest heartbeat that has been replayed, and when to look for locks if no other follows.
-    private var replayed: (beat: Int64?, due: ContinuousClock.Instant)?
+    /// The latest heartbeat that has been replayed, when to look for locks if no other follows, and how many looks in a
+    /// row have found one.
+    private var replayed: (beat: Int64?, due: ContinuousClock.Instant, sightings: Int)?
     /// How long a client's lock may hold up replay. Aurora restarts a reader that is this far behind.
     private static let lockPatience = Duration.seconds(60)
+    /// Replay may have stood still for another reason, and then meet a lock that is held only briefly.
+    private static let sightingsMin = 3
     private var secondary: MariaSecondary
 
     init(_ session: MariaSession, _ settings: ReplicationSettings, authority: String?) {
@@ -111,11 +114,12 @@ final class MariaLink: EngineLink {
 
     /// Whether replay has stood still for too long and is waiting for a lock, which an idle transaction can hold.
     private func isLockedOut(at beat: Int64?) throws -> Bool {
-        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now + Self.lockPatience) }
+        if replayed == nil || replayed?.beat != beat { replayed = (beat, .now + Self.lockPatience, 0) }
         guard let replayed, replayed.due < .now else { return false }
         // InnoDB refreshes its transaction list only if nobody has read it for 0.1 s.
-        self.replayed?.due = .now + .seconds(1)
-        return try !blockedWorkers().isEmpty
+        let sightings = try blockedWorkers().isEmpty ? 0 : replayed.sightings + 1
+        self.replayed = (beat, .now + .seconds(1), sightings)
+        return sightings >= Self.sightingsMin
     }
 
     /// The ids of the replay threads that are waiting for a lock.

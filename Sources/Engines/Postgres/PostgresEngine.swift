@@ -288,7 +288,7 @@ package struct PostgresEngine: EngineAdapter {
         facts=$("$1/pg_controldata" "$0")
         limits=$2 statements=$3 reset=$4 global=$5
         shift 5
-        [ ! -s "$0/standby.signal" ] ||
+        [ ! -s "$0/standby.signal" ] || [ -z "$facts" ] ||
             printf '%s\\n' "$facts" | grep -Eq 'in archive recovery|down in recovery|ending location: *0/0+$' ||
             exit \(awaitsCheckpoint)
         if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
