@@ -188,6 +188,16 @@ def test_partition_below_quorum(region, bank):
 
 
 @pytest.mark.long
+def test_a_fault_ends_with_the_process_that_holds_it(region, bank):
+    bank.may_break = True
+    region.fault("kill-node", "b2")
+    kill(next(node["pid"] for node in region.status()["nodes"] if node["id"] == "b1"))
+    region.wait("the fault is no longer listed", lambda status: status["faults"] == [], 60)
+    region.wait_nodes("up")
+    bank.wait_for_commits(20)
+
+
+@pytest.mark.long
 def test_slow_disk(region, bank):
     for zone in "abc":
         region.fault("slow-disk", zone, "--ms", "200")

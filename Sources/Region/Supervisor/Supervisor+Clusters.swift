@@ -447,6 +447,6 @@ extension Supervisor {
     /// Whether a zone's machine is unreachable or has a failed disk, or `borealis fault` has killed the zone.
     func isDown(zone: String) -> Bool {
         if let host = hosts[zone], host.contact == nil || host.report?.disk != nil { return true }
-        return faults.withLock { $0.texts.contains(FaultCommand(.killAZ, zone: zone).text) }
+        return faults.withLock { $0.hasKilled(zone: zone) }
     }
 }

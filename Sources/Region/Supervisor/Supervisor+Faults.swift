@@ -28,20 +28,26 @@ extension Supervisor {
             case .killInstance:
                 throw RegionError("this fault is for internal use only", remedy: "use kill-az or crash-writer")
             }
-        switch fault.kind {
-        case .heal, .crashWriter, .corrupt, .startNode, .killInstance: break
-        case .slowDisk:
-            // In the `compact` layout, all zones share one disk.
-            let former = setup.layout == .zones ? "slow-disk \(fault.zone ?? "") " : "slow-disk "
-            faults.withLock { state in
-                state.texts.removeAll { $0.hasPrefix(former) }
-                if fault.milliseconds != 0 { state.texts.append(fault.text) }
-            }
-        case .killAZ, .killNode, .partition, .freezeWriter, .partitionWriter:
-            faults.withLock { $0.texts.append(fault.text) }
-        }
+        try record(fault)
         logger.warning("fault injected", metadata: ["fault": "\(fault.text)"])
         return note
+    }
+
+    /// Notes a fault that lasts.
+    private func record(_ fault: FaultCommand) throws {
+        let holder: (any RoleKeeper)?
+        switch fault.kind {
+        case .heal, .crashWriter, .corrupt, .startNode, .killInstance: return
+        case .killAZ, .freezeWriter, .partitionWriter: holder = nil
+        case .killNode: holder = try checked(node: fault.node).1
+        case .slowDisk, .partition: holder = try keeper(ofZone: checked(zone: fault.zone))
+        }
+        let entry = ActiveFaults.Entry(command: fault, role: holder?.role, pid: holder?.pid)
+        faults.withLock { state in
+            // A process has one journal device, and so one delay.
+            state.entries.removeAll { fault.kind == .slowDisk && $0.command.kind == .slowDisk && $0.role == entry.role }
+            if fault.milliseconds != 0 { state.entries.append(entry) }
+        }
     }
 
     private func killZone(_ fault: FaultCommand) throws -> String {
@@ -88,10 +94,7 @@ extension Supervisor {
     private func startNode(_ fault: FaultCommand) throws -> String {
         let (node, keeper) = try checked(node: fault.node)
         try tell(keeper, FaultCommand(.startNode, node: node))
-        faults.withLock { state in
-            state.nodesDown.removeAll { $0 == node }
-            state.texts.removeAll { $0 == FaultCommand(.killNode, node: node).text }
-        }
+        faults.withLock { $0.forget(node: node) }
         return "node \(node) is started"
     }
 
@@ -116,11 +119,7 @@ extension Supervisor {
             }
         }
         if let failure { throw failure }
-        faults.withLock { state in
-            state.texts.removeAll { healed.texts.contains($0) }
-            state.nodesDown.removeAll { healed.nodesDown.contains($0) }
-            state.instancesDown.removeAll { healed.instancesDown.contains($0) }
-        }
+        faults.withLock { $0.subtract(healed) }
         for record in try setup.metadata.instances() where healed.instancesDown.contains(record.id) && record.isRunning
         {
             try adopt(record, keyKnown: true)

@@ -304,11 +304,7 @@ extension Supervisor {
             node.state = .retired
             try setup.metadata.save([node])
             try setup.saveCopies()
-            let id = "\(node.id)"
-            faults.withLock { state in
-                state.nodesDown.removeAll { $0 == id }
-                state.texts.removeAll { $0 == FaultCommand(.killNode, node: id).text }
-            }
+            faults.withLock { $0.forget(node: "\(node.id)") }
         }
     }
 

@@ -22,7 +22,7 @@ extension Supervisor {
             clusters: try clusters(answers), nodes: nodes(answers),
             processes: ownProcess() + keepers.map { StatusReport.Process($0) },
             layout: setup.layout.rawValue, directory: directory.path, uptimeSeconds: uptime / .seconds(1),
-            faults: faults.withLock { $0.texts }, network: network(), failedDisks: failedDisks)
+            faults: faults.withLock { $0 }.texts(among: keepers), network: network(), failedDisks: failedDisks)
         if !hosts.isEmpty { report.supervisor = setup.address?.description }
         return report
     }

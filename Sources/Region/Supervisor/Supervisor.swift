@@ -49,8 +49,7 @@ package final class Supervisor: Sendable {
     /// Started only in a multi-machine region.
     let disk = DiskProbe()
     let logger: Logger
-    /// Faults in force, as text, and the nodes they keep down.
-    let faults = Mutex(Faults())
+    let faults = Mutex(ActiveFaults())
     private let lock: FileLock
     private let server: Mutex<AdminServer?> = Mutex(nil)
     private let started = ContinuousClock.now
@@ -75,12 +74,6 @@ package final class Supervisor: Sendable {
     let replacementTrouble = Mutex<String?>(nil)
     /// Only the thread that watches the storage nodes changes them.
     let standIns = Mutex(StandIns())
-
-    struct Faults {
-        var texts: [String] = []
-        var nodesDown: [String] = []
-        var instancesDown: [String] = []
-    }
 
     /// Locks and prepares the directory. Errors include a remedy.
     package init(

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The injected faults that `heal` has yet to undo, and what they keep down.
+struct ActiveFaults {
+    struct Entry: Equatable {
+        var command: FaultCommand
+        /// The process that holds the fault in its memory. Nil if a restart does not end it.
+        var role: String?
+        var pid: Int32?
+    }
+
+    var entries: [Entry] = []
+    var nodesDown: [String] = []
+    var instancesDown: [String] = []
+
+    /// The faults in force, in command-line syntax.
+    func texts(among keepers: [any RoleKeeper]) -> [String] {
+        entries.filter { entry in
+            !keepers.contains { $0.role == entry.role && $0.pid != nil && $0.pid != entry.pid }
+        }.map(\.command.text)
+    }
+
+    func hasKilled(zone: String) -> Bool { entries.contains { $0.command.kind == .killAZ && $0.command.zone == zone } }
+
+    /// For a node that has been started or replaced.
+    mutating func forget(node: String) {
+        nodesDown.removeAll { $0 == node }
+        entries.removeAll { $0.command.kind == .killNode && $0.command.node == node }
+    }
+
+    mutating func subtract(_ healed: ActiveFaults) {
+        entries.removeAll(where: healed.entries.contains)
+        nodesDown.removeAll(where: healed.nodesDown.contains)
+        instancesDown.removeAll(where: healed.instancesDown.contains)
+    }
+}
