@@ -48,7 +48,7 @@ package final class VolumeExport: Sendable {
 extension Supervisor {
     func place(of command: VolumeCommand) throws -> VolumeExport.Place {
         let id = try clusterID(command.cluster)
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }), cluster.state == .available,
+        guard let cluster = try setup.metadata.cluster(id), cluster.state == .available,
             let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume })
         else { throw RegionError("\(id) is still being created", remedy: "wait until it is available") }
         if let obstacle = setup.keyObstacle(to: cluster) { throw obstacle }
@@ -69,7 +69,7 @@ extension Supervisor {
     /// Finds the start LSN as a reader does, but fails if it is inexact: a reader is soon remounted, whereas a copy
     /// would stay wrong.
     private func startPoint(of cluster: ClusterRecord) throws -> UInt64 {
-        guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
+        guard let writer = try setup.metadata.instance(cluster.writer) else {
             throw RegionError("the cluster \(cluster.id) has no writer", remedy: "add an instance to it")
         }
         var replica = try setup.instance(writer).engine

@@ -276,6 +276,8 @@ package final class MetadataStore: Sendable {
 
     // MARK: - Clusters
 
+    func cluster(_ id: String?) throws -> ClusterRecord? { try clusters().first { $0.id == id } }
+
     package func clusters() throws -> [ClusterRecord] {
         try remembered(\.clusters) { db in
             try Row.fetchAll(db, sql: "SELECT * FROM cluster ORDER BY id").map { row in
@@ -421,6 +423,10 @@ package final class MetadataStore: Sendable {
             sql: "INSERT OR REPLACE INTO engineSetting (cluster, name, value) VALUES (?, ?, ?)",
             arguments: [cluster, name, value])
     }
+
+    func instance(_ id: String?) throws -> InstanceRecord? { try instances().first { $0.id == id } }
+
+    func instances(of cluster: String) throws -> [InstanceRecord] { try instances().filter { $0.cluster == cluster } }
 
     package func instances() throws -> [InstanceRecord] {
         try remembered(\.instances) { db in

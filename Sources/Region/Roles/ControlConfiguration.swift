@@ -207,7 +207,7 @@ extension RegionSetup {
             return wanted
         }
         let remembered = try metadata.setting(Self.portSetting).flatMap { Int($0) }
-        let taken = Set(try metadata.nodes().map(\.port) + clusters().map(\.port))
+        let taken = Set(try metadata.nodes().map(\.port) + runnableClusters().map(\.port))
         for port in [remembered, ControlConfiguration.defaultPort] {
             if let port, !taken.contains(port), Ports.isFree(port) {
                 try metadata.set(Self.portSetting, to: "\(port)")

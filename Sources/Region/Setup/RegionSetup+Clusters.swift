@@ -75,7 +75,7 @@ extension RegionSetup {
     /// The zone for a new instance: the first wanted one that is up, or else the one with the fewest of the cluster's
     /// instances. Ties are broken alphabetically.
     private func chooseZone(for cluster: ClusterRecord, wanted: [String] = [], down: [String] = []) throws -> String {
-        let used = try metadata.instances().filter { $0.cluster == cluster.id }.map(\.zone)
+        let used = try metadata.instances(of: cluster.id).map(\.zone)
         let possible = zones(for: cluster).sorted { left, right in
             used.count { $0 == left } < used.count { $0 == right }
         }
@@ -87,7 +87,7 @@ extension RegionSetup {
     func addReaders(to kinds: [EngineKind]) throws {
         guard let wanted = options.readers else { return }
         for cluster in try metadata.clusters() where !cluster.isManaged && kinds.contains(cluster.engine) {
-            var members = try metadata.instances().filter { $0.cluster == cluster.id }.map(\.id)
+            var members = try metadata.instances(of: cluster.id).map(\.id)
             var number = 1
             while members.count <= wanted {
                 let id = "\(cluster.id)-\(number)"
@@ -125,7 +125,7 @@ extension RegionSetup {
     ///   - down: the zones whose machines cannot run an instance now
     func completeNewInstance(_ record: inout InstanceRecord, zones: [String] = [], down: [String] = []) throws {
         let id = record.cluster
-        guard let cluster = try metadata.clusters().first(where: { $0.id == id }) else {
+        guard let cluster = try metadata.cluster(id) else {
             throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
         }
         guard InstanceRecord.isName(record.id) else {
@@ -134,7 +134,7 @@ extension RegionSetup {
                 remedy: "use up to 63 lower-case letters, digits and hyphens, starting with a letter")
         }
         try directory.checkSocketPaths(instance: record.id, port: cluster.port)
-        let others = try metadata.instances().filter { $0.cluster == id }
+        let others = try metadata.instances(of: id)
         guard others.count < Self.instancesMax else {
             throw RegionError("\(id) has \(others.count) instances, which is the maximum", remedy: "remove one first")
         }

@@ -12,7 +12,7 @@ extension RegionSetup {
 
     /// Whether an instance runs on the volume, or is meant to. True if the metadata cannot be read.
     func mayGetWriter(_ volume: VolumeID) -> Bool {
-        guard let clusters = try? clusters(), let instances = try? metadata.instances() else { return true }
+        guard let clusters = try? runnableClusters(), let instances = try? metadata.instances() else { return true }
         guard let cluster = clusters.first(where: { $0.volume == volume }), !cluster.isPaused else { return false }
         return instances.contains { $0.cluster == cluster.id && $0.isRunning }
     }

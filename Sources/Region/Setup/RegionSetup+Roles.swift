@@ -20,7 +20,7 @@ extension RegionSetup {
                 journalBytes: options.journalBytes)
             roles.append(configuration)
         }
-        let running = Set(try clusters().map(\.id))
+        let running = Set(try runnableClusters().map(\.id))
         for instance in try metadata.instances() where running.contains(instance.cluster) && instance.isRunning {
             guard try mayRun(instance) else { continue }
             let settings: RoleConfiguration.Instance
@@ -39,7 +39,7 @@ extension RegionSetup {
 
     /// A reader needs a filled volume. The instances of a paused cluster do not run.
     func mayRun(_ record: InstanceRecord) throws -> Bool {
-        guard let cluster = try metadata.clusters().first(where: { $0.id == record.cluster }) else { return false }
+        guard let cluster = try metadata.cluster(record.cluster) else { return false }
         return !cluster.isPaused && !awaited.contains(cluster.id)
             && (cluster.writer == record.id || cluster.state == .available)
     }
@@ -54,7 +54,7 @@ extension RegionSetup {
         guard let record = try metadata.instances().first(where: { $0.cluster == command.cluster }),
             let path = command.directory
         else { throw RegionError("there is no cluster \(command.cluster ?? "")", remedy: "see `borealis status`") }
-        if let cluster = try metadata.clusters().first(where: { $0.id == record.cluster }),
+        if let cluster = try metadata.cluster(record.cluster),
             let obstacle = keyObstacle(to: cluster)
         {
             throw obstacle
@@ -114,7 +114,7 @@ extension RegionSetup {
     }
 
     func instance(_ record: InstanceRecord) throws -> RoleConfiguration.Instance {
-        let found = try metadata.clusters().first { $0.id == record.cluster }
+        let found = try metadata.cluster(record.cluster)
         if let found, let obstacle = engineObstacle(to: found) { throw obstacle }
         guard let cluster = found, let volume = try metadata.volumes().first(where: { $0.id == cluster.volume }),
             let installation = engines[cluster.engine]
@@ -177,7 +177,7 @@ extension RegionSetup {
     /// secondary cluster, one instance follows the primary cluster and the others follow that instance.
     private func replication(of record: InstanceRecord, in cluster: ClusterRecord) throws -> ReplicationSettings {
         let global = try globalPart(of: cluster)
-        let members = try metadata.instances().filter { $0.cluster == cluster.id }
+        let members = try metadata.instances(of: cluster.id)
         let writer = members.first { $0.id == cluster.writer }
         let shared = try metadata.engineSettings(cluster: cluster.id)
         var minimums = cluster.engine.sharedMinimums

@@ -138,8 +138,8 @@ struct RegionSetup {
     /// Whether a cluster should run: the control plane's do, and those of `borealis up` whose engines were asked for.
     func isWanted(_ cluster: ClusterRecord) -> Bool { cluster.isManaged || wanted.contains(cluster.engine) }
 
-    /// The clusters that run.
-    func clusters() throws -> [ClusterRecord] {
+    /// The clusters that are wanted and whose engine is installed.
+    func runnableClusters() throws -> [ClusterRecord] {
         try metadata.clusters().filter {
             engines[$0.engine]?.versions[majorVersion: $0.majorVersion] != nil && isWanted($0)
         }
@@ -322,7 +322,7 @@ struct RegionSetup {
             try metadata.setPause(after: seconds, cluster: id)
             if seconds == 0 { _ = try metadata.setPaused(false, cluster: id) }
         }
-        guard let cluster = try metadata.clusters().first(where: { $0.id == id }),
+        guard let cluster = try metadata.cluster(id),
             let volume = try metadata.volumes().first(where: { $0.id == cluster.volume })
         else { throw RegionError("the metadata refers to an unknown volume", remedy: "restore it from a backup") }
         try directory.checkSocketPaths(instance: "\(id)-1", port: cluster.port)
@@ -388,7 +388,7 @@ struct RegionSetup {
     }
 
     private func withFreshVolume(for cluster: String, _ record: (VolumeRecord) throws -> Void) throws {
-        let id = try metadata.clusters().first { $0.id == cluster }?.volume
+        let id = try metadata.cluster(cluster)?.volume
         let old = try metadata.volumes().first { $0.id == id }
         let volume = try newVolume(
             groupBytes: old?.groupBytes ?? RegionDefaults.groupBytes, under: old?.dataKey.masterKey)
@@ -400,7 +400,7 @@ struct RegionSetup {
     func backupAddress() throws -> String { try metadata.setting("backups") ?? "\(directory.path)/backups" }
 
     private func checkPorts() throws {
-        let local = try clusters().filter { $0.host == RegionDefaults.host }
+        let local = try runnableClusters().filter { $0.host == RegionDefaults.host }
         var taken: [Int: String] = [:]
         for cluster in local {
             if let other = taken.updateValue(cluster.id, forKey: cluster.port) {

@@ -116,7 +116,7 @@ extension Supervisor {
         }
         _ = emit(.progress("that time is only in the backups: restoring all of \(cluster.id) from them"))
         // The backup may be in a local directory, or in a bucket whose credentials only this machine has.
-        let zone = try setup.metadata.instances().first { $0.id == cluster.writer }?.zone
+        let zone = try setup.metadata.instance(cluster.writer)?.zone
         guard zone.flatMap(setup.host(ofZone:)) == nil else {
             throw RegionError(
                 "the writer is on another machine, which has no backups",

@@ -59,7 +59,7 @@ extension Supervisor {
     private func durableEnds() throws -> [VolumeID: LSN] {
         let writers = instances().filter { $0.part == .writer }
         var ends: [VolumeID: LSN] = [:]
-        for cluster in try setup.clusters() {
+        for cluster in try setup.runnableClusters() {
             ends[cluster.volume] = writers.first { $0.cluster == cluster.id }?.driver.map { LSN($0.vdl) }
         }
         return ends
@@ -73,7 +73,7 @@ extension Supervisor {
     /// - Parameter emit: receives progress messages
     /// - Returns: the initial content of a new cluster; nil for a new database
     func prepare(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> ClusterContent? {
-        let cluster = try setup.metadata.clusters().first { $0.id == command.cluster }
+        let cluster = try setup.metadata.cluster(command.cluster)
         switch command.action {
         case .ensureCluster where cluster == nil:
             guard let request = command.restore else { return nil }

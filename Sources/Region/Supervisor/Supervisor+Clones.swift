@@ -50,7 +50,7 @@ extension Supervisor {
     ///   - masterKey: the key that seals its data key; nil for the source's
     ///   - emit: receives progress messages
     func clone(_ name: String, under masterKey: String?, emit: (AdminReply) -> Bool) throws -> VolumeClone {
-        guard let source = try setup.metadata.clusters().first(where: { $0.id == name }),
+        guard let source = try setup.metadata.cluster(name),
             let volume = try setup.metadata.volumes().first(where: { $0.id == source.volume })
         else {
             throw RegionError(

@@ -55,7 +55,7 @@ extension Supervisor {
             retired.withLock { _ = $0.insert(id) }
         case .configureInstance: try configure(command)
         case .ensureEndpoint:
-            guard let endpoint = command.endpoint else { return try named(nil) }
+            guard let endpoint = command.endpoint else { throw Self.unclear }
             return try ensureEndpoint(endpoint)
         case .removeEndpoint: try removeEndpoint(try named(command.endpoint?.name))
         case .proxyHost:
@@ -67,7 +67,7 @@ extension Supervisor {
             try setup.metadata.removeNetworkAddress(
                 of: NetworkAddressRecord.owner(proxy: try named(command.proxy?.name)))
         case .ensureProxy:
-            guard let proxy = command.proxy else { return try named(nil) }
+            guard let proxy = command.proxy else { throw Self.unclear }
             return try ensureProxy(proxy) ? "listening" : nil
         case .removeProxy: removeProxy(try named(command.proxy?.name))
         }
@@ -75,9 +75,7 @@ extension Supervisor {
     }
 
     func named(_ text: String?) throws -> String {
-        guard let text, !text.isEmpty else {
-            throw RegionError("the request is missing a name", remedy: "use the same borealis version on both sides")
-        }
+        guard let text, !text.isEmpty else { throw Self.unclear }
         return text
     }
 
@@ -85,7 +83,7 @@ extension Supervisor {
 
     private func ensureCluster(_ command: ClusterCommand, _ content: ClusterContent?) throws -> String {
         let id = try named(command.cluster)
-        let cluster = try setup.metadata.clusters().first { $0.id == id } ?? makeCluster(id, command, content)
+        let cluster = try setup.metadata.cluster(id) ?? makeCluster(id, command, content)
         // Also for an existing cluster: the supervisor may have crashed right after inserting it.
         try setup.completeManagedCluster(cluster)
         CrashPoint.pass("cluster-recorded")
@@ -115,7 +113,7 @@ extension Supervisor {
         if let clone = content?.clone, try clone.nodes != setup.metadata.nodes().placement {
             throw RegionError("a storage node is being replaced", remedy: "clone the cluster again after that")
         }
-        let source = try setup.metadata.clusters().first { $0.id == note?.cluster }
+        let source = try setup.metadata.cluster(note?.cluster)
         let cluster = try setup.createManagedCluster(
             id, engine, majorVersion: installed.majorVersion, port: port, superuser: superuser, password: password,
             backupDays: command.backupDays ?? max(RegionDefaults.backupDays, source?.backupDays ?? 0),
@@ -131,7 +129,7 @@ extension Supervisor {
         guard try !setup.metadata.instances().contains(where: { $0.cluster == id }) else {
             throw RegionError("the cluster \(id) still has instances", remedy: "remove them first")
         }
-        return try setup.metadata.clusters().first { $0.id == id }
+        return try setup.metadata.cluster(id)
     }
 
     private func removeCluster(_ id: String, keepsBackups: Bool) throws {
@@ -191,7 +189,7 @@ extension Supervisor {
         let id = try named(command.instance)
         let cluster = try named(command.cluster)
         var record =
-            try setup.metadata.instances().first { $0.id == id } ?? InstanceRecord(id: id, cluster: cluster)
+            try setup.metadata.instance(id) ?? InstanceRecord(id: id, cluster: cluster)
         guard record.cluster == cluster else {
             throw RegionError("\(id) is an instance of \(record.cluster)", remedy: "choose another name")
         }
@@ -208,7 +206,7 @@ extension Supervisor {
                 let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
                 let down = RegionDefaults.zones.filter(isDown(zone:))
                 try setup.completeNewInstance(&record, zones: zones, down: down)
-                if let cluster = try setup.metadata.clusters().first(where: { $0.id == cluster }) {
+                if let cluster = try setup.metadata.cluster(cluster) {
                     backups.reopen(cluster.volume)
                 }
             }
@@ -237,7 +235,7 @@ extension Supervisor {
 
     /// A new reader recovers from the writer's latest checkpoint, which after a bulk load may mean gigabytes of log.
     private func settleWriter(for record: InstanceRecord) throws {
-        guard let writer = try setup.metadata.clusters().first(where: { $0.id == record.cluster })?.writer,
+        guard let writer = try setup.metadata.cluster(record.cluster)?.writer,
             writer != record.id, heard(of: writer)?.status.phase == .available
         else { return }
         settle(writer)
@@ -250,7 +248,7 @@ extension Supervisor {
         try retellingOnError(cluster) {
             try setup.saveRoles()
             let writer = try self.cluster(cluster).writer
-            let members = try setup.metadata.instances().filter { $0.cluster == cluster && $0.isRunning }
+            let members = try setup.metadata.instances(of: cluster).filter(\.isRunning)
             // The writer comes last: see `tellReaders`.
             for member in members.filter({ $0.id != writer }) + members.filter({ $0.id == writer }) {
                 if try setup.mayRun(member) { try adopt(member) } else { try release(member.id) }
@@ -277,12 +275,12 @@ extension Supervisor {
     /// The cluster that must fail over before an instance is removed: the one it writes, if that has a running reader.
     func clusterToFailOver(from id: String) throws -> String? {
         guard let cluster = try setup.metadata.clusters().first(where: { $0.writer == id }) else { return nil }
-        let running = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }.map(\.id)
+        let running = try setup.metadata.instances(of: cluster.id).filter(\.isRunning).map(\.id)
         return running.contains(id) && running.count > 1 ? cluster.id : nil
     }
 
     private func removeInstance(_ id: String) throws {
-        guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { return }
+        guard let record = try setup.metadata.instance(id) else { return }
         if let cluster = try clusterToFailOver(from: id) {
             var command = ClusterCommand(.failover, cluster: cluster)
             command.reason = "\(id) is being removed"
@@ -318,7 +316,7 @@ extension Supervisor {
 
     private func configure(_ command: ClusterCommand) throws {
         let id = try named(command.instance)
-        guard var record = try setup.metadata.instances().first(where: { $0.id == id }) else {
+        guard var record = try setup.metadata.instance(id) else {
             throw RegionError("there is no instance \(id)", remedy: "see `borealis status`")
         }
         record.settings = command.settings ?? [:]

@@ -38,7 +38,7 @@ extension Supervisor {
     }
 
     private func moveWriterAway(of cluster: ClusterRecord) throws {
-        let records = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }
+        let records = try setup.metadata.instances(of: cluster.id).filter(\.isRunning)
         guard !cluster.isPaused, let writer = records.first(where: { $0.id == cluster.writer }),
             hosts[writer.zone] == nil
         else { return }
@@ -50,7 +50,7 @@ extension Supervisor {
         try failOver(cluster, to: target.id, reason: "its machine is shutting down", isPlanned: true)
         // The remaining readers must learn of the new writer while there is a supervisor to tell them.
         try waitUntil(timeout: Self.failoverTimeout) {
-            try setup.metadata.clusters().first { $0.id == cluster.id }?.failover?.isComplete != false
+            try setup.metadata.cluster(cluster.id)?.failover?.isComplete != false
         }
         for reader in remote where reader.id != target.id { follow(reader) }
     }

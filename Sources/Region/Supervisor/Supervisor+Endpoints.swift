@@ -22,7 +22,7 @@ extension Supervisor {
         let own = [AddressRange(LocalSocket.regionHost)].compactMap { $0 }
         let held = memory.withLock { $0.held }
         return EndpointTopology(
-            clusters: try setup.clusters().compactMap { cluster in
+            clusters: try setup.runnableClusters().compactMap { cluster in
                 guard let members = members[cluster.id] else { return nil }
                 let isOpen = !cluster.isPaused && !held.contains(cluster.id)
                 let remotes = try setup.globalPart(of: cluster).map(setup.remotes) ?? []
@@ -123,7 +123,7 @@ extension Supervisor {
         let known = try setup.metadata.endpoints().first { $0.id == id }
         try setup.metadata.removeEndpoint(id)
         try setup.saveCopies()
-        if let cluster = try setup.metadata.clusters().first(where: { $0.id == known?.cluster }) {
+        if let cluster = try setup.metadata.cluster(known?.cluster) {
             try saveAndTellInstances(of: cluster.id)
         }
     }
@@ -136,7 +136,7 @@ extension Supervisor {
     /// Where a cluster's writer is reached through any machine of the region, for the status.
     func machineURLs(of cluster: ClusterRecord) -> [String]? {
         guard let hosts = try? setup.machineEndpoints()[cluster.id]?.map(\.host), !hosts.isEmpty,
-            let writer = try? setup.metadata.instances().first(where: { $0.id == cluster.writer }),
+            let writer = try? setup.metadata.instance(cluster.writer),
             var settings = try? setup.instance(writer).engine
         else { return nil }
         // postgresql.org/docs/15/libpq-connect.html#LIBPQ-MULTIPLE-HOSTS
@@ -151,7 +151,7 @@ extension Supervisor {
     /// The endpoints of a cluster, for the status.
     func endpoints(of cluster: ClusterRecord) -> [StatusReport.Endpoint] {
         let records = ((try? setup.metadata.endpoints()) ?? []).filter { $0.cluster == cluster.id }
-        let writer = try? setup.metadata.instances().first { $0.id == cluster.writer }
+        let writer = try? setup.metadata.instance(cluster.writer)
         let settings = writer.flatMap { try? setup.instance($0) }?.engine
         let reports = endpointReports
         let networkHosts = (try? setup.metadata.networkHosts()) ?? [:]

@@ -45,7 +45,7 @@ extension Supervisor {
     }
 
     func cluster(_ id: String) throws -> ClusterRecord {
-        guard let found = try setup.metadata.clusters().first(where: { $0.id == id }) else {
+        guard let found = try setup.metadata.cluster(id) else {
             throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
         }
         return found
@@ -132,7 +132,7 @@ extension Supervisor {
     /// - Returns: its machine's `contact`; nil if that is this machine, or if the volume has no commits
     private func contactWithWriter(of cluster: ClusterRecord) throws -> Int? {
         guard cluster.state == .available,
-            let zone = try setup.metadata.instances().first(where: { $0.id == cluster.writer })?.zone,
+            let zone = try setup.metadata.instance(cluster.writer)?.zone,
             let host = hosts[zone]
         else { return nil }
         guard let contact = host.contact else {
@@ -149,7 +149,7 @@ extension Supervisor {
 
     private func stopEngines(of cluster: ClusterRecord, _ nodes: [NodeID]) throws {
         let records = try commandLock.withLock { _ in
-            let isDecided = try failing.withLock { _ in
+            let isDecided = try failoverLock.withLock { _ in
                 let now = try self.cluster(cluster.id)
                 // A failover cannot complete on a volume that never becomes usable.
                 let isFailingOver = now.failover?.isComplete == false && now.state == .available
@@ -158,7 +158,7 @@ extension Supervisor {
                     && setup.metadata.setPaused(true, cluster: cluster.id)
             }
             guard isDecided else { throw Self.changed(cluster.id) }
-            let records = try setup.metadata.instances().filter { $0.cluster == cluster.id && $0.isRunning }
+            let records = try setup.metadata.instances(of: cluster.id).filter(\.isRunning)
             try setup.saveRoles()
             for record in records { try release(record.id) }
             return records

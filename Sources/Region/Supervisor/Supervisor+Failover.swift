@@ -23,10 +23,10 @@ extension Supervisor {
     /// The caller has awakened the cluster.
     func failOver(_ command: ClusterCommand) throws -> String {
         let id = try clusterID(command.cluster)
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }), let writer = cluster.writer
+        guard let cluster = try setup.metadata.cluster(id), let writer = cluster.writer
         else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance first") }
         guard !cluster.isPaused else { throw RegionError("\(id) has just been paused", remedy: "try again") }
-        let records = try setup.metadata.instances().filter { $0.cluster == id }
+        let records = try setup.metadata.instances(of: id)
         if let target = command.instance {
             guard target != writer else { return writer }
             guard records.contains(where: { $0.id == target }) else {
@@ -67,7 +67,7 @@ extension Supervisor {
         // Outside the lock, so that other clusters' failovers do not wait for this request.
         if isPlanned { settle(from) }
         let began = ContinuousClock.now
-        let isDecided = try failing.withLock { _ in
+        let isDecided = try failoverLock.withLock { _ in
             let record = FailoverRecord(
                 number: (cluster.failover?.number ?? 0) + 1, from: from, to: target, reason: reason,
                 isPlanned: isPlanned)

@@ -178,7 +178,7 @@ extension Supervisor {
     /// Signals every process of an instance's engine.
     /// - Returns: the number of processes signalled
     func signalEngine(of id: String, _ number: Int32) throws -> Int {
-        guard let record = try setup.metadata.instances().first(where: { $0.id == id }) else { return 0 }
+        guard let record = try setup.metadata.instance(id) else { return 0 }
         return try machine(ofZone: record.zone).signal(number, engineOf: try setup.instance(record))
     }
 
@@ -189,7 +189,7 @@ extension Supervisor {
             keepers.first { $0.role == RoleKind.instance.role(id) }?.signal(SIGCONT)
             frozen.withLock { _ = $0.remove(id) }
             // The instance may have missed a change of writer.
-            guard !isEnding, let record = try setup.metadata.instances().first(where: { $0.id == id }) else { continue }
+            guard !isEnding, let record = try setup.metadata.instance(id) else { continue }
             Thread.detachNewThread { [self] in follow(record) }
         }
     }

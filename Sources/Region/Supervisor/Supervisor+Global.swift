@@ -19,8 +19,8 @@ extension Supervisor {
 
     /// Where other regions replicate from a cluster, and how.
     func globalSource(of id: String) throws -> GlobalSource {
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.id == id }),
-            let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer })
+        guard let cluster = try setup.metadata.cluster(id),
+            let writer = try setup.metadata.instance(cluster.writer)
         else { throw RegionError("the cluster \(id) has no writer", remedy: "add an instance to it") }
         // A cluster that is still replicating has another region's accounts.
         if let part = try setup.globalPart(of: cluster), part.source != nil {
@@ -45,7 +45,7 @@ extension Supervisor {
     /// caused it afterwards, so that a retry after a crash completes the remaining steps.
     func setGlobalPart(_ command: ClusterCommand) throws {
         let id = try named(command.cluster)
-        guard var part = command.global, let cluster = try setup.metadata.clusters().first(where: { $0.id == id })
+        guard var part = command.global, let cluster = try setup.metadata.cluster(id)
         else {
             throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
         }

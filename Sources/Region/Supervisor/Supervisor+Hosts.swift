@@ -74,7 +74,7 @@ extension Supervisor {
     /// The order of succession, with hosts that run no writer first. A single host cannot form a majority.
     private func successors() throws -> [String] {
         guard Succession.isEnough(hosts.count - 1) else { return [] }
-        let writers = Set(try setup.clusters().compactMap(\.writer))
+        let writers = Set(try setup.runnableClusters().compactMap(\.writer))
         let busy = Set(try setup.metadata.instances().filter { writers.contains($0.id) }.map(\.zone))
         return hosts.keys.sorted { (busy.contains($0) ? 1 : 0, $0) < (busy.contains($1) ? 1 : 0, $1) }
     }

@@ -22,7 +22,7 @@ extension Supervisor {
     /// - Returns: a note for the user, and the node that remains
     func replace(_ command: NodeCommand, emit: (AdminReply) -> Bool) throws -> (note: String, node: String) {
         let (old, new) =
-            try command.undo ? replacing.withLock { _ in try callOff(command) } : begin(command, emit: emit)
+            try command.undo ? replacementLock.withLock { _ in try callOff(command) } : begin(command, emit: emit)
         try setup.saveRoles()
         nodeCommands.signal()
         var (last, surveyed) = ("", ContinuousClock.now)
@@ -58,7 +58,7 @@ extension Supervisor {
         guard let node = try setup.metadata.nodes().first(where: { "\($0.id)" == command.node && $0.state != .leaving })
         else { throw RegionError("there is no node \(command.node)", remedy: "`borealis status` lists them") }
         if try !regainWriteQuorum(by: node.id, emit: emit) { try checkIsDispensable(node.id) }
-        return try replacing.withLock { _ in try beginReplacing(node.id, directory: command.directory) }
+        return try replacementLock.withLock { _ in try beginReplacing(node.id, directory: command.directory) }
     }
 
     /// During a replacement, commits need a write quorum without the old node too. If that has to include the new one,
@@ -226,7 +226,7 @@ extension Supervisor {
         guard try pending(new.id, instances).isEmpty else { return true }
         // Before the replacement ends: no writer will ever report the members of a former volume.
         try noteGroups(instances, &noted)
-        let isOver = try replacing.withLock { _ in
+        let isOver = try replacementLock.withLock { _ in
             // Under this lock a cluster's first instance gets its volume's nodes and its record.
             try commandLock.withLock { _ in
                 // The replacement may have been cancelled while the processes were being notified.
@@ -255,7 +255,7 @@ extension Supervisor {
     /// stand-in. Otherwise it has nothing to keep, and is exchanged for one on the current nodes.
     private func moveStalledCreations(to new: NodeID) throws {
         for cluster in try setup.metadata.clusters().filter(isStalled) where try !hasJoined(new, cluster) {
-            guard let writer = try setup.metadata.instances().first(where: { $0.id == cluster.writer }) else {
+            guard let writer = try setup.metadata.instance(cluster.writer) else {
                 continue
             }
             if try machine(ofZone: writer.zone).hasFilledVolume(setup.instance(writer)) {

@@ -150,7 +150,7 @@ extension Supervisor {
 
     /// Starts the instances of an unpaused cluster without waiting for them.
     func startInstances(of id: String) throws {
-        let records = try setup.metadata.instances().filter { $0.cluster == id && $0.isRunning }
+        let records = try setup.metadata.instances(of: id).filter(\.isRunning)
         memory.withLock { memory in
             for record in records {
                 // The instance's absence must not count as a failure.
@@ -168,10 +168,10 @@ extension Supervisor {
     func awaken(_ id: String) throws {
         guard try resume(id) else { return }
         try waitUntil(timeout: .seconds(EndpointService.holdSeconds), every: .milliseconds(20)) {
-            guard !isEnding, let cluster = try setup.metadata.clusters().first(where: { $0.id == id }) else {
+            guard !isEnding, let cluster = try setup.metadata.cluster(id) else {
                 return true
             }
-            return areServing(try setup.metadata.instances().filter { $0.cluster == id && $0.isRunning }, of: cluster)
+            return areServing(try setup.metadata.instances(of: id).filter(\.isRunning), of: cluster)
         }
     }
 

@@ -84,7 +84,7 @@ extension Supervisor {
 
     /// Settings stay with a cluster when its major version changes, and the engine would not start with an unknown one.
     func checkSettings(of cluster: ClusterRecord, suit version: Int) throws {
-        let own = try setup.metadata.instances().filter { $0.cluster == cluster.id }.flatMap(\.settings.keys)
+        let own = try setup.metadata.instances(of: cluster.id).flatMap(\.settings.keys)
         let names = try Set(own).union(setup.metadata.engineSettings(cluster: cluster.id).keys)
         let current = try setup.installed(cluster.engine, cluster.majorVersion)
         let target = try setup.installed(cluster.engine, version)

@@ -152,7 +152,7 @@ extension Supervisor {
 
     /// An error in one cluster does not skip the remaining ones.
     func eachCluster(_ body: (ClusterRecord) throws -> Void) throws {
-        try setup.clusters().attemptEach(body) { cluster, error in
+        try setup.runnableClusters().attemptEach(body) { cluster, error in
             logger.error("cannot monitor a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
         }
     }
@@ -294,7 +294,7 @@ extension Supervisor {
     /// A cluster's writer, provided that its process still reports it. Resumes a paused cluster first.
     func runningWriter(of cluster: String) throws -> String {
         try awaken(cluster)
-        let writer = try setup.metadata.clusters().first { $0.id == cluster }?.writer
+        let writer = try setup.metadata.cluster(cluster)?.writer
         guard let writer, let (status, ago) = heard(of: writer), status.part == .writer,
             ago < .milliseconds(FailoverPolicy.silenceLimitMilliseconds)
         else { throw RegionError("\(cluster) has no running writer", remedy: "see `borealis status`") }

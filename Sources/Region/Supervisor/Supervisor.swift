@@ -33,7 +33,7 @@ package final class Supervisor: Sendable {
     /// Serialises control plane commands, resealing after a key rotation, and the completion of a node replacement.
     let commandLock = Mutex<Void>(())
     /// Serialises failovers.
-    let failing = Mutex<Void>(())
+    let failoverLock = Mutex<Void>(())
     let memory = Mutex(Memory())
     /// Signalled when an instance's status may have changed.
     let clusterNews = EventCount()
@@ -69,7 +69,7 @@ package final class Supervisor: Sendable {
     /// Signalled when a storage node is to be replaced.
     let nodeCommands = EventCount()
     /// Serialises starting, cancelling and completing node replacements. Taken before `commandLock`.
-    let replacing = Mutex<Void>(())
+    let replacementLock = Mutex<Void>(())
     /// Why a replacement is not making progress.
     let replacementTrouble = Mutex<String?>(nil)
     /// Only the thread that watches the storage nodes changes them.
@@ -231,7 +231,7 @@ package final class Supervisor: Sendable {
 
     /// The last supervisor may have ended between giving a cluster another volume and telling the hosts.
     private func startKeepers() throws {
-        let waiting = try setup.clusters().filter { $0.state == .cloned }.compactMap(\.writer).map(
+        let waiting = try setup.runnableClusters().filter { $0.state == .cloned }.compactMap(\.writer).map(
             RoleKind.instance.role)
         for keeper in keepers {
             guard waiting.contains(keeper.role) else {
@@ -474,12 +474,12 @@ package final class Supervisor: Sendable {
         }
     }
 
-    private static let unclear = RegionError(
+    static let unclear = RegionError(
         "the request is incomplete or unsupported", remedy: "use the same borealis version on both sides")
 
     /// The cluster a request is about.
     func clusterID(_ named: String?) throws -> String {
-        try ClusterChoice.find(named, among: setup.clusters(), \.id).id
+        try ClusterChoice.find(named, among: setup.runnableClusters(), \.id).id
     }
 }
 
