@@ -5,6 +5,7 @@ internal import Engines
 internal import Foundation
 internal import Keyring
 internal import NetworkModel
+internal import Synchronization
 internal import VolumeModel
 
 extension RegionSetup {
@@ -218,4 +219,26 @@ extension RegionSetup {
     }
 
     private static let replicationUser = "rdsrepladmin"
+}
+
+extension RegionSetup {
+    /// Writes the settings of every process, for its next start.
+    func saveRoles() throws {
+        // A successor needs the copies even if the settings cannot be written.
+        let written = Result { try writeRoles() }
+        try saveCopies()
+        try written.get()
+    }
+
+    /// Like `saveRoles`, but does not copy the metadata.
+    func writeRoles() throws {
+        try metadata.writing.withLock { _ in
+            for role in try roles() { try ConfigurationFile.save(role, to: directory.configuration(role.role)) }
+        }
+    }
+
+    /// Starts copying the metadata to the storage processes' directories, without waiting for their disks.
+    func saveCopies() throws {
+        try metadata.writing.withLock { _ in try copies.save(metadata) }
+    }
 }

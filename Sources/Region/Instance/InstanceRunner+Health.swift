@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Foundation
+internal import Glibc
+internal import Logging
+internal import Synchronization
+internal import VolumeDriver
+
+/// Watching the driver and the engine, and ending the engine if either cannot go on.
+extension InstanceRunner {
+    func watch(_ driver: VolumeDriver) {
+        Thread.detachNewThread { [self] in
+            let reason = driver.waitUntilFailed()
+            let (isLoss, process) = state.withLock { state -> (Bool, ChildProcess?) in
+                guard state.driver === driver, !state.isStopping else { return (false, nil) }
+                // The driver was detached on purpose.
+                guard !state.dropsCache else { return (false, state.process) }
+                state.driverFailure = reason
+                state.endedByItself = true
+                return (true, state.process)
+            }
+            process?.signal(SIGKILL)
+            if isLoss { lose("the driver stopped: \(reason)") }
+        }
+    }
+
+    func watchHealth(of process: ChildProcess, root: String) {
+        while process.poll() == nil {
+            endIfStuck(process)
+            switch engine.readiness(root: root, timeoutMilliseconds: 5000) {
+            case .ready:
+                guard mayServe(process) else {
+                    usleep(5_000)
+                    continue
+                }
+                if becomeAvailable(process), engine.settings.replication != nil {
+                    Thread.detachNewThread { [self] in tend(process) }
+                }
+                for log in EngineLog.allCases { LogFile.rotate(log.path(in: engine.settings.directory)) }
+                watchDurability(of: process)
+            case .notYet(let text), .silent(let text):
+                state.withLock { state in
+                    guard state.process === process else { return }
+                    if state.phase == .available { state.reason = "the engine does not answer: \(text)" }
+                    state.progress = text
+                }
+                usleep(5_000)
+            }
+        }
+    }
+
+    /// An engine's own processes die together. But a program that the engine runs may be killed alone, in mid-write.
+    private func endIfStuck(_ process: ChildProcess) {
+        guard let producer = driver?.deadProducer else { return }
+        logger.warning(
+            "a process died during a write: restarting the engine",
+            metadata: ["instance": "\(role.id)", "pid": "\(producer)"])
+        process.signal(SIGKILL)
+        process.wait()
+    }
+
+    /// Monitors a healthy engine for five seconds, checking each second that it still waits for commits to be durable.
+    private func watchDurability(of process: ChildProcess) {
+        for _ in 0..<5 {
+            for _ in 0..<10 where process.poll() == nil { usleep(100_000) }
+            if process.poll() == nil { endIfStuck(process) }
+            guard process.poll() == nil, let text = weakness() else { continue }
+            logger.warning(
+                "durability was turned off or cannot be checked: restarting the engine with its configured settings",
+                metadata: ["instance": "\(role.id)", "found": "\(text)"])
+            // A clean shutdown makes everything durable that was acknowledged until now.
+            process.signal(engine.stopSignal)
+            process.wait()
+        }
+    }
+
+    /// Why the engine needs a restart to keep commits durable; nil if it does not, or does not respond.
+    private func weakness() -> String? {
+        do {
+            let found = try engine.weakness(timeoutMilliseconds: 1000)
+            state.withLock { $0.isLockedOut = false }
+            return found
+        } catch let error as EngineError where error.cause == .loginRefused && engine.settings.replication != nil {
+            // A restart recreates an account that a client has dropped or changed. If it did not, another will not.
+            return state.withLock { exchange(&$0.isLockedOut, with: true) } ? nil : error.problem
+        } catch { return nil }
+    }
+
+    /// Returns whether the instance has just become available.
+    private func becomeAvailable(_ process: ChildProcess) -> Bool {
+        let isNew = state.withLock { state in
+            guard state.process === process, !state.isStopping else { return false }
+            let isNew = state.phase != .available
+            state.phase = .available
+            state.reason = nil
+            state.progress = nil
+            guard isNew else { return false }
+            if let lost = state.lostAt { state.lastRecovery = Int(lost.duration(to: .now) / .milliseconds(1)) }
+            state.tending.began()
+            return true
+        }
+        guard isNew else { return false }
+        logger.info("the engine accepts connections", metadata: ["pid": "\(process.pid)"])
+        // Reload any configuration that `reconfigure` has written since the engine started.
+        if let signal = engine.reloadSignal { process.signal(signal) }
+        // MariaDB can miss a signal during startup.
+        if state.withLock({ $0.tending.isRestarting }) { process.signal(engine.stopSignal) }
+        onChange()
+        return true
+    }
+}

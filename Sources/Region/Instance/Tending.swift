@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import VolumeModel
+
+/// Monitoring of an engine that accepts connections, according to its role in the cluster.
+///
+/// A writer commits a small heartbeat each second: readers measure their lag by it, and it shows the supervisor that
+/// commits still complete. A reader is polled for its progress. Both happen on a thread that lives as long as the
+/// engine, over a persistent session.
+struct Tending {
+    /// When the engine answered last: a commit, a state, or an error.
+    var answered: ContinuousClock.Instant?
+    var lost: String?
+    /// The number of failed starts since the instance was last available, and the times of the first and last.
+    var failures: (count: Int, first: ContinuousClock.Instant, last: ContinuousClock.Instant)?
+    /// Reader: the latest measured lag, and when it was measured.
+    var lag: Duration?
+    var lagAt: ContinuousClock.Instant?
+    /// Reader: the newest commit that it has replayed, microseconds since 1970 by the writer's clock.
+    var replayed: Int64?
+    var beats = 0
+    /// The replay position in the log, and when it last changed.
+    var position: UInt64?
+    var moved = ContinuousClock.now
+    /// The size of the log file before this run of the engine.
+    var logBytes: UInt64 = 0
+    /// Secondary cluster: the position at which it last diverged from the primary, or the reason if there was no
+    /// position.
+    var divergedAt: String?
+    /// When the reader stopped receiving a replication stream.
+    var deafSince: ContinuousClock.Instant?
+    /// Writer: the newest mark. Reader: the mark that it must reach before its read point may move.
+    var mark: StreamMark?
+    /// Reader: whether its read point is being moved.
+    var isMoving = false
+    var files = ReplayedFiles()
+    /// How many storage nodes responded, and when that number last crossed the write quorum in either direction.
+    var answering: (nodes: Int, since: ContinuousClock.Instant)?
+    /// Writer: whether the volume's log is advancing, regardless of the pending commit.
+    var progress: LogProgress?
+    /// Whether the source, the replicas or a setting has changed since the engine was last updated.
+    var hasNews = false
+    /// The overrides that the engine was started with or last given.
+    var overrides: [String: String] = [:]
+    /// Set during a requested restart, which does not count as a loss.
+    var isRestarting = false
+    /// The supervisor has no replacement for this instance, so the engine may restart.
+    var mayGoOn = false
+    /// Another writer has taken the volume, and this one is waiting for a verdict.
+    var isFenced = false
+
+    mutating func takeNews() -> Bool {
+        defer { hasNews = false }
+        return hasNews
+    }
+
+    mutating func reached(_ nodes: Int) {
+        let isQuorum = nodes >= Membership.writeQuorum
+        let since = answering.flatMap { ($0.nodes >= Membership.writeQuorum) == isQuorum ? $0.since : nil }
+        answering = (nodes, since ?? .now)
+    }
+
+    mutating func failed() {
+        let now = ContinuousClock.now
+        failures = ((failures?.count ?? 0) + 1, failures?.first ?? now, now)
+    }
+
+    mutating func began() {
+        answered = .now
+        lost = nil
+        failures = nil
+        (lag, lagAt, replayed, deafSince, mark, beats, progress) = (nil, nil, nil, nil, nil, 0, nil)
+        (position, moved, files) = (nil, .now, ReplayedFiles())
+        mayGoOn = false
+    }
+}
+
+/// Tracks how long a log has been stalled, from periodic samples.
+struct LogProgress {
+    private var vdl: UInt64
+    private var looked: ContinuousClock.Instant
+    /// The log last advanced between this time and the sample that noticed the advance.
+    private(set) var stillSince: ContinuousClock.Instant
+
+    init(vdl: UInt64, now: ContinuousClock.Instant) {
+        self.vdl = vdl
+        looked = now
+        stillSince = now
+    }
+
+    mutating func look(vdl new: UInt64, now: ContinuousClock.Instant) {
+        if new != vdl { (vdl, stillSince) = (new, looked) }
+        looked = now
+    }
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Engines
+internal import Glibc
+internal import Logging
+
+/// Following a new volume until its writer has filled it.
+extension Supervisor {
+    func watchCreation() {
+        while !isEnding {
+            do {
+                try eachCluster { cluster in
+                    retell(cluster)
+                    guard let writer = cluster.writer.flatMap({ heard(of: $0) })?.status else { return }
+                    guard cluster.state != .available else {
+                        if writer.phase == .available { try noteMajorVersion(of: cluster) }
+                        return try writer.incompleteVolume.map { try repeatCopy(of: cluster, after: $0) } ?? ()
+                    }
+                    // A writer that is about to stop may report `created` for the volume that is being replaced.
+                    if writer.created, writer.volume == "\(cluster.volume)" {
+                        try noteCreation(of: cluster)
+                    } else if let volume = writer.incompleteVolume {
+                        try repeatCreation(of: cluster, after: volume)
+                    } else if let reason = writer.upgradeFailure, writer.volume == "\(cluster.volume)" {
+                        rollBackUpgrade(of: cluster, because: reason)
+                    }
+                }
+            } catch {
+                logger.error("cannot monitor a cluster's creation", metadata: ["error": "\(error)"])
+            }
+            usleep(500_000)
+        }
+    }
+
+    /// A cluster from before versions were recorded has proved to run on the default one.
+    private func noteMajorVersion(of cluster: ClusterRecord) throws {
+        guard cluster.majorVersion == nil, let version = try setup.installed(cluster.engine, nil).majorVersion
+        else { return }
+        try setup.metadata.noteMajorVersion(version, cluster: cluster.id)
+        try setup.saveCopies()
+    }
+
+    /// Records in the metadata that the instance has filled the volume.
+    private func noteCreation(of cluster: ClusterRecord) throws {
+        CrashPoint.pass("volume-filled")
+        try setup.metadata.setState(.available, cluster: cluster.id)
+        CrashPoint.pass("cluster-filled")
+        try setup.saveRoles()
+        for reader in try setup.metadata.instances()
+        where reader.cluster == cluster.id && reader.id != cluster.writer && reader.isRunning {
+            try adopt(reader)
+        }
+    }
+
+    /// Gives a cluster a fresh volume in place of one that is neither empty nor filled.
+    private func repeatCreation(of cluster: ClusterRecord, after volume: String) throws {
+        if "\(cluster.volume)" == volume {
+            logger.notice("restarting cluster creation on a new volume", metadata: ["cluster": "\(cluster.id)"])
+            try setup.replaceIncompleteVolume(of: cluster.id)
+            try setup.saveRoles()
+        }
+        for writer in try setup.metadata.instances() where writer.id == cluster.writer && writer.isRunning {
+            try adopt(writer)
+        }
+    }
+}

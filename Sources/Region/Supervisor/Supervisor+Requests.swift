@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Glibc
+internal import Keyring
+internal import Synchronization
+
+/// Answering the admin socket, for the command line, the control plane and the endpoint process.
+extension Supervisor {
+    func answer(_ request: AdminRequest, emit: (AdminReply) -> Bool) throws -> AdminReply {
+        var reply = AdminReply(ok: true)
+        switch request.command {
+        case .status: reply.region = try status()
+        case .stop:
+            isDownRequested.store(true, ordering: .releasing)
+            SignalWaiter.requestStop()
+        case .leave:
+            try checkDeparture()
+            SignalWaiter.requestStop()
+        case .fault:
+            guard let fault = request.fault else { throw Self.unclear }
+            reply.note = try inject(fault)
+        case .volume:
+            guard var command = request.volume else { throw Self.unclear }
+            let cluster = try clusterID(command.cluster)
+            command.cluster = cluster
+            reply.note = try client(forWriterOf: cluster)
+                .send(AdminRequest(.volume, volume: command), timeoutSeconds: 3600) {
+                    guard emit($0) else { throw RegionError("the client has disconnected", remedy: "try again") }
+                }.note
+        case .rotateKeys:
+            let version = try setup.keyring.rotate()
+            try rewrapKeys()
+            reply.note = """
+                the region's master key is now at version \(version); all secrets were re-encrypted with it, so \
+                older copies of the key ring cannot decrypt them: back up \(directory.keyring) again
+                """
+        case .keys:
+            guard let command = request.keys else { throw Self.unclear }
+            do { reply.keys = try answer(command) } catch let refusal as KeyRefusal { reply.refusal = refusal }
+        case .cluster:
+            guard let command = request.cluster else { throw Self.unclear }
+            return try answer(command, emit: emit)
+        case .backups:
+            reply.backups =
+                try request.isFresh == true
+                ? waitingForObjectStore { try backups.report(isFresh: true) } : backups.report(isFresh: false)
+        case .activity:
+            // A batch can be a megabyte, and the network to the instance's machine may be slow.
+            reply.activity = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 20)
+                .activity
+        case .inspect:
+            reply.facts = try client(ofInstance: try named(request.instance)).send(request, timeoutSeconds: 5).facts
+        case .endpoints:
+            if let report = request.endpoints { take(report) }
+            reply.topology = try ownTopology()
+        case .mount:
+            guard var command = request.volume else { throw Self.unclear }
+            command.cluster = try clusterID(command.cluster)
+            reply.path = try makeMount(command)
+        case .export:
+            guard let command = request.volume else { throw Self.unclear }
+            reply.export = try place(of: command)
+        case .replaceNode:
+            guard let command = request.node else { throw Self.unclear }
+            let (note, node) = try replace(command, emit: emit)
+            (reply.note, reply.node) = (note, node)
+        case .instances, .adopt, .release, .watch, .mark, .settle, .users, .removeVolume, .removeNode, .host:
+            throw Self.unclear
+        }
+        return reply
+    }
+
+    private func answer(_ command: ClusterCommand, emit: (AdminReply) -> Bool) throws -> AdminReply {
+        var reply = AdminReply(ok: true)
+        switch command.action {
+        case .failover:
+            try awaken(clusterID(command.cluster))
+            reply.instance = try failOver(command)
+        case .backtrack: reply.backtrack = try goBack(command, emit: emit)
+        case .upgrade: try upgrade(command, emit: emit)
+        case .describeSource: reply.source = try globalSource(of: named(command.cluster))
+        default:
+            let content = try prepare(command, emit: emit)
+            defer { if let clone = content?.clone { giveUp(clone.volume) } }
+            // Preparation may have taken an hour. A cluster created after its removal command would never be removed.
+            guard content == nil || emit(.progress("the data is ready")) else {
+                throw RegionError("the client has disconnected", remedy: "request the cluster again")
+            }
+            reply.host = try commandLock.withLock { _ in try perform(command, content) }
+        }
+        return reply
+    }
+
+    /// Returns the path of the settings file with which the client runs the mount.
+    private func makeMount(_ command: VolumeCommand) throws -> String {
+        var command = command
+        let id = try clusterID(command.cluster)
+        if command.at == nil,
+            let cluster = try setup.metadata.clusters().first(where: { $0.id == id && $0.state == .available })
+        {
+            command.at = try newestPoint(of: cluster)
+        }
+        return try mounts.withLock { [command] number in
+            directory.removeKilledMounts()
+            number += 1
+            let role = RoleKind.mount.role("\(number)-\(getpid())")
+            let path = directory.configuration(role)
+            try ConfigurationFile.save(try setup.mount(command, role: role), to: path)
+            return path
+        }
+    }
+
+    static let unclear = RegionError(
+        "the request is incomplete or unsupported", remedy: "use the same borealis version on both sides")
+
+    /// The cluster a request is about.
+    func clusterID(_ named: String?) throws -> String {
+        try ClusterChoice.find(named, among: setup.runnableClusters(), \.id).id
+    }
+}
