@@ -12,8 +12,6 @@ package enum AttachMode: Sendable, Hashable {
 
 package struct DriverConfiguration: Sendable {
     package var volume: VolumeID
-    /// The instance's name, for messages.
-    package var instance: String
     /// The instance's directory: holds `volume/`, the root that the engine sees.
     package var directory: String
     package var mode: AttachMode
@@ -44,9 +42,8 @@ package struct DriverConfiguration: Sendable {
     /// The fault injection switch, if the instance allows faults.
     package var networkFault: NetworkFault?
 
-    package init(volume: VolumeID, instance: String, directory: String, mode: AttachMode) {
+    package init(volume: VolumeID, directory: String, mode: AttachMode) {
         self.volume = volume
-        self.instance = instance
         self.directory = directory
         self.mode = mode
     }

@@ -40,7 +40,7 @@ extension InstanceRunner {
     func driverConfiguration() throws -> DriverConfiguration {
         let account = role.engine.account
         var configuration = DriverConfiguration(
-            volume: try RoleConfiguration.volume(role.volume), instance: role.id, directory: role.directory,
+            volume: try RoleConfiguration.volume(role.volume), directory: role.directory,
             mode: role.localAt.map { .local(at: $0 == 0 ? nil : LSN($0)) } ?? .writer)
         configuration.groupBytes = role.groupBytes
         configuration.chunkBytes = role.chunkBytes

@@ -343,7 +343,7 @@ package final class InstanceRunner: Sendable {
         // An earlier stop found no driver to abandon, and an attach would fence the successor.
         guard !isStopping else { return }
         try createVolumeIfNeeded(driver)
-        driver.keepRings(role.origin != nil && !state.withLock({ $0.created }))
+        driver.setRingsPrivate(role.origin != nil && !state.withLock({ $0.created }))
         let point = try startPoint(driver)
         let attachment = try countingNodes {
             try driver.attach(at: point) { text in state.withLock { $0.progress = text } }
@@ -453,7 +453,7 @@ package final class InstanceRunner: Sendable {
         }
         if role.origin != nil {
             // The previous ring belonged to our account, not the engine's.
-            driver.keepRings(false)
+            driver.setRingsPrivate(false)
             try adoptData(driver.reattachAfterEngineExit())
         }
         return try noteFilled(driver)

@@ -24,7 +24,7 @@ extension RegionSetup {
         }
         let key = try keyring.unwrap(record.dataKey, context: VolumeKeys.context(volume))
         return try VolumeDriver(
-            DriverConfiguration(volume: volume, instance: "supervisor", directory: "", mode: .writer),
+            DriverConfiguration(volume: volume, directory: "", mode: .writer),
             storage: base("backup").remoteAccess(), keys: FixedVolumeKey(key), logger: logger)
     }
 }

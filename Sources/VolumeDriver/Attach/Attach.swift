@@ -60,7 +60,7 @@ extension VolumeDriver {
             core.isGroupPending = false
         }
         let warm = kept(note, namespace)
-        let attachment = try warm ?? mount(namespace, mode: 0)
+        let attachment = try warm ?? layOutCache(namespace)
         try core.withLock { core throws(DriverError) in
             // The driver may have been abandoned in the meantime.
             if let failure = core.failure { throw DriverError(failure) }
@@ -84,7 +84,7 @@ extension VolumeDriver {
     /// Creates a fresh ring over the existing cache. Nil on failure.
     func kept(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) -> Attachment? {
         do {
-            let attachment = try remount(namespace, inDoubt: inDoubt, note: note)
+            let attachment = try reuseCache(namespace, inDoubt: inDoubt, note: note)
             logger.info("reusing the local cache", metadata: ["vdl": "\(attachment.vdl)"])
             return attachment
         } catch {
@@ -115,7 +115,7 @@ extension VolumeDriver {
             core.view = (at, namespace)
             core.counterparts = Counterparts(lastMounted: namespace.maximumFileID)
         }
-        let attachment = try mount(namespace, mode: UInt32(BX_MODE_LOCAL))
+        let attachment = try layOutCache(namespace)
         core.withLock { $0.phase = .attached }
         startServing()
         startKeeper()
@@ -159,7 +159,7 @@ extension VolumeDriver {
         func witnesses(among count: Int) -> Int { count - Membership.writeQuorum + 1 }
         // The members are not known until the nodes have answered.
         let found = transport.answers(
-            from: nodes, enough: witnesses(among: nodes.count), beside: nodes.count, to: { _ in .inventory }, read: read
+            from: nodes, enough: witnesses(among: nodes.count), atOnce: nodes.count, to: { _ in .inventory }, read: read
         )
         var (vdl, end) = (LSN.zero, LSN.zero)
         for segment in found.good {

@@ -59,7 +59,7 @@ extension VolumeDriver {
     private func send(_ pin: MountPin, seconds: UInt32, to nodes: [NodeID]) -> (taken: Int, failures: [String]) {
         let volume = configuration.volume
         let found = transport.answers(
-            from: nodes, enough: Membership.readQuorum, beside: nodes.count,
+            from: nodes, enough: Membership.readQuorum, atOnce: nodes.count,
             to: { .pin(volume: volume, node: $0, holder: pin.holder, at: pin.lsn, seconds: seconds) },
             read: { node, _ in node })
         return (found.good.count, found.failures)

@@ -30,7 +30,7 @@ extension VolumeDriver {
         let nodes = transport.nodes
         // The cheapest request for a node: releasing a lease that does not exist.
         let found = transport.answers(
-            from: nodes, enough: nodes.count, beside: nodes.count, limit: .milliseconds(milliseconds),
+            fromAll: nodes, limit: .milliseconds(milliseconds),
             to: { .pin(volume: configuration.volume, node: $0, holder: 0, at: .zero, seconds: 0) },
             read: { node, _ in node })
         return found.good.count

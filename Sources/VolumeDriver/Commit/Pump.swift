@@ -117,22 +117,26 @@ extension VolumeDriver {
     /// Reads what is in the ring and sends it as one batch. False if there was nothing, or no room below the allocation
     /// limit.
     func pumpOnce() -> Bool {
-        let batch = core.withLock { core -> (parts: [StorageHost.AppendedPart], vdl: LSN)? in gather(&core) }
+        let batch = core.withLock { gather(&$0) }
         guard let batch else { return false }
         transport.append(batch.parts, vdl: batch.vdl)
         return true
     }
 
-    private func gather(_ core: inout Core) -> (parts: [StorageHost.AppendedPart], vdl: LSN)? {
-        guard core.phase == .attached, let ring = core.ring, core.writer != nil, core.builder != nil else { return nil }
+    private typealias SealedBatch = (parts: [StorageHost.AppendedPart], vdl: LSN)
+
+    private func gather(_ core: inout Core) -> SealedBatch? {
+        guard core.phase == .attached, let ring = core.ring, core.writer != nil, let builder = core.builder else {
+            return nil
+        }
         guard Self.hasRoom(core) else { return nil }
         let before = ring.head
-        reading: while core.builder!.bytes < Self.batchBytesMax {
+        reading: while builder.bytes < Self.batchBytesMax {
             switch ring.next() {
             case .empty, .reserved: break reading
             case .nothing(let entry): ring.advance(past: entry)
             case .committed(let entry):
-                if !core.builder!.add(entry, size: ring.size(of: entry)), let refusal = core.builder!.refusal {
+                if !builder.add(entry, size: ring.size(of: entry)), let refusal = builder.refusal {
                     fail(refusal, in: &core)
                     return nil
                 }
@@ -145,18 +149,17 @@ extension VolumeDriver {
             ring.release()
             core.consumed = ring.head
         }
-        stamp(&core)
-        guard !core.builder!.isEmpty else {
+        guard !builder.isEmpty else {
             // Entries that made no record still have to be reported durable.
             if ring.head != before, core.inFlight.isEmpty { ring.publish(durable: ring.head) }
             return nil
         }
-        return cut(&core, ringPosition: ring.head)
+        stamp(&core)
+        return cut(builder, &core, ringPosition: ring.head)
     }
 
     /// Logs a timestamp about once per second of activity.
     private func stamp(_ core: inout Core) {
-        guard !core.builder!.isEmpty else { return }
         // Uses the wall clock, because the monotonic one stops during suspend. Setting the clock back also causes a
         // timestamp.
         let now = Date().microseconds
@@ -173,9 +176,9 @@ extension VolumeDriver {
     }
 
     /// Seals the gathered records and gives them their place in the log.
-    private func cut(_ core: inout Core, ringPosition: UInt64) -> (parts: [StorageHost.AppendedPart], vdl: LSN) {
+    private func cut(_ builder: BatchBuilder, _ core: inout Core, ringPosition: UInt64) -> SealedBatch {
         let (volume, epoch) = (configuration.volume, core.epoch)
-        let (start, end, sealed) = core.builder!.take { group, records, start, end in
+        let (start, end, sealed) = builder.take { group, records, start, end in
             sealers.seal(records, volume: volume, group: group, epoch: epoch, start: start, end: end)
         }
         let parts = sealed.map { group, payload in

@@ -38,7 +38,7 @@ extension VolumeReader {
     package func isReadable(at lsn: LSN, on nodes: [NodeID]) -> Bool {
         let holder = UInt64.random(in: 1 ... .max)
         let found = transport.answers(
-            from: nodes, enough: nodes.count, beside: nodes.count,
+            fromAll: nodes,
             to: { .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: StorageHost.pinLeaseSeconds) },
             read: { node, _ in node })
         return found.good.count == nodes.count
@@ -87,7 +87,7 @@ extension VolumeReader {
         let began = ContinuousClock.now
         while !left.isEmpty {
             let found = transport.answers(
-                from: left, enough: left.count, beside: left.count, to: question, read: { node, _ in node })
+                fromAll: left, to: question, read: { node, _ in node })
             left.removeAll { found.good.contains($0) }
             guard let trouble = found.failures.first else { continue }
             // A pin can keep the LSN readable within images of a later LSN, which a clone cannot share.

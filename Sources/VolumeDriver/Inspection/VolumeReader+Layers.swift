@@ -33,7 +33,7 @@ extension VolumeReader {
         // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
         let enough = nodes.count - Membership.writeQuorum + 1
         let found = transport.answers(
-            from: nodes, enough: enough, beside: nodes.count, to: { .tail(volume: volume, node: $0) },
+            from: nodes, enough: enough, atOnce: nodes.count, to: { .tail(volume: volume, node: $0) },
             read: VolumeTail.init)
         guard found.good.count >= enough, let newest = found.good.max(by: { $0.lsn < $1.lsn }) else {
             throw DriverError("too few storage nodes answer: \(found.failures.joined(separator: "; "))")
@@ -77,7 +77,7 @@ extension VolumeReader {
     package func timestamp(before lsn: LSN) -> TimelinePoint? {
         let nodes = transport.nodes
         let found = transport.answers(
-            from: nodes, enough: Membership.readQuorum, beside: Membership.readQuorum,
+            from: nodes, enough: Membership.readQuorum, atOnce: Membership.readQuorum,
             to: { .timeline(volume: volume, node: $0, around: lsn) }, read: { try TimelinePoint.decode($1) })
         return found.good.joined().filter { $0.lsn < lsn }.max { $0.lsn < $1.lsn }
     }

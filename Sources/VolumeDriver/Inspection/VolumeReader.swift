@@ -38,14 +38,6 @@ package final class VolumeReader: Sendable {
     /// All nodes, reachable or not.
     package var nodes: [NodeID] { transport.nodes }
 
-    /// Asks all nodes in parallel, so that their timeouts overlap, and returns the valid answers.
-    private func askAll<Answer>(
-        _ question: (NodeID) -> ServiceCall, read: (NodeID, ByteBuffer) throws -> Answer
-    ) -> [Answer] {
-        let nodes = transport.nodes
-        return transport.answers(from: nodes, enough: nodes.count, beside: nodes.count, to: question, read: read).good
-    }
-
     /// Keeps an LSN readable while `body` runs, for a day at most.
     package func holding<T>(_ lsn: LSN, _ body: () throws -> T) rethrows -> T {
         let holder = UInt64.random(in: 1 ... .max)
@@ -56,7 +48,9 @@ package final class VolumeReader: Sendable {
 
     /// Takes or renews a lease on an LSN. Zero seconds releases it.
     func pin(_ lsn: LSN, holder: UInt64, seconds: UInt32) {
-        _ = askAll({ .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) }, read: { $1 })
+        _ = transport.answers(
+            fromAll: nodes, to: { .pin(volume: volume, node: $0, holder: holder, at: lsn, seconds: seconds) },
+            read: { $1 })
     }
 
     /// The status of each node that answers, and the nodes that do not.
@@ -64,7 +58,8 @@ package final class VolumeReader: Sendable {
         func status(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus? {
             try HostInventory(decoding: answer).nodes.first { $0.node == node }
         }
-        let found = askAll({ _ in .inventory }, read: status).compactMap { $0 }.sorted { $0.node < $1.node }
+        let found = transport.answers(fromAll: nodes, to: { _ in .inventory }, read: status).good
+            .compactMap { $0 }.sorted { $0.node < $1.node }
         return (found, transport.nodes.filter { node in !found.contains { $0.node == node } })
     }
 

@@ -61,8 +61,8 @@ extension Ring {
         let entry = (log + Int(head & mask)).assumingMemoryBound(to: bx_entry.self)
         let process = Int32(clamping: bx_load32(&entry.pointee.pid))
         guard process > 0 else {
-            if unsigned?.position != head { unsigned = (head, .now) }
-            return unsigned.flatMap { $0.since.duration(to: .now) > .seconds(3) ? 0 : nil }
+            if entryWithoutPID?.position != head { entryWithoutPID = (head, .now) }
+            return entryWithoutPID.flatMap { $0.since.duration(to: .now) > .seconds(3) ? 0 : nil }
         }
         // The process may have finished the entry just before it exited.
         return bx_has_ended(process) && !isHeadFinished ? process : nil

@@ -14,7 +14,7 @@ internal import VolumeModel
 /// page by page for the maps and for a large, mostly unused file table, and up front for the rest. The
 /// engine's account can still deallocate it or truncate the file. The ring is then lost (`isLost`), but this process,
 /// which may host every engine's storage, survives.
-final class Ring: @unchecked Sendable {  // Fields are written by `init` only; shared memory is accessed atomically.
+final class Ring: @unchecked Sendable {  // Each `var` names its one thread; shared memory is accessed atomically.
     static let fetchSlots = 32
     /// Room for about 400,000 files.
     private static let usualFileSlots = 1 << 20
@@ -56,7 +56,7 @@ final class Ring: @unchecked Sendable {  // Fields are written by `init` only; s
     /// The consumer's position; only the consuming thread touches it.
     var head: UInt64 = 0
     /// Where `deadProducer` last found an entry without a pid, and since when. Only `deadProducer` touches it.
-    var unsigned: (position: UInt64, since: ContinuousClock.Instant)?
+    var entryWithoutPID: (position: UInt64, since: ContinuousClock.Instant)?
     /// Pages of the file table that have memory; only `enter` touches it.
     private var tablePages: Set<Int> = []
     /// Only the attaching thread and then the keeper touch these: who owns which part of the map area, and how many of

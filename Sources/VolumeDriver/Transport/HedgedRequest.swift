@@ -15,13 +15,13 @@ extension StorageTransport {
     ///
     /// - Parameters:
     ///   - nodes: in the order in which to ask them
-    ///   - beside: how many to ask initially. Another is asked after each failure, and after a delay that doubles each
+    ///   - atOnce: how many to ask initially. Another is asked after each failure, and after a delay that doubles each
     ///     time: duplicating work does not help nodes that are merely slow
     ///   - limit: the timeout for the last node asked
     ///   - read: decodes an answer; throws if it is invalid
     /// - Returns: the valid answers in order of arrival, and the other nodes' errors
     func answers<Answer>(
-        from nodes: [NodeID], enough: Int = 1, beside: Int = 1, limit: Duration = PendingCall.limit,
+        from nodes: [NodeID], enough: Int = 1, atOnce: Int = 1, limit: Duration = PendingCall.limit,
         to question: (NodeID) -> ServiceCall,
         read: (NodeID, ByteBuffer) throws -> Answer
     ) -> (good: [Answer], failures: [String]) {
@@ -29,7 +29,7 @@ extension StorageTransport {
         var (good, failures): ([Answer], [String]) = ([], [])
         var left = nodes[...]
         var pending: [(node: NodeID, call: PendingCall)] = []
-        var (most, pause, asked) = (beside, firstPause, ContinuousClock.now)
+        var (most, pause, asked) = (atOnce, firstPause, ContinuousClock.now)
         while true {
             let seen = news.value
             while pending.count < most, let node = left.popFirst() {
@@ -53,5 +53,13 @@ extension StorageTransport {
                 pause += pause
             }
         }
+    }
+
+    /// Asks all the nodes at once, so that their timeouts overlap, and waits for each.
+    func answers<Answer>(
+        fromAll nodes: [NodeID], limit: Duration = PendingCall.limit, to question: (NodeID) -> ServiceCall,
+        read: (NodeID, ByteBuffer) throws -> Answer
+    ) -> (good: [Answer], failures: [String]) {
+        answers(from: nodes, enough: nodes.count, atOnce: nodes.count, limit: limit, to: question, read: read)
     }
 }

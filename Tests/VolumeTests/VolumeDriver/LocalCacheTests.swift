@@ -187,7 +187,7 @@ import VolumeDriver
     /// Another writer of the same volume, not attached yet.
     private func rival(of driver: VolumeDriver, _ host: StorageHost, _ key: SymmetricKey) throws -> VolumeDriver {
         let configuration = DriverConfiguration(
-            volume: driver.configuration.volume, instance: "next", directory: "\(driver.configuration.directory)/next",
+            volume: driver.configuration.volume, directory: "\(driver.configuration.directory)/next",
             mode: .writer)
         return try VolumeDriver(
             configuration, storage: .inProcess(host), keys: FixedVolumeKey(key), logger: Logger(label: "test"))

@@ -46,7 +46,7 @@ import VolumeModel
 
         func openClone() throws -> VolumeDriver {
             var configuration = DriverConfiguration(
-                volume: clone, instance: "clone", directory: "\(driver.configuration.directory)/clone", mode: .writer)
+                volume: clone, directory: "\(driver.configuration.directory)/clone", mode: .writer)
             configuration.groupBytes = driver.configuration.groupBytes
             return try VolumeDriver(
                 configuration, storage: .inProcess(host), keys: FixedVolumeKey(key), logger: Logger(label: "test"))

@@ -37,7 +37,7 @@ import VolumeModel
         try host.start()
         defer { host.stop() }
         var configuration = DriverConfiguration(
-            volume: VolumeID(1), instance: "writer", directory: directory, mode: .writer)
+            volume: VolumeID(1), directory: directory, mode: .writer)
         configuration.nodes = Self.nodes
         if let groupBytes { configuration.groupBytes = groupBytes }
         if let owner {

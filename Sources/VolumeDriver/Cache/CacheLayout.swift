@@ -45,12 +45,12 @@ extension VolumeDriver {
     }
 
     /// Rebuilds the local directory and creates a ring for it.
-    func mount(_ namespace: Namespace, mode: UInt32) throws -> Attachment {
+    func layOutCache(_ namespace: Namespace) throws -> Attachment {
         try makeDirectories(root)
         try dropOthers()
         try own(root, mode: 0o700)
         let nextFile = FileID(max(1, namespace.maximumFileID.value + 1))
-        let ring = try makeRing(mode: mode, nextFile: nextFile, fileCount: namespace.fileCount)
+        let ring = try makeRing(nextFile: nextFile, fileCount: namespace.fileCount)
         try asOwner {
             // The engine may have left names that are not text, or paths that are too long.
             do { try keepInodes(of: namespace) } catch { try empty(root) }
@@ -62,11 +62,11 @@ extension VolumeDriver {
 
     /// A fresh ring over the directory as it is. Blocks in doubt become absent.
     /// - Parameter note: from the last detach, if there is no previous ring that knows the files
-    func remount(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) throws -> Attachment {
+    func reuseCache(_ namespace: Namespace, inDoubt: [InDoubt], note: CacheNote? = nil) throws -> Attachment {
         let old = core.withLock { $0.ring }
         guard let maps = note?.absent ?? old?.copyMaps() else { throw DriverError("its absent blocks are unknown") }
         let nextFile = FileID(max(namespace.maximumFileID.value + 1, old?.nextFileID ?? 1))
-        let ring = try makeRing(mode: 0, nextFile: nextFile, fileCount: namespace.fileCount)
+        let ring = try makeRing(nextFile: nextFile, fileCount: namespace.fileCount)
         let doubts = Dictionary(grouping: inDoubt, by: \.file)
         try asOwner {
             try namespace.forEachItem { item in
@@ -106,10 +106,11 @@ extension VolumeDriver {
 
     /// Sets whether future rings belong to this process's account, for a program with more privileges than an engine.
     /// The shim trusts its ring, so write access to the ring grants the program's privileges.
-    package func keepRings(_ isPrivate: Bool) { core.withLock { $0.isRingPrivate = isPrivate } }
+    package func setRingsPrivate(_ isPrivate: Bool) { core.withLock { $0.isRingPrivate = isPrivate } }
 
-    private func makeRing(mode: UInt32, nextFile: FileID, fileCount: Int) throws -> Ring {
+    private func makeRing(nextFile: FileID, fileCount: Int) throws -> Ring {
         Self.removeRings(of: configuration.directory)
+        let mode = configuration.mode == .writer ? 0 : UInt32(BX_MODE_LOCAL)
         return try Ring(
             path: "/dev/shm/\(Self.ringPrefix(of: configuration.directory))\(bx_monotonic_ns())",
             logBytes: configuration.ringBytes, mode: mode, nextFile: nextFile, fileCount: fileCount,
