@@ -52,9 +52,9 @@ extension StorageHost {
             return answer
         case .layers(let volume, let group, let node, let atLeast):
             let id = SegmentID(volume: volume, group: group, node: node)
-            return try blaming(id) { try beginCopy(id, atLeast: atLeast) }
+            return try blaming(id) { try beginExport(id, atLeast: atLeast) }
         case .layerContent(let copy, let layer, let offset, let count):
-            return try readCopy(copy, layer: layer, offset: offset, count: count)
+            return try readExport(copy, layer: layer, offset: offset, count: count)
         case .timeline(let volume, let node, let around):
             return try timeline(SegmentID(volume: volume, group: .namespace, node: node), around: around)
         case .audit(let volume, let node):

@@ -114,7 +114,7 @@ extension StorageHost {
     private func forgetReplayed(in state: inout State) {
         for key in state.unlayered {
             let held = state.nodes.flatMap { node in
-                state.segments[SegmentID(volume: key.volume, group: key.group, node: node)]?.machine.retained ?? []
+                state.segments[key.segment(on: node)]?.machine.retained ?? []
             }
             state.tails[key]?.keep(only: Set(held))
         }
@@ -152,7 +152,7 @@ extension StorageHost {
             // Not on every tick: creating a journal file on a full disk is wasted work.
             if ticks % 10 == 0 {
                 retryDevice()
-                endIdleCopies()
+                endIdleExports()
                 // If this fails, the next rotation reports the error.
                 try? device.withLock { $0.failure == nil ? $0.journal.preparation : nil }?()
             }
@@ -163,7 +163,7 @@ extension StorageHost {
                 for id in round[due] {
                     guard let segment = state.segments[id] else { continue }
                     state.rouse(segment)
-                    state.uncompacted.insert(GroupKey(volume: id.volume, group: id.group))
+                    state.uncompacted.insert(id.groupKey)
                 }
                 gossip(in: &state)
             }
@@ -178,7 +178,7 @@ extension StorageHost {
         for segment in segments where !segment.isReleased {
             let isHeard = state.hears(segment.id.node)
             if isHeard {
-                var random = state.random
+                var random = SystemRandomNumberGenerator()
                 withMachine(segment.id, in: &state) { machine, actions in
                     machine.tick(random: &random, into: &actions)
                 }

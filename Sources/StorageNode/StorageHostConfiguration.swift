@@ -53,9 +53,9 @@ package struct StorageHostConfiguration: Sendable {
     package var listenHost: String
     package var listenPort: Int
     package var security: TransportSecurity
-    /// Payload bytes of a group that start a layer.
+    /// Bytes of a group's tail that start a layer, as estimated after decompression.
     package var layerBytes = 16 << 20
-    /// Payload bytes outside layers beyond which appends wait for the layers.
+    /// Such bytes of all tails beyond which appends wait for the layers.
     package var tailBytesMax = 64 << 20
     /// Delta layers of a segment beyond which a new one waits for merging.
     package var deltasMax = 192

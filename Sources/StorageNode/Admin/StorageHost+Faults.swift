@@ -60,7 +60,7 @@ extension StorageHost {
     private func corrupt(_ node: NodeID, blocks: Int) throws {
         let ids = state.withLock { state in state.segments.keys.filter { $0.node == node }.sorted() }
         guard !ids.isEmpty else { throw CallFailure("\(node) has nothing to corrupt") }
-        for id in ids { cutLayers(GroupKey(volume: id.volume, group: id.group)) }
+        for id in ids { cutLayers(id.groupKey) }
         var files: [(path: String, bytes: Int)] = []
         for id in ids {
             let directory = segmentDirectory(id, nodeDirectory(node))

@@ -34,7 +34,7 @@ extension StorageHost {
     /// - Throws: if some data could not be deleted; the volume stays removed, and the caller should retry
     package func removeVolume(_ volume: VolumeID) throws {
         try noteRemoval(of: volume)
-        endingCopies { state in
+        releasingExports { state in
             for id in state.segments.keys where id.volume == volume { state.release(id) }
             for key in state.tails.keys where key.volume == volume { state.tails[key] = nil }
             // These hold files open.

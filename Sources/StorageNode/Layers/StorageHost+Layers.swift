@@ -104,7 +104,7 @@ extension StorageHost {
                 guard state.isReady(id.node), let segment = state.segments[id], !segment.isCopying else { return false }
                 return segment.machine.firstRetained.map { $0 <= min(end, segment.machine.complete) } ?? false
             }
-            return Set(held.keys.map { GroupKey(volume: $0.volume, group: $0.group) })
+            return Set(held.keys.map { $0.groupKey })
         }
     }
 
@@ -133,15 +133,14 @@ extension StorageHost {
         let writers = DispatchGroup()
         var latest: LayerDraft?
         for node in nodes {
-            let id = SegmentID(volume: key.volume, group: key.group, node: node)
-            guard let segment = settledSegment(id),
-                let draft = attemptCut(of: segment, { try draftLayer(id, segment, reusing: latest) })
+            guard let segment = settledSegment(key.segment(on: node)),
+                let draft = attemptCut(of: segment, { try draftLayer(segment, reusing: latest) })
             else { continue }
             latest = draft
             writers.enter()
             let write: @Sendable () -> Void = { [self] in
                 if inParallel { bx_thread_is_background() }
-                if attemptCut(of: segment, { try cutLayer(id, segment, draft) }) == true {
+                if attemptCut(of: segment, { try cutLayer(segment, draft) }) == true {
                     advanced.store(true, ordering: .relaxed)
                 }
                 writers.leave()
@@ -168,19 +167,19 @@ extension StorageHost {
     }
 
     /// Makes a draft durable in the segment's layers. Returns whether the segment advanced.
-    func cutLayer(_ id: SegmentID, _ segment: HostedSegment, _ draft: LayerDraft) throws -> Bool {
+    func cutLayer(_ segment: HostedSegment, _ draft: LayerDraft) throws -> Bool {
         // A backup or clone may cut concurrently with the background thread. The loser has nothing left to do.
         do { try segment.layers.cut(draft) } catch LayerStoreError.brokenChain { return false }
         return state.withLock { state in
-            guard state.segments[id] === segment else { return false }
-            noteLayers(of: id, in: &state)
+            guard state.segments[segment.id] === segment else { return false }
+            noteLayers(of: segment.id, in: &state)
             return true
         }
     }
 
     /// The next layer's worth of the segment's history; nil if there is none.
     /// - Parameter other: another node's draft, which is returned if it fits this segment
-    func draftLayer(_ id: SegmentID, _ segment: HostedSegment, reusing other: LayerDraft? = nil) throws -> LayerDraft? {
+    func draftLayer(_ segment: HostedSegment, reusing other: LayerDraft? = nil) throws -> LayerDraft? {
         if let other, other.end <= state.withLock({ _ in segment.machine.complete }), segment.layers.takes(other) {
             return other
         }
@@ -194,14 +193,13 @@ extension StorageHost {
             }
             return (Array(history), history.count == all.count ? complete : history.last?.end ?? .zero)
         }
-        guard !history.isEmpty, let batches = try open(history, of: segment, id) else { return nil }
+        guard !history.isEmpty, let batches = try open(history, of: segment) else { return nil }
         return try segment.layers.draft(batches: batches, upTo: upTo)
     }
 
     /// - Throws: if the journal cannot be read now, which does not mean that its contents are lost
-    private func open(
-        _ history: [BatchHeader], of segment: HostedSegment, _ id: SegmentID
-    ) throws -> [(BatchHeader, ByteBuffer)]? {
+    private func open(_ history: [BatchHeader], of segment: HostedSegment) throws -> [(BatchHeader, ByteBuffer)]? {
+        let id = segment.id
         var journaled: [BatchHeader: ByteBuffer]?
         /// Payloads are not kept in memory for a segment that is being copied.
         func reopen(_ header: BatchHeader) throws -> ByteBuffer? {
@@ -256,7 +254,7 @@ extension StorageHost {
     func dropTail(_ key: GroupKey) {
         state.withLock { state in
             let members = state.nodes.compactMap { node -> HostedSegment? in
-                let id = SegmentID(volume: key.volume, group: key.group, node: node)
+                let id = key.segment(on: node)
                 // A node that is still replaying may not know yet that it is a member.
                 guard !state.isOut(node), let segment = state.segments[id],
                     segment.machine.isMember || state.starting.contains(node)

@@ -44,7 +44,7 @@ extension StorageHost {
     /// The group then gets priority, each new layer waits for a merge step, and commits wait for the layer.
     func awaitMerging(of key: GroupKey) {
         let isBehind = nodes.contains { node in
-            let segment = settledSegment(SegmentID(volume: key.volume, group: key.group, node: node))
+            let segment = settledSegment(key.segment(on: node))
             return segment.map { $0.layers.statistics.deltas > configuration.deltasMax } ?? false
         }
         guard isBehind else { return }
@@ -54,7 +54,7 @@ extension StorageHost {
 
     /// Merges each segment's layers as long as needed, together with those of peers that hold the same layers.
     private func compactLayers(_ key: GroupKey, _ pace: inout AppendPace) -> Merged {
-        var ids = nodes.map { SegmentID(volume: key.volume, group: key.group, node: $0) }[...]
+        var ids = nodes.map { key.segment(on: $0) }[...]
         var merged = Merged.all
         while let id = ids.first, !isStopping.load(ordering: .relaxed) {
             let isBusy = isBusy(&pace)

@@ -18,8 +18,6 @@ internal import VolumeModel
 /// below the segment's floor is in layers only.
 extension StorageHost {
     private static let copyBytes: UInt32 = 1 << 20
-    private static let copiesMax = 16
-    private static let copyIdleNanoseconds: Int64 = 120_000_000_000
 
     /// Queues a copy of a segment. The caller has set `isCopying`, which is cleared when the copy succeeds or fails.
     func startCopy(_ id: SegmentID, from node: NodeID, isRepair: Bool = false) {
@@ -43,13 +41,13 @@ extension StorageHost {
         // The segment may have been replaced by an instance that needs no copy.
         guard let segment = state.withLock({ $0.segments[id].flatMap { $0.isCopying ? $0 : nil } }) else { return }
         do {
-            try copySegment(id, segment, from: node)
+            try copySegment(segment, from: node)
             logger.notice("segment copied", metadata: ["segment": "\(id)", "from": "\(node)"])
         } catch {
             guard !isStopping.load(ordering: .acquiring) else { return }
             logger.error("cannot copy segment", metadata: ["segment": "\(id)", "from": "\(node)", "error": "\(error)"])
             // A segment that was in service serves reads again, including of parts dropped from memory meanwhile.
-            try? endCopy(of: id, segment, patience: 1)
+            try? endCopy(of: segment, patience: 1)
             state.withLock { _ in segment.isCopying = false }
             noteTrouble(id, segment.layers, error)
         }
@@ -60,7 +58,8 @@ extension StorageHost {
         return try links.call(call, node: node)
     }
 
-    private func copySegment(_ id: SegmentID, _ segment: HostedSegment, from node: NodeID) throws {
+    private func copySegment(_ segment: HostedSegment, from node: NodeID) throws {
+        let id = segment.id
         let passedOver = state.withLock { _ in
             segment.awaitsCopy = false
             return exchange(&segment.passedOver, with: .zero)
@@ -105,14 +104,14 @@ extension StorageHost {
                 }
             }
         }
-        try endCopy(of: id, segment)
+        try endCopy(of: segment)
     }
 
     /// Returns a segment to service, after cutting layers of the parts that were dropped from memory meanwhile and are
     /// only in its journal.
     ///
     /// - Parameter patience: how many times to wait for missing parts or a VDL update, which may still be in flight
-    private func endCopy(of id: SegmentID, _ segment: HostedSegment, patience: Int = 20) throws {
+    private func endCopy(of segment: HostedSegment, patience: Int = 20) throws {
         var patience = patience
         while true {
             settle()
@@ -124,7 +123,7 @@ extension StorageHost {
                 return segment.isCopying
             }
             guard isBehind, !isStopping.load(ordering: .acquiring) else { return }
-            if let draft = try draftLayer(id, segment), try cutLayer(id, segment, draft) { continue }
+            if let draft = try draftLayer(segment), try cutLayer(segment, draft) { continue }
             patience -= 1
             usleep(100_000)
         }
@@ -135,7 +134,7 @@ extension StorageHost {
         guard !segments.isEmpty else { return }
         startWork("copy") { [self] in
             for segment in segments where !isStopping.load(ordering: .acquiring) {
-                do { try endCopy(of: segment.id, segment) } catch {
+                do { try endCopy(of: segment) } catch {
                     logger.error(
                         "segment cannot catch up", metadata: ["segment": "\(segment.id)", "error": "\(error)"])
                     state.withLock { _ in segment.isCopying = false }
@@ -143,74 +142,5 @@ extension StorageHost {
                 }
             }
         }
-    }
-
-    // MARK: - The peer's side
-
-    /// Reads a range of a layer for a copy in progress.
-    func readCopy(_ copy: UInt64, layer: UInt32, offset: UInt64, count: UInt32) throws -> ByteBuffer {
-        let export = state.withLock { state in
-            state.exports[copy]?.used = bx_monotonic_ns()
-            return state.exports[copy]
-        }
-        guard let export else { throw CallFailure("segment copy \(copy) has expired") }
-        return try blaming(export.id, export.layers) {
-            try export.content.read(layer: layer, offset: offset, count: Int(min(count, 8 << 20)))
-        }
-    }
-
-    /// Starts a repair of any damage that `body` finds. The damage is attributed to the segment being read, not to a
-    /// copy's destination, which may also be on this host.
-    ///
-    /// - Parameter layers: pass these if they may predate a restart of the node, which may since have merged their
-    ///   files away
-    func blaming<T>(_ id: SegmentID, _ layers: LayerStore? = nil, _ body: () throws -> T) throws -> T {
-        do { return try body() } catch let error as LayerStoreError {
-            if let layers { noteTrouble(id, layers, error) } else { noteDamage(id, error) }
-            throw CallFailure("\(id): \(error)")
-        }
-    }
-
-    /// A copy holds its layers' files open, also those that have been compacted since.
-    func endIdleCopies() {
-        let limit = bx_monotonic_ns() - Self.copyIdleNanoseconds
-        endingCopies { state in state.exports = state.exports.filter { $0.value.used > limit } }
-    }
-
-    /// Runs `body` under the state lock, and releases the exports that it removes only afterwards. Closing their
-    /// unlinked files can free gigabytes, and commits must not wait for that.
-    func endingCopies<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
-        let (exports, result) = state.withLock { state in (state.exports, body(&state)) }
-        return withExtendedLifetime(exports) { result }
-    }
-
-    func beginCopy(_ id: SegmentID, atLeast: LSN) throws -> ByteBuffer {
-        for _ in 0..<10 {
-            cutLayers(GroupKey(volume: id.volume, group: id.group))
-            guard let segment = settledSegment(id) else { continue }
-            let export = try segment.layers.export()
-            let begun = endingCopies { state -> (UInt64, Floor)? in
-                // Layers are cut before the machine hears of it: only a moment when both agree will do.
-                guard state.segments[id] === segment, export.description.layeredLSN == segment.machine.floor.lsn,
-                    segment.machine.floor.lsn >= atLeast
-                else { return nil }
-                state.lastConnection += 1
-                state.exports[state.lastConnection] = (id, segment.layers, export, bx_monotonic_ns())
-                // Finished copies are not marked as such, but they receive no more requests.
-                while state.exports.count > Self.copiesMax,
-                    let idlest = state.exports.min(by: { $0.value.used < $1.value.used })?.key
-                {
-                    state.exports[idlest] = nil
-                }
-                return (state.lastConnection, segment.machine.floor)
-            }
-            guard let (copy, floor) = begun else { continue }
-            var answer = ByteBuffer()
-            answer.writeLittle(copy)
-            floor.write(to: &answer)
-            export.description.encode(into: &answer)
-            return answer
-        }
-        throw CallFailure("\(id) does not have layers up to \(atLeast)")
     }
 }

@@ -135,6 +135,18 @@ extension StorageHost {
         let members = state.segments[id]?.machine.membership.nodes ?? []
         return members.filter { $0 != id.node && !state.isOut($0) && !state.isolated.contains($0) }.randomElement()
     }
+
+    /// Starts a repair of any damage that `body` finds. The damage is attributed to the segment being read, not to a
+    /// copy's destination, which may also be on this host.
+    ///
+    /// - Parameter layers: pass these if they may predate a restart of the node, which may since have merged their
+    ///   files away
+    func blaming<T>(_ id: SegmentID, _ layers: LayerStore? = nil, _ body: () throws -> T) throws -> T {
+        do { return try body() } catch let error as LayerStoreError {
+            if let layers { noteTrouble(id, layers, error) } else { noteDamage(id, error) }
+            throw CallFailure("\(id): \(error)")
+        }
+    }
 }
 
 extension StorageFailure {

@@ -171,7 +171,7 @@ extension StorageHost {
             "parts in the journal are damaged; writing them from memory to layers",
             metadata: ["segment": "\(id)", "parts": "\(lacking.count)"])
         state.withLock { $0.damaged[id.node, default: 0] += 1 }
-        let key = GroupKey(volume: id.volume, group: id.group)
+        let key = id.groupKey
         func isSaved() -> Bool { reliedOn { $0 == id }[id]?.isDisjoint(with: lacking) ?? true }
         // A layer's size is limited, so this may take several.
         while !isSaved(), cutLayers(key) {}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import LayerCore
+internal import LayerStore
+internal import NIOCore
+internal import SegmentCore
+internal import VolumeModel
+
+extension StorageHost {
+    /// Everything under the state lock.
+    struct State {
+        /// The nodes of this host, sorted, and those that keep their segments in a directory of their own.
+        var nodes: [NodeID] = []
+        var directories: [NodeID: String] = [:]
+        var disks: [NodeID: WatchedDisk] = [:]
+        var segments: [SegmentID: HostedSegment] = [:]
+        /// Segments that gossip at every tick: a superset of those that are not settled.
+        var restless: [HostedSegment] = []
+        var tails: [GroupKey: GroupTail] = [:]
+        /// The groups whose tails hold something, and maybe some whose tails do not any more.
+        var unlayered: Set<GroupKey> = []
+        /// Groups that have gained layers since they were last compacted.
+        var uncompacted: Set<GroupKey> = []
+        /// A group with so many layers that its next cut waits for merging.
+        var overgrown: GroupKey?
+        /// Volumes in the journal whose data key could not be opened, as with an older key ring. Their entries are kept
+        /// until the key arrives (`noteKey`), and other volumes are served meanwhile.
+        var locked: Set<VolumeID> = []
+        /// Segments that threads are making for drivers.
+        var making: Set<SegmentID> = []
+        /// The entries of the next journal write, and the segments that they belong to.
+        var queue: [JournalEntry] = []
+        var writing: [HostedSegment] = []
+        var answers: [SegmentAnswer] = []
+        var outbox: [Outgoing] = []
+        var sinks: [UInt64: ReplySink] = [:]
+        var lastConnection: UInt64 = 0
+        /// Nodes stopped by a fault.
+        var down: Set<NodeID> = []
+        /// Nodes that a fault has cut off: nothing reaches them.
+        var isolated: Set<NodeID> = []
+        /// Nodes that are replaying their journal. They receive no messages until they finish.
+        var starting: Set<NodeID> = []
+        /// Nodes that a failure of their disk has taken out, and the failure.
+        var failed: [NodeID: StorageFailure] = [:]
+        /// Nodes whose directory was restored from an older copy. They are out until they are replaced.
+        var rolledBack: Set<NodeID> = []
+        /// The directories of the peers that lineages have been compared with since the start.
+        var witnesses: Set<Lineage.DirectoryID> = []
+        /// Layers of forgotten nodes, which other threads may still be using.
+        var abandoned: [NodeID: [LayerStore]] = [:]
+        /// Why the log device failed. While this is set, nothing can be persisted.
+        var deviceFailure: StorageFailure?
+        var damaged: [NodeID: Int] = [:]
+        var repaired: [NodeID: Int] = [:]
+        /// Segments whose damaged layers have not been replaced yet.
+        var unrepaired: Set<SegmentID> = []
+        /// Segments to copy from peers.
+        var copies = CopyQueue()
+        /// Segments that peers are copying, and the time of the last request in monotonic nanoseconds.
+        var exports: [UInt64: (id: SegmentID, layers: LayerStore, content: SegmentExport, used: Int64)] = [:]
+        /// Where mounts read.
+        var pins = ReadPins()
+        /// Since when mounts can connect and renew their pins, in monotonic nanoseconds.
+        var listeningSince: Int64?
+        /// Volumes that are gone for good.
+        var removed: Set<VolumeID> = []
+        var scratch: [SegmentAction] = []
+
+        /// Whether messages reach the node.
+        func hears(_ node: NodeID) -> Bool { isReady(node) && !isolated.contains(node) && deviceFailure == nil }
+
+        /// Whether the node's segments are in memory and fully replayed.
+        func isReady(_ node: NodeID) -> Bool { !isOut(node) && !starting.contains(node) }
+
+        /// Whether the node's segments are not in memory.
+        func isOut(_ node: NodeID) -> Bool { down.contains(node) || failed[node] != nil || rolledBack.contains(node) }
+
+        /// Whether the segment's journal entries should be replayed.
+        func replays(_ id: SegmentID) -> Bool {
+            nodes.contains(id.node) && !isOut(id.node) && !removed.contains(id.volume)
+        }
+
+        /// Whether the segment is missing and may be created for a driver.
+        func lacks(_ id: SegmentID) -> Bool { segments[id] == nil && replays(id) && hears(id.node) }
+
+        /// Keeps a part's payload until it is in layers.
+        mutating func keep(_ payload: ByteBuffer, of header: BatchHeader, in tail: GroupTail) {
+            if tail.add(header, payload) { unlayered.insert(GroupKey(volume: tail.volume, group: tail.group)) }
+        }
+
+        /// Makes a segment gossip at the next tick, and from then on until it is settled.
+        mutating func rouse(_ segment: HostedSegment) {
+            guard !segment.isRestless else { return }
+            segment.isRestless = true
+            restless.append(segment)
+        }
+
+        /// Removes a segment and marks it released, for operations still in progress.
+        @discardableResult
+        mutating func release(_ id: SegmentID) -> HostedSegment? {
+            let segment = segments.removeValue(forKey: id)
+            segment?.isReleased = true
+            return segment
+        }
+    }
+}
