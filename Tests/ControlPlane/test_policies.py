@@ -127,12 +127,13 @@ def test_no_alternative_name_bypasses_a_denial(api, user):
     guest.refusal(guest.client("cloudwatch").disable_alarm_actions, AlarmNames=["test-lag", "prod-lag"])
     guest.client("cloudwatch").disable_alarm_actions(AlarmNames=["test-lag"])
     guest.refusal(guest.client("iam").delete_role, RoleName="\N{KELVIN SIGN}eeper")
-    decoy = demo["DbClusterResourceId"].lower()
-    api.rds.create_db_cluster(DBClusterIdentifier=decoy, Engine="aurora-postgresql", MasterUsername="app", MasterUserPassword=PASSWORD)
+    with pytest.raises(ClientError, match="DBClusterAlreadyExists"):
+        api.rds.create_db_cluster(
+            DBClusterIdentifier=demo["DbClusterResourceId"].lower(), Engine="aurora-postgresql", MasterUsername="app",
+            MasterUserPassword=PASSWORD)
     guest.refusal(
         guest.client("rds").restore_db_cluster_to_point_in_time, DBClusterIdentifier=api.name(),
         SourceDbClusterResourceId=demo["DbClusterResourceId"], UseLatestRestorableTime=True, RestoreType="copy-on-write")
-    api.rds.delete_db_cluster(DBClusterIdentifier=decoy, SkipFinalSnapshot=True)
 
 
 def test_keys_and_secrets(api, user):
@@ -267,13 +268,11 @@ def test_concurrent_calls_do_not_get_a_proxy_the_master_user(api, user):
         assert len(refusals) == 1, refusals
 
 
-def test_a_proxy_s_arn_is_not_taken_for_another_s_name(api):
-    tags = [{"Key": "team", "Value": "web"}]
-    real = api.rds.create_db_proxy(**proxy(api.name("proxy")), Tags=tags)["DBProxy"]
-    decoy = api.rds.create_db_proxy(**proxy(real["DBProxyArn"].split(":")[-1]))["DBProxy"]
-    assert api.rds.list_tags_for_resource(ResourceName=real["DBProxyArn"])["TagList"] == tags
-    for made in (decoy, real):
-        assert api.rds.delete_db_proxy(DBProxyName=made["DBProxyName"])["DBProxy"]["DBProxyArn"] == made["DBProxyArn"]
+def test_a_proxy_s_resource_id_cannot_become_another_s_name(api):
+    real = api.rds.create_db_proxy(**proxy(api.name("proxy")))["DBProxy"]
+    with pytest.raises(ClientError, match="DBProxyAlreadyExists"):
+        api.rds.create_db_proxy(**proxy(real["DBProxyArn"].split(":")[-1]))
+    api.rds.delete_db_proxy(DBProxyName=real["DBProxyName"])
 
 
 def test_policies_change(user):

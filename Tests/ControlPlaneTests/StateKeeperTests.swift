@@ -48,6 +48,23 @@ import Testing
         #expect(mode == 0o600)
     }
 
+    @Test func `a precondition is checked again for the first change, and not for later ones`() async throws {
+        let keeper = try await StateKeeper(store: FragileStore())
+        let isEmpty: @Sendable () async throws -> Void = { if !keeper.state.subnetGroups.isEmpty { throw Refusal() } }
+        await #expect(throws: Refusal.self) {
+            try await Precondition.require(isEmpty) {
+                try await Task.detached { try await keeper.update { $0.subnetGroups["a"] = Self.group("a") } }.value
+                try await keeper.update { $0.subnetGroups["b"] = Self.group("b") }
+            }
+        }
+        #expect(Array(keeper.state.subnetGroups.keys) == ["a"])
+        try await keeper.update { $0.subnetGroups = [:] }
+        try await Precondition.require(isEmpty) {
+            for name in ["a", "b"] { try await keeper.update { $0.subnetGroups[name] = Self.group(name) } }
+        }
+        #expect(keeper.state.subnetGroups.count == 2)
+    }
+
     @Test(.mustEnd)
     func `a wait for a change ends on a change, a timeout or cancellation`()
         async throws

@@ -93,15 +93,16 @@ package struct APIEndpoint: Sendable {
     ) async throws(AWSError) -> HTTPResponseMessage {
         let (operation, input) = try WireCodec.read(request, model)
         record.begin(operation.name, input, of: model)
-        let lock = service.lock(for: operation.name)
-        await lock?.acquire()
-        defer { lock?.release() }
         let value: AWSValue
         do {
             let asked = Input(input)
-            try await authorization.check(
-                operation.name, asked, of: service, model, by: signer, from: origin, isSecure: request.isSecure)
-            value = try await service.perform(operation.name, asked, caller: signer)
+            // A concurrent call may change which resources this one affects.
+            value = try await Precondition.require {
+                try await authorization.check(
+                    operation.name, asked, of: service, model, by: signer, from: origin, isSecure: request.isSecure)
+            } for: {
+                try await service.perform(operation.name, asked, caller: signer)
+            }
         } catch let error as AWSError {
             throw error
         } catch {

@@ -11,13 +11,9 @@ protocol AWSService: Sendable {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource]
     /// The variant for resources that depend on the caller.
     func resources(of operation: String, _ input: Input, by signer: SignatureV4.Signer) async throws -> [CallResource]
-    /// A lock to hold from a call's authorization to its end, if other calls could change what it needs permission for.
-    func lock(for operation: String) -> AsyncLock?
 }
 
 extension AWSService {
-    func lock(for operation: String) -> AsyncLock? { nil }
-
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] { [] }
 
     func resources(

@@ -122,9 +122,8 @@ extension KMSService {
         // As on AWS, a list call has no specific resource, even if it lists a single key's aliases.
         guard operation != "ListAliases" else { return [] }
         var names = ["KeyId", "TargetKeyId", "AliasName"].compactMap { input.string($0) }
-        if names.isEmpty, let sealed = input.bytes("CiphertextBlob"), let text = KeyCiphertext(Data(sealed)) {
-            names = [text.key]
-        }
+        // Even if a key is named: an alias may be moved before it is used.
+        if let sealed = input.bytes("CiphertextBlob"), let text = KeyCiphertext(Data(sealed)) { names.append(text.key) }
         var found: [CallResource] = []
         for text in names {
             guard let name = account.keyName(text) else {

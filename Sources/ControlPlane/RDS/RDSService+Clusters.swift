@@ -79,9 +79,9 @@ extension RDSService {
         return cluster
     }
 
-    /// Throws if a new cluster's name is taken or the quota is reached.
+    /// Throws if a new cluster's name already stands for another, if only as its resource ID, or the quota is reached.
     func checkRoom(for record: ClusterRecord, in state: DesiredState) throws(AWSError) {
-        guard state.clusters[record.id] == nil else {
+        guard (try? cluster(record.id, in: state)) == nil else {
             throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
         }
         guard state.clusters.count < Quota.clusters else {
@@ -418,7 +418,7 @@ extension RDSService {
 
     private func rename(_ record: inout ClusterRecord, to id: String, in state: inout DesiredState) throws {
         guard id != record.id else { return }
-        guard state.clusters[id] == nil else {
+        guard (try? cluster(id, in: state)) == nil else {
             throw fault("DBClusterAlreadyExistsFault", "DB Cluster already exists")
         }
         let old = record.id

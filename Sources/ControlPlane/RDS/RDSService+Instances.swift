@@ -49,7 +49,7 @@ extension RDSService {
                         + "cluster (\(cluster.engine.awsName)).")
             }
             let offer = try self.offer(for: cluster, version: version)
-            guard state.instances[id] == nil else {
+            guard (try? instance(id, in: state)) == nil else {
                 throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
             }
             guard
@@ -298,7 +298,7 @@ extension RDSService {
             }
             if input.has("NewDBInstanceIdentifier") {
                 let id = try input.identifier("NewDBInstanceIdentifier")
-                guard id == record.id || state.instances[id] == nil else {
+                guard id == record.id || (try? instance(id, in: state)) == nil else {
                     throw fault("DBInstanceAlreadyExistsFault", "DB instance already exists")
                 }
                 state.instances[record.id] = nil

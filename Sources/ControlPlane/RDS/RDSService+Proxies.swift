@@ -32,7 +32,7 @@ extension RDSService {
         let idle = try input.integer("IdleClientTimeout", in: 1...28_800) ?? 1_800
         let tags = try input.tags()
         return try await update { state in
-            guard state.proxies[id] == nil else {
+            guard (try? proxy(id, in: state)) == nil else {
                 throw fault("DBProxyAlreadyExistsFault", "DB Proxy \(id) already exists.")
             }
             guard state.proxies.count < Self.proxiesMax else {
@@ -72,7 +72,7 @@ extension RDSService {
                     input, "SecurityGroups", of: state.vpcID(ofSubnets: record.subnets), in: state)
             }
             if let newName, newName != record.id {
-                guard state.proxies[newName] == nil else {
+                guard (try? proxy(newName, in: state)) == nil else {
                     throw fault("DBProxyAlreadyExistsFault", "DB Proxy \(newName) already exists.")
                 }
                 for endpoint in state.endpoints(of: record) { state.proxyEndpoints[endpoint.id]?.proxy = newName }
@@ -203,7 +203,7 @@ extension RDSService {
         let bare = name.hasPrefix("arn:") ? String(name.split(separator: ":").last ?? "") : name
         let named = state.proxies[bare.lowercased()]
         let identified = state.proxies.values.first { $0.resourceID == bare.lowercased() }
-        // One proxy's name may be another's resource ID.
+        // Earlier versions let one proxy's name be another's resource ID.
         let found = name.hasPrefix("arn:") ? identified ?? named : named ?? identified
         guard let found else { throw fault("DBProxyNotFoundFault", "DB Proxy \(name.prefix(100)) not found.") }
         return found

@@ -67,8 +67,8 @@ extension RDSService {
                 found += texts.filter { !$0.isEmpty }.map { resource(type, $0, in: state) }
             }
         }
-        // Match by resource ID only: a cluster's name may equal another's resource ID. Deleted clusters count too,
-        // since they may have backups.
+        // Match by resource ID only. Deleted clusters count too, since they may have backups, and a cluster's name may
+        // equal the resource ID of one.
         for id in ["DbClusterResourceId", "SourceDbClusterResourceId"].compactMap({ input.string($0)?.lowercased() })
         where !id.isEmpty {
             let clusters = state.clusters.values + state.retainedBackups.values.map(\.cluster)
@@ -78,11 +78,6 @@ extension RDSService {
         if let arn = input.string("ResourceName") { found.append(resource(tagged: arn, in: state)) }
         if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
         return try await found + proxyCredentials(of: operation, input, in: state) + keyResources(of: operation, input)
-    }
-
-    /// One call sets a proxy's logins and another its target. Each is authorized for the combination.
-    func lock(for operation: String) -> AsyncLock? {
-        ["CreateDBProxy", "ModifyDBProxy", "RegisterDBProxyTargets"].contains(operation) ? proxyLock : nil
     }
 
     /// The credentials that a call hands to a proxy, or opens to more of its clients. A proxy presents them to servers

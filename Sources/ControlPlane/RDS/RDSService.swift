@@ -15,7 +15,6 @@ package struct RDSService: HandlerService {
     let topics: TopicFile
     let keys: any KeyPlane
     let scratch = ScratchCatalogs()
-    let proxyLock = AsyncLock()
     /// Nil: there is no other region.
     let regions: RegionLink?
 

@@ -9,7 +9,8 @@ internal import Synchronization
 package actor StateKeeper {
     private let store: any StateStore
     private let current: Mutex<(state: DesiredState, version: Int)>
-    private let writing = AsyncLock()
+    private var isWriting = false
+    private var waiting: [CheckedContinuation<Void, Never>] = []
     /// Tasks waiting for a change, keyed by a unique number.
     private var watchers: [Int: CheckedContinuation<Void, Never>] = [:]
     private var lastWatcher = 0
@@ -23,19 +24,21 @@ package actor StateKeeper {
     /// Counts the changes since the process started.
     package nonisolated var version: Int { current.withLock { $0.version } }
 
-    /// Changes the state atomically. Nothing changes if `body` or the store throws.
+    /// Changes the state atomically. Nothing changes if the task's `Precondition`, `body` or the store throws.
     @discardableResult
     package func update<Result: Sendable>(
         _ body: @Sendable (inout DesiredState) throws -> Result
     ) async throws -> Result {
-        await writing.acquire()
-        defer { writing.release() }
+        await enter()
+        defer { leave() }
+        try await Precondition.recheck()
         let old = state
         var new = old
         let result = try body(&new)
         let changes = try new.changes(since: old)
         guard !changes.isEmpty else { return result }
         try await store.commit(changes)
+        Precondition.noteChange()
         current.withLock { $0 = (new, $0.version + 1) }
         for number in watchers.keys { wake(number) }
         return result
@@ -59,4 +62,17 @@ package actor StateKeeper {
     }
 
     private func wake(_ number: Int) { watchers.removeValue(forKey: number)?.resume() }
+
+    private func enter() async {
+        guard isWriting else {
+            isWriting = true
+            return
+        }
+        await withCheckedContinuation { waiting.append($0) }
+    }
+
+    /// Hands the turn to the next writer, if one waits.
+    private func leave() {
+        if waiting.isEmpty { isWriting = false } else { waiting.removeFirst().resume() }
+    }
 }
