@@ -168,13 +168,11 @@ extension RDSService {
         do {
             if let regions, global.decider != account.region { return try await regions.ask(request, of: global) }
             return try await update { state in
-                var current = state.globalClusters[global.id] ?? global
+                let current = state.globalClusters[global.id] ?? global
                 guard current.decider == account.region else {
                     throw GlobalRefusal.state("The primary cluster of \(global.name) has changed: try again.")
                 }
-                try current.perform(request)
-                state.globalClusters[current.id] = current
-                return current
+                return try state.perform(request, on: current)
             }
         } catch let refusal as GlobalRefusal {
             throw fault(refusal.shape, refusal.message)
@@ -197,9 +195,6 @@ extension RDSService {
                 "EngineVersion cannot be changed: remove the members, upgrade the primary and add new secondaries.")
         }
         let name = try input.has("NewGlobalClusterIdentifier") ? input.identifier("NewGlobalClusterIdentifier") : nil
-        if let name, let other = state.globalCluster(named: name), other.id != global.id {
-            throw fault("GlobalClusterAlreadyExistsFault", "Global cluster \(name) already exists.")
-        }
         return try await answer(
             .change(name: name, isDeletionProtected: input.boolean("DeletionProtection")), about: global)
     }
@@ -258,6 +253,8 @@ extension RDSService {
                     "InvalidGlobalClusterStateFault",
                     "\(target.cluster) is already the primary cluster of \(global.name).")
             }
+            // It may have left since the check above.
+            _ = try member(target.cluster, of: current)
             guard state.clusters[target.cluster]?.status == .available,
                 state.members(of: target.cluster).contains(where: {
                     ![.deleting, .incompatibleParameters].contains($0.status)

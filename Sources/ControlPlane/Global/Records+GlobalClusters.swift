@@ -181,6 +181,20 @@ extension GlobalClusterRecord {
 }
 
 extension DesiredState {
+    /// Carries out a request in the deciding region, and returns the changed record.
+    mutating func perform(
+        _ request: GlobalRequest, on global: GlobalClusterRecord
+    ) throws(GlobalRefusal) -> GlobalClusterRecord {
+        if case .change(let name?, _) = request, let other = globalCluster(named: name), other.id != global.id {
+            throw GlobalRefusal(
+                shape: "GlobalClusterAlreadyExistsFault", message: "Global cluster \(name) already exists.")
+        }
+        var changed = global
+        try changed.perform(request)
+        globalClusters[changed.id] = changed
+        return changed
+    }
+
     func globalCluster(named name: String) -> GlobalClusterRecord? {
         globalClusters.values.first { !$0.isDeleted && $0.name == name.lowercased() }
     }

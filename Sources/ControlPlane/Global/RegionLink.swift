@@ -190,14 +190,13 @@ package actor RegionLink {
         let refusal = try await keeper.update { state -> GlobalRefusal? in
             state.learn(message.globalClusters)
             state.note(peer.region, at: address, isFollowing, deciding: region)
-            guard let question = message.question, var global = state.globalClusters[question.global] else {
+            guard let question = message.question, let global = state.globalClusters[question.global] else {
                 return nil
             }
             guard global.decider == region else {
                 return .state("The primary cluster of \(global.name) is in \(global.decider): try again.")
             }
-            do throws(GlobalRefusal) { try global.perform(question.wish) } catch { return error }
-            state.globalClusters[global.id] = global
+            do throws(GlobalRefusal) { _ = try state.perform(question.wish, on: global) } catch { return error }
             return nil
         }
         let answer = RegionAnswer(

@@ -96,21 +96,36 @@ extension RDSService {
         try await update { state in
             var record = cluster
             try checkRoom(for: record, in: state)
-            if case .snapshot(let source)? = record.origin {
-                // It may have been deleted since the earlier check.
-                guard let snapshot = state.snapshots.values.first(where: { $0.planeID == source }) else {
-                    throw fault("DBClusterSnapshotNotFoundFault", "The DB cluster snapshot has been deleted.")
-                }
-                try checkAvailable(snapshot)
-            }
-            // A security group may have been deleted since the earlier check.
-            try checkSecurityGroups(record.securityGroups, of: record.vpcID, in: state)
+            try checkReferences(of: record, in: state)
             record.planeID = state.planeID(for: record.id, taken: state.clusters.values.map(\.planeID))
             if case .clone(let source)? = record.origin { record.cloneGroup = state.cloneGroup(of: source) }
             if managesPassword { try state.renewPassword(of: &record, secrets, account) }
             state.clusters[record.id] = record
             return ["DBCluster": describe(record, state)]
         }
+    }
+
+    /// Throws if something that a new cluster needs has been deleted since the request was validated.
+    private func checkReferences(of record: ClusterRecord, in state: DesiredState) throws {
+        if let origin = record.origin { try checkIsRestorable(origin, in: state) }
+        _ = try clusterParameterGroup(record.parameterGroup, for: record, in: state)
+        _ = try subnetGroup(record.subnetGroup, in: state)
+        try checkSecurityGroups(record.securityGroups, of: record.vpcID, in: state)
+    }
+
+    private func clusterParameterGroup(
+        _ name: String, for cluster: ClusterRecord, in state: DesiredState
+    ) throws(AWSError) -> ParameterGroupRecord {
+        guard let found = state.parameterGroup(.cluster, name, offers) else {
+            // Cluster operations use their own error code for a missing group.
+            throw fault("DBClusterParameterGroupNotFoundFault", "DBClusterParameterGroup not found: \(name)")
+        }
+        guard found.family == cluster.family else {
+            throw .invalidCombination(
+                "The parameter group \(found.name) with DBParameterGroupFamily \(found.family) cannot be used for this "
+                    + "cluster. Use a group with DBParameterGroupFamily \(cluster.family).")
+        }
+        return found
     }
 
     private static func masterUsername(_ input: Input, _ engine: EngineKind) throws(AWSError) -> String {
@@ -200,16 +215,7 @@ extension RDSService {
         }
         // The group that accompanies an upgrade applies when that is complete.
         if let group = input.string("DBClusterParameterGroupName"), cluster.upgrade == nil {
-            guard let found = state.parameterGroup(.cluster, group, offers) else {
-                // Cluster operations use their own error code for a missing group.
-                throw fault("DBClusterParameterGroupNotFoundFault", "DBClusterParameterGroup not found: \(group)")
-            }
-            guard found.family == cluster.family else {
-                throw AWSError.invalidCombination(
-                    "The parameter group \(found.name) with DBParameterGroupFamily \(found.family) cannot be used for this "
-                        + "cluster. Use a group with DBParameterGroupFamily \(cluster.family).")
-            }
-            cluster.parameterGroup = found.name
+            cluster.parameterGroup = try clusterParameterGroup(group, for: cluster, in: state).name
         }
         if input.has("VpcSecurityGroupIds") {
             cluster.securityGroups = try securityGroups(input, "VpcSecurityGroupIds", of: cluster.vpcID, in: state)

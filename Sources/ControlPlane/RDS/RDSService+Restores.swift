@@ -29,6 +29,20 @@ extension RDSService {
         }
     }
 
+    /// Throws if the snapshot, the backups or the cluster are gone or being deleted.
+    func checkIsRestorable(_ origin: ClusterOrigin, in state: DesiredState) throws {
+        switch origin {
+        case .snapshot(let name):
+            guard let snapshot = state.snapshots.values.first(where: { $0.planeID == name }) else {
+                throw fault("DBClusterSnapshotNotFoundFault", "The DB cluster snapshot has been deleted.")
+            }
+            try checkAvailable(snapshot)
+        case .backups(let name, _), .clone(let name):
+            let source = sources(in: state).first { $0.name == name }
+            guard let source, source.isRetained || source.cluster.status != .deleting else { throw noBackup(of: name) }
+        }
+    }
+
     // MARK: - From a snapshot
 
     private func restoreFromSnapshot(_ input: Input) async throws -> AWSValue {
