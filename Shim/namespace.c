@@ -284,12 +284,12 @@ static int chmod_any(int dir, const char *path, mode_t mode, int flags) {
 int chmod(const char *path, mode_t mode) { return chmod_any(AT_FDCWD, path, mode, 0); }
 int fchmodat(int dir, const char *path, mode_t mode, int flags) { return chmod_any(dir, path, mode, flags); }
 int fchmod(int fd, mode_t mode) {
-    struct bx_fd *file = bx_tracked(fd);
+    struct bx_fd *file = bx_volume_item_at(fd);
     struct bx_place place;
     struct stat st, there;
     int saved = errno;
     // A descriptor whose name is gone reads as "... (deleted)"; there is no path to record then.
-    if (!file || file->kind == BX_KIND_PRIVATE || fstat(fd, &st) != 0 || st.st_nlink == 0 ||
+    if (!file || fstat(fd, &st) != 0 || st.st_nlink == 0 ||
         bx_path_of_descriptor(fd, place.path, sizeof place.path) != 0 || lstat(place.path, &there) != 0 ||
         there.st_ino != st.st_ino) {
         errno = saved;

@@ -163,6 +163,11 @@ static inline struct bx_fd *bx_tracked(int fd) {
 static inline struct bx_fd *bx_file_at(int fd) {
     return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_FILE ? &bx_fds[fd] : NULL;
 }
+// A file or directory of the volume.
+static inline struct bx_fd *bx_volume_item_at(int fd) {
+    struct bx_fd *item = bx_tracked(fd);
+    return item && (item->kind == BX_KIND_FILE || item->kind == BX_KIND_DIRECTORY) ? item : NULL;
+}
 static inline struct bx_client *bx_client_at(int fd) {
     return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_CLIENT ? &bx_fds[fd].client : NULL;
 }
@@ -274,12 +279,16 @@ int bx_make_whole(const char *path, bool pin);
 // length of 0 means to the end of the file.
 void bx_hint(int fd, struct bx_fd *file, off_t offset, off_t length);
 
-// ---- Data (diff.c, write.c, read.c).
+// ---- Data (diff.c, write.c, size.c, read.c).
 
 size_t bx_diff(const char *new, const char *old, size_t from, size_t to, bx_range *ranges, size_t count);
 #define BX_MAX_RANGES (BX_WRITE_MAX / 8)
 
 ssize_t bx_write_plain(int fd, const void *from, size_t length);
+ssize_t bx_pwrite_plain(int fd, const void *from, size_t length, off_t offset);
+int bx_complete_block(int fd, struct bx_fd *file, off_t at);
+int bx_prepare_end(int fd, struct bx_fd *file, off_t old, off_t size);
+off_t bx_lock_range(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t from, off_t to);
 int bx_set_size(int fd, struct bx_fd *file, off_t size);
 ssize_t bx_read_plain(int fd, void *to, size_t length);
 ssize_t bx_pread_plain(int fd, void *to, size_t length, off_t offset);

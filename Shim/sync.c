@@ -9,20 +9,19 @@ static int sync_file(struct bx_fd *file) {
 }
 
 int fsync(int fd) {
-    struct bx_fd *file = bx_tracked(fd);
-    return BX_LIKELY(!file || file->kind == BX_KIND_PRIVATE) ? bx_real.fsync(fd) : sync_file(file);
+    struct bx_fd *file = bx_volume_item_at(fd);
+    return file ? sync_file(file) : bx_real.fsync(fd);
 }
 int fdatasync(int fd) {
-    struct bx_fd *file = bx_tracked(fd);
-    return BX_LIKELY(!file || file->kind == BX_KIND_PRIVATE) ? bx_real.fdatasync(fd) : sync_file(file);
+    struct bx_fd *file = bx_volume_item_at(fd);
+    return file ? sync_file(file) : bx_real.fdatasync(fd);
 }
 // Advice to start write-back, which a cache does not need.
 int sync_file_range(int fd, off64_t offset, off64_t length, unsigned int flags) {
     return bx_file_at(fd) ? 0 : bx_real.sync_file_range(fd, offset, length, flags);
 }
 int syncfs(int fd) {
-    struct bx_fd *file = bx_tracked(fd);
-    return !file || file->kind == BX_KIND_PRIVATE ? bx_real.syncfs(fd) : bx_wait_durable();
+    return bx_volume_item_at(fd) ? bx_wait_durable() : bx_real.syncfs(fd);
 }
 void sync(void) {
     if (bx_active()) bx_wait_durable();

@@ -4,7 +4,6 @@
 // compare the copy with the old local content, reserve an entry with just the changes, write the copy, commit.
 #include "exports.h"
 
-#include <linux/falloc.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -46,42 +45,6 @@ static struct buffers *borrow_buffers(void) {
 static void return_buffers(struct buffers *buffers) {
     if (buffers == own_buffers) buffers_busy = false;
     else munmap(buffers, sizeof *buffers);
-}
-
-// Makes the block present that `at` cuts in two, if any. The caller holds its range lock.
-static int complete_block(int fd, struct bx_fd *file, off_t at) {
-    return bx_make_present(fd, file, at - at % BX_BLOCK, (uint64_t)at % BX_BLOCK, true);
-}
-
-// ---- The end of a file. It moves only under the range lock of the chunk that it is in.
-
-// Call before the end moves from `old` to `size`, with the range between them locked.
-static int prepare_end(int fd, struct bx_fd *file, off_t old, off_t size) {
-    if (complete_block(fd, file, old < size ? old : size) != 0) return -1;
-    // A process that was killed during a truncation may have left bits beyond the end.
-    bx_mark_present(file, old, size);
-    return 0;
-}
-
-// Locks [from, to), starting earlier if the file ends before it. Returns the size, or -1; the caller unlocks either way.
-static off_t lock_range(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t from, off_t to) {
-    for (;;) {
-        bx_lock_span(set, file->inode, (uint64_t)from, (uint64_t)to);
-        const off_t size = bx_size(fd);
-        if (size < 0 || size >= from) return size;
-        bx_unlock_span(set);
-        from = size;
-    }
-}
-
-// Like `lock_range`, for everything between the end of the file and `size`.
-static off_t lock_end(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t size) {
-    for (off_t last = size;;) {
-        const off_t old = lock_range(set, fd, file, size, last + 1);
-        if (old <= last) return old;
-        bx_unlock_span(set);
-        last = old;
-    }
 }
 
 // ---- One piece: at most BX_WRITE_MAX, within one aligned BX_WRITE_MAX.
@@ -162,9 +125,9 @@ static bool restore(const struct piece *piece, size_t done) {
 // Makes the blocks that the piece covers in part present; those it covers wholly are shipped whole.
 static int complete_edges(struct piece *piece) {
     const off_t end = piece->offset + (off_t)piece->length, size = piece->old_end;
-    if (size < piece->offset) return prepare_end(piece->fd, piece->file, size, piece->offset);
-    if (complete_block(piece->fd, piece->file, piece->offset) != 0) return -1;
-    return end < size ? complete_block(piece->fd, piece->file, end) : 0;
+    if (size < piece->offset) return bx_prepare_end(piece->fd, piece->file, size, piece->offset);
+    if (bx_complete_block(piece->fd, piece->file, piece->offset) != 0) return -1;
+    return end < size ? bx_complete_block(piece->fd, piece->file, end) : 0;
 }
 
 // Finds the changed ranges. The old content of an absent block is unknown, so all of it counts as changed.
@@ -322,7 +285,7 @@ valid:;
         piece.length = total - done < room ? total - done : room;
         piece.awaited = is_log && done + piece.length == total;
         struct bx_lock_set set;
-        piece.old_end = lock_range(&set, fd, file, piece.offset, piece.offset + (off_t)piece.length);
+        piece.old_end = bx_lock_range(&set, fd, file, piece.offset, piece.offset + (off_t)piece.length);
         // Until now, another thread could move the end of the file or the descriptor's offset.
         const off_t at = append ? piece.old_end : positioned ? piece.offset : lseek(fd, 0, SEEK_CUR);
         offset += at - piece.offset;
@@ -357,7 +320,7 @@ ssize_t bx_write_plain(int fd, const void *from, size_t length) {
     return write_file(fd, file, &part, 1, 0, false);
 }
 
-static ssize_t pwrite_plain(int fd, const void *from, size_t length, off_t offset) {
+ssize_t bx_pwrite_plain(int fd, const void *from, size_t length, off_t offset) {
     struct bx_fd *file = bx_file_at(fd);
     if (BX_LIKELY(!file)) return bx_real.pwrite(fd, from, length, offset);
     struct iovec part = {(void *)from, length};
@@ -365,8 +328,8 @@ static ssize_t pwrite_plain(int fd, const void *from, size_t length, off_t offse
 }
 
 ssize_t write(int fd, const void *from, size_t length) { return bx_write_plain(fd, from, length); }
-ssize_t pwrite(int fd, const void *from, size_t length, off_t offset) { return pwrite_plain(fd, from, length, offset); }
-ssize_t pwrite64(int fd, const void *from, size_t length, off64_t offset) { return pwrite_plain(fd, from, length, offset); }
+ssize_t pwrite(int fd, const void *from, size_t length, off_t offset) { return bx_pwrite_plain(fd, from, length, offset); }
+ssize_t pwrite64(int fd, const void *from, size_t length, off64_t offset) { return bx_pwrite_plain(fd, from, length, offset); }
 ssize_t writev(int fd, const struct iovec *parts, int count) {
     struct bx_fd *file = bx_file_at(fd);
     return file ? write_file(fd, file, parts, count, 0, false) : bx_real.writev(fd, parts, count);
@@ -427,246 +390,4 @@ int bx_ship_content(int fd, uint64_t id, uint64_t size) {
     }
     return_buffers(buffers);
     return status;
-}
-
-// ---- Size.
-
-static int resize(int fd, struct bx_fd *file, off_t size, bool may_shrink) {
-    struct bx_lock_set set;
-    bx_entry *entry = NULL;
-    int status = -1;
-    if (!(file->flags & BX_FD_WRITABLE) || size < 0) {
-        errno = EINVAL;
-        return -1;
-    }
-    if ((uint64_t)size > BX_FILE_MAX) {
-        errno = EFBIG;
-        return -1;
-    }
-    // Filling a truncated chunk would extend the file again.
-    const off_t old = may_shrink ? lock_end(&set, fd, file, size) : lock_range(&set, fd, file, size, size + 1);
-    if (old < 0 || bx_failed()) {
-        errno = EIO;
-    } else if (size == old || (size < old && !may_shrink)) {
-        status = 0;
-    } else if (prepare_end(fd, file, old, size) == 0 && (!bx_shipping() || (entry = bx_reserve(BX_OP_SIZE, 0)))) {
-        if (entry) {
-            entry->file = file->id;
-            entry->offset = (uint64_t)size;
-            bx_publish(entry);
-        }
-        status = bx_real.ftruncate(fd, size);
-        if (status == 0) bx_mark_present(file, size, old);
-        int error = errno;
-        bx_finish(entry, status == 0 ? BX_COMMITTED : BX_ABANDONED);
-        errno = error;
-    }
-    int error = errno;
-    bx_unlock_span(&set);
-    errno = error;
-    return status;
-}
-
-int bx_set_size(int fd, struct bx_fd *file, off_t size) { return resize(fd, file, size, true); }
-
-static int truncate_descriptor(int fd, off_t size) {
-    struct bx_fd *file = bx_file_at(fd);
-    if (!file) return bx_real.ftruncate(fd, size);
-    int status = bx_set_size(fd, file, size);
-    if (status == 0 && (file->flags & BX_FD_SYNC)) return bx_wait_durable();
-    return status;
-}
-
-static int truncate_path(const char *path, off_t size) {
-    struct bx_place place;
-    if (!bx_active()) return bx_real.truncate(path, size);
-    if (bx_place_following(AT_FDCWD, path, &place) != 0) return -1;
-    if (place.where != BX_VOLUME) return bx_real.truncate(path, size);
-    int fd = bx_open_any(AT_FDCWD, path, O_RDWR | O_CLOEXEC, 0);
-    if (fd < 0) return -1;
-    int status = truncate_descriptor(fd, size), error = errno;
-    bx_close_descriptor(fd);
-    errno = error;
-    return status;
-}
-
-int ftruncate(int fd, off_t length) { return truncate_descriptor(fd, length); }
-int ftruncate64(int fd, off64_t length) { return truncate_descriptor(fd, length); }
-int truncate(const char *path, off_t length) { return truncate_path(path, length); }
-int truncate64(const char *path, off64_t length) { return truncate_path(path, length); }
-
-// ---- Allocation.
-
-static bool write_zeros(int fd, struct bx_fd *file, off_t from, off_t to) {
-    static const char zeros[65536];
-    if ((fd = bx_writing_descriptor(fd, file)) < 0) return false;
-    for (; from < to; from += sizeof zeros) {
-        const size_t length = to - from < (off_t)sizeof zeros ? (size_t)(to - from) : sizeof zeros;
-        if (!bx_write_all(bx_real.pwrite, fd, zeros, length, from)) return false;
-    }
-    return true;
-}
-
-// Zeroes [offset, offset + length). Locally that is a punched hole, if the file system supports them.
-static int zero_range(int fd, struct bx_fd *file, off_t offset, off_t length, bool keep_size) {
-    struct bx_lock_set set;
-    bx_entry *entry = NULL;
-    int status = -1;
-    off_t end = offset + length;
-    if (bx_failed()) {
-        errno = EIO;
-        return -1;
-    }
-    const off_t size = lock_range(&set, fd, file, offset, end);
-    if (size < 0) goto out;
-    off_t inside = end < size ? end : size;
-    const bool grows = !keep_size && end > size;
-    if (complete_block(fd, file, offset) != 0) goto out;
-    if ((grows ? prepare_end(fd, file, size, end) : complete_block(fd, file, inside)) != 0) goto out;
-    if (bx_shipping()) {
-        if (!(entry = bx_reserve(BX_OP_ZERO, 0))) goto out;
-        entry->file = file->id;
-        entry->offset = (uint64_t)offset;
-        entry->length = (uint64_t)length;
-        entry->flags = keep_size ? BX_KEEP_SIZE : 0;
-        bx_publish(entry);
-    }
-    bool well = true, touched = false;
-    if (offset < inside) {
-        if (bx_real.fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, inside - offset) != 0)
-            well = write_zeros(fd, file, offset, inside);
-        if (well) bx_mark_present(file, offset, inside);
-        touched = true;
-    }
-    if (well && grows) well = bx_real.ftruncate(fd, end) == 0;
-    int error = errno;
-    if (!well && touched) {
-        bx_complain("zeroing a range failed partway; the volume no longer accepts writes");
-        bx_fail_volume();
-    }
-    bx_finish(entry, well ? BX_COMMITTED : BX_ABANDONED);
-    errno = error;
-    status = well ? 0 : -1;
-out:;
-    int last = errno;
-    bx_unlock_span(&set);
-    errno = last;
-    return status;
-}
-
-static int allocate(int fd, struct bx_fd *file, int mode, off_t offset, off_t length) {
-    if (offset < 0 || length <= 0) {
-        errno = EINVAL;
-        return -1;
-    }
-    if (!(file->flags & BX_FD_WRITABLE)) {
-        errno = EBADF;
-        return -1;
-    }
-    if ((uint64_t)offset + (uint64_t)length > BX_FILE_MAX) {
-        errno = EFBIG;
-        return -1;
-    }
-    int status;
-    switch (mode) {
-    case 0:
-        // Room in the local cache is not worth reserving.
-        status = resize(fd, file, offset + length, false);
-        break;
-    case FALLOC_FL_KEEP_SIZE:
-        return 0;
-    case FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE:
-        status = zero_range(fd, file, offset, length, true);
-        break;
-    case FALLOC_FL_ZERO_RANGE:
-    case FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE:
-        status = zero_range(fd, file, offset, length, mode & FALLOC_FL_KEEP_SIZE);
-        break;
-    default:
-        errno = EOPNOTSUPP;
-        return -1;
-    }
-    if (status == 0 && (file->flags & BX_FD_SYNC)) return bx_wait_durable();
-    return status;
-}
-
-int fallocate(int fd, int mode, off_t offset, off_t length) {
-    struct bx_fd *file = bx_file_at(fd);
-    return file ? allocate(fd, file, mode, offset, length) : bx_real.fallocate(fd, mode, offset, length);
-}
-int fallocate64(int fd, int mode, off64_t offset, off64_t length) {
-    struct bx_fd *file = bx_file_at(fd);
-    return file ? allocate(fd, file, mode, offset, length) : bx_real.fallocate64(fd, mode, offset, length);
-}
-// These two return the error and leave errno alone.
-static int allocate_returning(int fd, struct bx_fd *file, off_t offset, off_t length) {
-    int saved = errno;
-    int error = allocate(fd, file, 0, offset, length) == 0 ? 0 : errno;
-    errno = saved;
-    return error;
-}
-int posix_fallocate(int fd, off_t offset, off_t length) {
-    struct bx_fd *file = bx_file_at(fd);
-    return file ? allocate_returning(fd, file, offset, length) : bx_real.posix_fallocate(fd, offset, length);
-}
-int posix_fallocate64(int fd, off64_t offset, off64_t length) {
-    struct bx_fd *file = bx_file_at(fd);
-    return file ? allocate_returning(fd, file, offset, length) : bx_real.posix_fallocate64(fd, offset, length);
-}
-
-// ---- Copies inside the kernel become a read and a write.
-
-static ssize_t copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t length) {
-    const size_t room = BX_WRITE_MAX;
-    char *buffer = bx_real.mmap(NULL, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (buffer == MAP_FAILED) return -1;
-    size_t done = 0;
-    ssize_t status = 0;
-    while (done < length) {
-        size_t want = length - done < room ? length - done : room;
-        ssize_t n = from_offset ? bx_pread_plain(from, buffer, want, *from_offset) : bx_read_plain(from, buffer, want);
-        if (n <= 0) {
-            status = n;
-            break;
-        }
-        ssize_t put = to_offset ? pwrite_plain(to, buffer, (size_t)n, *to_offset) : bx_write_plain(to, buffer, (size_t)n);
-        if (put > 0) {
-            done += (size_t)put;
-            if (from_offset) *from_offset += put;
-            if (to_offset) *to_offset += put;
-        }
-        if (put < n) {
-            if (!from_offset) lseek(from, (put > 0 ? put : 0) - n, SEEK_CUR);
-            status = put;
-            break;
-        }
-    }
-    int error = errno;
-    munmap(buffer, room);
-    errno = error;
-    return done > 0 ? (ssize_t)done : status;
-}
-
-ssize_t copy_file_range(int from, off64_t *from_offset, int to, off64_t *to_offset, size_t length, unsigned int flags) {
-    if (!bx_file_at(from) && !bx_file_at(to)) return bx_real.copy_file_range(from, from_offset, to, to_offset, length, flags);
-    if (bx_real.fcntl(to, F_GETFL, NULL) & O_APPEND) {
-        errno = EBADF;
-        return -1;
-    }
-    return copy(from, from_offset, to, to_offset, length);
-}
-ssize_t sendfile(int to, int from, off_t *offset, size_t length) {
-    if (bx_file_at(to) || bx_file_at(from)) return copy(from, offset, to, NULL, length);
-    return bx_real.sendfile(to, from, offset, length);
-}
-ssize_t sendfile64(int to, int from, off64_t *offset, size_t length) {
-    if (bx_file_at(to) || bx_file_at(from)) return copy(from, offset, to, NULL, length);
-    return bx_real.sendfile64(to, from, offset, length);
-}
-ssize_t splice(int from, off64_t *from_offset, int to, off64_t *to_offset, size_t length, unsigned int flags) {
-    if (bx_file_at(to) || bx_file_at(from)) {
-        errno = EINVAL; // as on a file system without splice; programs fall back to read and write
-        return -1;
-    }
-    return bx_real.splice(from, from_offset, to, to_offset, length, flags);
 }
