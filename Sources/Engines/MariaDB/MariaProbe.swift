@@ -120,6 +120,8 @@ package enum MariaProbe {
                 let room = UnsafeMutableRawBufferPointer(rebasing: whole[done...])
                 return tls?.read(into: room) ?? recv(fd, room.baseAddress, room.count, 0)
             }
+            // A socket with a timeout is interrupted even by SIGSTOP and SIGCONT.
+            if got < 0, errno == EINTR { continue }
             guard got > 0 else { return nil }
             done += got
         }
