@@ -50,13 +50,12 @@ struct Up: ParsableCommand {
     }
 
     func run() throws {
-        let report = detach ? try startDetached() : try runForeground()
-        if let report { try announce(report) }
+        if detach { try announce(startDetached()) } else { try runForeground() }
     }
 
     // MARK: - Foreground
 
-    private func runForeground() throws -> StatusReport? {
+    private func runForeground() throws {
         let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
         if !machines.takeOver, region.directory.isOfHost { try start.become(.host) }
         let signals = SignalWaiter()
@@ -97,7 +96,7 @@ struct Up: ParsableCommand {
             _exit(130)
         }
         supervisor.stop()
-        guard let error = superseded else { return nil }
+        guard let error = superseded else { return }
         logger.warning("\(error)")
         try supervisor.retire()
         try start.become(.host)

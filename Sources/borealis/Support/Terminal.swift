@@ -69,3 +69,12 @@ enum Terminal {
         }
     }
 }
+
+extension Encodable {
+    /// JSON as `--json` prints it: keys sorted, one object on several lines.
+    func printJSON() throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+        print(String(decoding: try encoder.encode(self), as: UTF8.self))
+    }
+}

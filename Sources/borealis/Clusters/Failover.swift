@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import ArgumentParser
+internal import Foundation
+internal import Region
+
+struct Failover: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "failover",
+        abstract: "Promote a reader to be its cluster's writer.",
+        discussion: """
+            The old writer flushes its data, shuts down and restarts as a reader. No acknowledged commit is lost. If a \
+            writer fails, failover is automatic.
+            """)
+
+    @Argument(help: ArgumentHelp("The cluster, as with --cluster.", valueName: "cluster")) var named: String?
+    @OptionGroup var common: ClusterTarget
+    @Option(
+        help: ArgumentHelp(
+            """
+            The reader to promote. Default: chosen by promotion tier, then largest class, then not lagging, then a \
+            different zone, then name.
+            """,
+            valueName: "id"))
+    var target: String?
+
+    func run() throws {
+        var common = self.common
+        common.cluster = named ?? common.cluster
+        let found = try common.find()
+        var command = ClusterCommand(.failover, cluster: found.id, instance: target)
+        command.reason = "requested by the operator"
+        let began = ContinuousClock.now
+        let new = try common.send(command).required(\.instance, "writer")
+        let url = try common.wait(for: new, in: found.id) { cluster in
+            cluster.writer?.id == new && cluster.status == .available ? cluster.shownURL : nil
+        }
+        let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
+        if common.json {
+            return try Report(
+                cluster: found.id, from: found.writer?.id, to: new, milliseconds: url == nil ? nil : milliseconds
+            ).printJSON()
+        }
+        guard let url else { return print("\(new) is becoming the writer of \(found.id): see `borealis status`") }
+        print(
+            "\(new) is the writer of \(found.id) after \(milliseconds) ms, at the same address:\n  \(ClientLine.text(for: url))"
+        )
+    }
+
+    private struct Report: Encodable {
+        var cluster: String
+        var from: String?
+        var to: String
+        var milliseconds: Int?
+    }
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import ArgumentParser
+internal import Foundation
+internal import Glibc
+internal import Region
+
+/// Options that select a command's region.
+struct RegionOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            """
+            The region's data directory. Default: $XDG_STATE_HOME/borealis or ~/.local/state/borealis; \
+            /var/lib/borealis for root.
+            """,
+            valueName: "dir")) var data: String?
+
+    var directory: DataDirectory {
+        let environment = ProcessInfo.processInfo.environment
+        return DataDirectory(path: DataDirectory.resolve(data ?? DataDirectory.standard(environment: environment)))
+    }
+
+    /// For commands that read the directory directly. Without this check, an unreadable directory would look empty.
+    func readableDirectory() throws -> DataDirectory {
+        let found = directory
+        guard access(found.path, R_OK) == 0 || errno != EACCES else {
+            throw RegionError(
+                "cannot read \(found.path): permission denied", remedy: "run as the owner of the data directory")
+        }
+        return found
+    }
+
+    /// The supervisor's admin socket.
+    var client: AdminClient { AdminClient(path: directory.regionSocket) }
+
+    /// Fetches the region's current status.
+    func status() throws -> StatusReport { try client.send(AdminRequest(.status)).required(\.region, "status") }
+}
