@@ -82,3 +82,42 @@ extension EngineSettings {
         }
     }
 }
+
+extension EngineKind {
+    /// Whether its clusters can have readers. MariaDB's and MySQL's replication have little in common, and only
+    /// MariaDB's is supported.
+    ///
+    /// - Parameter binaries: the directory of the server's programs
+    package func hasReaders(binaries: String) -> Bool {
+        switch self {
+        case .postgres: true
+        case .mariadb: MySQLServer.find(in: binaries)?.server.flavour != .mysql
+        }
+    }
+
+    /// Whether replication is physical, so that replicas cannot have accounts of their own.
+    package var replicatesPages: Bool { self == .postgres }
+
+    /// Whether clients of an engine with these settings can have TLS.
+    ///
+    /// - Parameter isPublic: as in `EngineSettings`
+    package func hasTLS(_ settings: [String: String], isPublic: Bool = false) -> Bool {
+        switch self {
+        case .postgres: PostgresConfiguration(overrides: settings, isPublic: isPublic).hasTLS
+        case .mariadb: true
+        }
+    }
+
+    /// Settings that may not be lower on a reader than on the writer it follows, with their defaults.
+    package var sharedMinimums: [String: Int] {
+        switch self {
+        case .postgres:
+            // postgresql.org/docs/15/hot-standby.html, "Administrator's Overview".
+            [
+                "max_connections": 100, "max_worker_processes": 8, "max_wal_senders": 20,
+                "max_prepared_transactions": 0, "max_locks_per_transaction": 64,
+            ]
+        case .mariadb: [:]
+        }
+    }
+}

@@ -21,7 +21,7 @@ package struct MariaConfiguration: Sendable {
         self.replication = replication.map { MariaReplication(settings: $0) }
     }
 
-    private typealias Setting = EngineSetting
+    private typealias Setting = ReasonedSetting
 
     /// Whether the cluster writes a binary log: for its readers, or on request.
     package var hasBinlog: Bool { wantsBinlog || isReplicated }

@@ -29,7 +29,7 @@ package struct PostgresConfiguration: Sendable {
         self.tokenMethod = tokenMethod
     }
 
-    private typealias Setting = EngineSetting
+    private typealias Setting = ReasonedSetting
 
     private static let pinnedSettings = [
         Setting(
