@@ -10,7 +10,7 @@ import ProxyCore
 /// The protocol-independent part of a client connection: stages, registration, TLS, timeouts and metrics.
 ///
 /// Each protocol's subclass overrides the marked members and conforms to `BackendBorrower`.
-class ClientConnection: RelayEnd, ProxyClient {
+class ClientConnection: RelayEnd {
     enum Stage {
         /// The greeting has not been sent, because the proxy has yet to learn it from a server.
         case silent
@@ -68,8 +68,6 @@ class ClientConnection: RelayEnd, ProxyClient {
     func begin() {}
     /// The backend has yet to answer the client's request.
     var owesAnswer: Bool { false }
-    var isPinned: Bool { false }
-    var isInTransaction: Bool { false }
     var cancelSecret: [UInt8] { [] }
     var summary: ClientSummary {
         ClientSummary(

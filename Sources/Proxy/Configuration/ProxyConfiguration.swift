@@ -19,9 +19,11 @@ package struct ProxyConfiguration: Sendable {
         case readOnly = "READ_ONLY"
     }
 
-    package struct Address: Sendable, Hashable, Codable {
+    package struct Address: Sendable, Hashable, Codable, CustomStringConvertible {
         package var host: String
         package var port: Int
+
+        package var description: String { "\(host):\(port)" }
 
         enum CodingKeys: String, CodingKey {
             case host

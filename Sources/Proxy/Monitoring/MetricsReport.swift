@@ -18,7 +18,7 @@ final class MetricsReport: Sendable {
         for (name, metrics) in snapshot.endpoints { give(metrics, own + [("EndpointName", name)], .endpoint, &meters) }
         for (place, metrics) in snapshot.targets {
             guard let target = place.target else { continue }
-            let dimensions = [("TargetGroup", place.group), ("Target", "\(target.host):\(target.port)")]
+            let dimensions = [("TargetGroup", place.group), ("Target", "\(target)")]
             give(metrics, own + dimensions, .target, &meters)
         }
         for (place, metrics) in snapshot.roles {

@@ -55,12 +55,12 @@ final class ProxyState: Sendable {
                 part.pools.append([
                     pool.key.role.rawValue, pool.key.credentials.user, pool.key.database, "\(counts.idle)",
                     "\(counts.leased)", "\(counts.opening)", "\(counts.waiting)", "\(counts.limit)",
-                    counts.target.map { "\($0.host):\($0.port)" },
+                    counts.target.map { "\($0)" },
                 ])
             }
             part.targets += group.topology.members.map {
                 [
-                    group.configuration.name, "\($0.target.host):\($0.target.port)", $0.isWriter ? "writer" : "reader",
+                    group.configuration.name, "\($0.target)", $0.isWriter ? "writer" : "reader",
                     "\($0.lagSeconds)",
                 ]
             }

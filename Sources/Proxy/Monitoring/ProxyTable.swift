@@ -58,7 +58,7 @@ package struct ProxyTable: Sendable {
         let address: ProxyConfiguration.Address
         let reason: String
         var description: String {
-            "no proxy answers at \(address.host):\(address.port): \(reason) (start it, or specify the correct file)"
+            "no proxy answers at \(address): \(reason) (start it, or specify the correct file)"
         }
     }
 }

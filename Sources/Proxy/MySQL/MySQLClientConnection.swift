@@ -36,8 +36,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private var mustDriveAgain = false
 
     override var peer: RelayEnd? { backend }
-    override var isPinned: Bool { session?.isPinned ?? false }
-    override var isInTransaction: Bool { session?.isInTransaction ?? false }
+    var isPinned: Bool { session?.isPinned ?? false }
+    var isInTransaction: Bool { session?.isInTransaction ?? false }
     override var owesAnswer: Bool { backend?.session?.isQuiet == false }
 
     init(listener: ListenerContext, group: GroupContext, loop: LoopContext) {

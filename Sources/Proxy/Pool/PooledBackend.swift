@@ -119,16 +119,3 @@ protocol BackendBorrower: AnyObject {
     /// Give the connection back, if it is still not needed.
     func stopLingering()
 }
-
-/// A client connection of either engine, as the loop and the console see it.
-protocol ProxyClient: AnyObject {
-    var group: GroupContext { get }
-    var listenerName: String { get }
-    var summary: ClientSummary { get }
-    var isPinned: Bool { get }
-    var isInTransaction: Bool { get }
-    var cancelSecret: [UInt8] { get }
-    func checkTimeouts(_ now: Int64)
-    func cancelRequested() -> EventLoopFuture<Void>?
-    func close()
-}

@@ -59,7 +59,7 @@ class ServerConnection: RelayEnd {
     /// it is not read until then.
     final func open(on loop: any EventLoop) {
         loginDeadline = loop.assumeIsolated().scheduleTask(in: .seconds(Self.loginSeconds)) {
-            self.failed("login to \(self.target.host):\(self.target.port) timed out after \(Self.loginSeconds) s")
+            self.failed("login to \(self.target) timed out after \(Self.loginSeconds) s")
         }
         ClientBootstrap(group: loop)
             .connectTimeout(.seconds(3))
@@ -73,7 +73,7 @@ class ServerConnection: RelayEnd {
                 do {
                     try self.enter(try result.get())
                 } catch {
-                    self.failed("could not connect to \(self.target.host):\(self.target.port): \(error)")
+                    self.failed("could not connect to \(self.target): \(error)")
                 }
             }
     }
@@ -110,7 +110,7 @@ class ServerConnection: RelayEnd {
         } catch {
             group.logger.warning(
                 "backend violated the protocol",
-                metadata: ["error": "\(error)", "target": "\(target.host):\(target.port)"])
+                metadata: ["error": "\(error)", "target": "\(target)"])
             violated(error)
         }
     }
@@ -118,7 +118,7 @@ class ServerConnection: RelayEnd {
     override final func channelReadComplete(context: ChannelHandlerContext) { peer?.flush() }
 
     override final func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        failed("connection to \(target.host):\(target.port) failed: \(error)")
+        failed("connection to \(target) failed: \(error)")
         context.close(promise: nil)
     }
 

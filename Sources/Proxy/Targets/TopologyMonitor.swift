@@ -139,7 +139,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             if !probes[index].wasSilent {
                 let target = probes[index].target
                 group.logger.warning(
-                    "target has stopped responding", metadata: ["target": "\(target.host):\(target.port)"])
+                    "target has stopped responding", metadata: ["target": "\(target)"])
             }
             probes[index].wasSilent = true
             probes[index].connection?.close()
@@ -188,7 +188,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             group.logger.warning(
                 "cannot connect to target",
                 metadata: [
-                    "target": "\(connection.target.host):\(connection.target.port)", "error": "\(Backend.words(error))",
+                    "target": "\(connection.target)", "error": "\(Backend.words(error))",
                 ])
         }
         lost(connection)
@@ -267,7 +267,7 @@ final class TopologyMonitor<Backend: PooledBackend>: BackendOwner, TopologyWatch
             group.logger.notice(
                 "topology changed",
                 metadata: [
-                    "writer": "\(topology.writer.map { "\($0.host):\($0.port)" } ?? "none")",
+                    "writer": "\(topology.writer.map { "\($0)" } ?? "none")",
                     "members": "\(topology.members.count)",
                 ])
         }
