@@ -163,6 +163,7 @@ package struct StatusReport: Codable, Sendable {
         /// The process that hosts it; null while there is none.
         @NullCodable package var pid: Int32?
         package var state: NodeStatus.State
+        /// The highest SCL among its segments, of whichever volume.
         @NullCodable package var scl: UInt64?
         package var reason: String?
         package var detail: NodeStatus?

@@ -19,7 +19,7 @@ extension VolumeInspector {
     }
 
     /// Records that are not in layers yet, by LSN.
-    func dump(_ view: View, _ command: VolumeCommand, emit: (String) -> Bool) throws {
+    func dump(_ view: View, _ command: VolumeCommand, emit: (String) -> Bool, progress: (String) -> Bool) throws {
         let limit = command.limit ?? Int.max
         guard limit >= 0 else {
             throw RegionError("the number of records is out of range", remedy: "set --limit to 0 or more")
@@ -29,6 +29,9 @@ extension VolumeInspector {
         var records: [(group: GroupID, record: Record)] = []
         for group in view.groups {
             guard let teller = view.teller(of: group) else { continue }
+            if let floor = view.floor(of: group, on: teller), floor > from {
+                guard progress("\(group): records up to \(floor) are in layers, and are not listed") else { return }
+            }
             var after = from
             let start = records.count
             // A group's log is in LSN order, so only its first `limit` records can be among the first of the volume.

@@ -23,7 +23,7 @@ struct VolumeInspector {
         defer { reader.close() }
         let view = try View(reader)
         switch command.action {
-        case .dump: try dump(view, command, emit: emit)
+        case .dump: try dump(view, command, emit: emit, progress: progress)
         case .stat: try stat(view, json: command.json, emit: emit)
         case .verify: try verify(view, json: command.json, emit: emit, progress: progress)
         case .detachCache, nil: preconditionFailure("not an inspection")
@@ -70,6 +70,10 @@ struct VolumeInspector {
 
         /// The SCL that a segment of the group needs to serve reads at the VDL.
         func complete(_ group: GroupID) -> LSN { ends[group] ?? .zero }
+
+        func floor(of group: GroupID, on node: NodeID) -> LSN? {
+            segments.first { $0.node == node && $0.segment.group == group.value }.map { LSN($0.segment.layered) }
+        }
 
         /// The node that can return the most of the group's log. Nodes return only records that they know to be
         /// durable.

@@ -51,7 +51,9 @@ extension Fault {
     struct KillNode: FaultSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "kill-node",
-            abstract: "Take down a storage node until `fault heal` or `fault start-node`.")
+            abstract: "Take down a storage node until `fault heal` or `fault start-node`.",
+            discussion: "The node loses its memory and unflushed writes. Its process, which hosts others too, lives on."
+        )
         @Argument(help: "A node, such as b2.") var node: String
         @OptionGroup var target: FaultTarget
         var command: FaultCommand { FaultCommand(.killNode, node: node) }
@@ -67,7 +69,8 @@ extension Fault {
 
     struct SlowDisk: FaultSubcommand {
         static let configuration = CommandConfiguration(
-            commandName: "slow-disk", abstract: "Delay every disk flush in a zone.")
+            commandName: "slow-disk", abstract: "Delay every disk flush in a zone.",
+            discussion: "In the compact layout all zones share one journal, so every commit is delayed.")
         @Argument(help: "The zone: a, b or c.") var zone: String
         @Option(name: .customLong("ms"), help: "The delay in milliseconds; 0 removes it.") var milliseconds: Int
         @OptionGroup var target: FaultTarget

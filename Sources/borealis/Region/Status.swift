@@ -10,7 +10,12 @@ struct Status: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract: "Show clusters, storage nodes and processes.",
-        discussion: "The --json format is stable for scripts: fields may be added, but existing ones never change.")
+        discussion: """
+            The --json format is stable for scripts: fields may be added, but existing ones never change.
+
+            A node's SCL is the highest among its segments, of whichever volume. `borealis volume stat` shows the SCL \
+            of each segment, and so whether a copy is behind.
+            """)
 
     @OptionGroup var region: RegionOptions
     @Flag(help: "Print JSON.") var json = false
