@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Plots latencies and ratios to stock, with their ranges. `plot.py RESULT.json OUT.png` uses matplotlib.
+"""Plots rates, latencies, costs and recovery times. `plot.py RESULT.json OUT.png` uses matplotlib.
 
 matplotlib is installed on demand into `.build-venv` in the checkout's root. Without pip or a network, `svg.py` draws
 the same panels as SVG.
@@ -11,7 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from ratios import Slices
+from ratios import PERCENTILES, Slices, spread
 
 ENGINES = {"postgres": "PostgreSQL", "mariadb": "MariaDB"}
 VENV = Path(__file__).resolve().parent.parent / ".build-venv"
@@ -20,41 +20,51 @@ COLOURS = {
     "ceiling-binlog": "#dbdb8d", "compact": "#1f77b4", "compact-binlog": "#aec7e8", "zones": "#2ca02c", "zones-binlog": "#98df8a",
 }
 TITLES = {"tpcb": "TPC-B", "select": "select-only"}
-# The workloads whose latencies are plotted.
-LATENCIES = ("tpcb", "oltp_update_index", "oltp_write_only")
+# The workloads that get a panel for each of the measures: title, unit and the value in a slice.
+DETAILED = ("tpcb", "oltp_update_index", "oltp_write_only")
+MEASURES = [(f"latency {name}", "ms", lambda s, name=name: s[name] * 1000) for name in PERCENTILES] + [
+    ("log shipped per transaction and copy", "KB", lambda s: s["perTransaction"]["shippedBytes"] / 1024),
+    ("servers' CPU time per transaction", "us",
+     lambda s: sum(seconds for role, seconds in s["cpuPerTransaction"].items() if role != "clients") * 1e6),
+]
 
 
 def panels(results):
-    """Dicts of title, unit, groups (labels) and bars: system -> [(value, low, high) or None for each group]."""
+    """Dicts of title, unit, axis, groups (labels) and bars: system -> [(value, low, high) or None for each group]."""
     order = results["systems"]
     found = []
     main = Slices(results.get("main", {}).get("slices", []))
     larger = Slices(results.get("larger", {}).get("slices", []))
     kinds = list(dict.fromkeys(kind for kind, _ in main.steps() + larger.steps()))
     for kind in kinds:
-        steps = [step for step in main.steps() if step[0] == kind]
-        steps += [("larger",) + step for step in larger.steps() if step[0] == kind]
-        found.append(_panel(f"{TITLES.get(kind, kind)}, TPS against stock", "x stock", steps, main, larger, order, None, skip="stock"))
-    for kind in [kind for kind in kinds if kind in LATENCIES]:
-        steps = [step for step in main.steps() if step[0] == kind]
-        for name in ("p50", "p99"):
-            get = lambda s, name=name: s[name] * 1000  # noqa: E731
-            found.append(_panel(f"{TITLES.get(kind, kind)}, latency {name}", "ms", steps, main, larger, order, get))
+        name = TITLES.get(kind, kind)
+        steps = [(f"{clients}{label}", slices, kind, clients)
+                 for label, slices in (("", main), (", data 4x", larger)) for one, clients in slices.steps() if one == kind]
+        found.append(_panel(f"{name}, TPS against stock", "x stock", steps, [one for one in order if one != "stock"]))
+        if kind in DETAILED:
+            found += [_panel(f"{name}, {title}", unit, steps, order, get) for title, unit, get in MEASURES]
+    found.append(_crashes(results.get("crash", {}).get("crashes", []), order))
     return [panel for panel in found if panel["groups"] and panel["bars"]]
 
 
-def _panel(title, unit, steps, main, larger, order, get, skip=None):
-    bars = {}
-    for name in order:
-        values = []
-        for step in steps:
-            slices, (kind, clients) = (larger, step[1:]) if step[0] == "larger" else (main, step)
-            spread = slices.measure(name, kind, clients, get) if get else slices.ratio(name, "stock", kind, clients)
-            values.append((spread.median, spread.low, spread.high) if spread else None)
-        if name != skip and any(values):
-            bars[name] = values
-    groups = [f"{step[-1]}, data 4x" if step[0] == "larger" else f"{step[-1]}" for step in steps]
-    return {"title": title, "unit": unit, "groups": groups, "bars": bars, "line": 1.0 if get is None else None}
+def _bars(spreads):
+    return {name: [one and (one.median, one.low, one.high) for one in values] for name, values in spreads.items() if any(values)}
+
+
+def _panel(title, unit, steps, order, get=None):
+    """A measure for each step, or without `get` the rate relative to stock."""
+    spreads = {
+        name: [slices.measure(name, kind, clients, get) if get else slices.ratio(name, "stock", kind, clients)
+               for _, slices, kind, clients in steps]
+        for name in order}
+    return {"title": title, "unit": unit, "axis": "clients", "groups": [step[0] for step in steps], "bars": _bars(spreads),
+            "line": None if get else 1.0}
+
+
+def _crashes(crashes, order):
+    spreads = {name: [spread(one["seconds"] for one in crashes if one["system"] == name)] for name in order}
+    return {"title": "SIGKILL of the engine to the next commit", "unit": "s", "axis": "under load", "groups": [""],
+            "bars": _bars(spreads), "line": None}
 
 
 def heading(results):
@@ -84,7 +94,7 @@ def draw(results, target):
         axis.set_title(panel["title"])
         axis.set_ylabel(panel["unit"])
         axis.set_xticks(range(len(panel["groups"])), panel["groups"])
-        axis.set_xlabel("clients")
+        axis.set_xlabel(panel["axis"])
         axis.legend(fontsize=8)
     figure.suptitle(heading(results))
     # The title takes half an inch, however many rows there are.

@@ -7,6 +7,8 @@ Flushes on the machine can be thirty times slower for minutes at a time. Pairing
 import statistics
 from dataclasses import dataclass
 
+PERCENTILES = ("p50", "p95", "p99")
+
 
 @dataclass(frozen=True)
 class Spread:

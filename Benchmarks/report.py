@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tables, as plain text and as Markdown."""
 
+from operator import itemgetter
+
 import mariadb_requirements
 import requirements
-from ratios import Slices, median
+from ratios import PERCENTILES, Slices, median
 
 
 def _columns(head, body, left):
@@ -46,12 +48,13 @@ def _rates(title, slices, order):
             cells = [f"{kind} {clients}", system]
             cells.append(_with_spread(slices.measure(system, kind, clients, lambda s: s["tps"]), ".0f"))
             cells.append(_with_spread(ratio, ".2f"))
-            for name in ("p50", "p95", "p99"):
-                cells.append(_milliseconds(slices.measure(system, kind, clients, lambda s, name=name: s[name])))
-            latency = slices.ratio(system, "stock", kind, clients, lambda s: s["p99"])
-            cells.append(f"{latency.median:.2f}" if latency else "-")
+            for name in PERCENTILES:
+                latency = slices.ratio(system, "stock", kind, clients, itemgetter(name))
+                cells.append(_milliseconds(slices.measure(system, kind, clients, itemgetter(name))))
+                cells.append(f"{latency.median:.2f}" if latency else "-")
             body.append(cells)
-    head = ["load, clients", "system", "TPS (min..max)", "/ stock (min..max)", "p50 ms", "p95 ms", "p99 ms", "p99 / stock"]
+    head = ["load, clients", "system", "TPS (min..max)", "/ stock (min..max)"]
+    head += [text for name in PERCENTILES for text in (f"{name} ms", "/ stock")]
     return Table(title, head, body, left=2)
 
 

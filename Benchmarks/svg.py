@@ -51,7 +51,7 @@ def _panel(panel, left, top, colours):
         out.append(_text(legend + 14, base + 49, name, 11, "start"))
     for at, label in enumerate(panel["groups"]):
         out.append(_text(start + (at + 0.5) * group, base + 16, label))
-    out.append(_text(start + width / 2, base + 32, f"clients; {panel['unit']}", 10))
+    out.append(_text(start + width / 2, base + 32, f"{panel['axis']}; {panel['unit']}", 10))
     if panel["line"]:
         out.append(_line(start, y(panel["line"]), start + width, y(panel["line"])))
     return out
