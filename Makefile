@@ -65,21 +65,21 @@ test-upstream: setup build
 	Tests/Upstream/run $(ARGS)
 
 ## Only the unit tests: make unit ARGS="--filter SnapshotTests"
-unit: build-tests
+unit: setup build-tests
 	scripts/test-unit $(ARGS)
 
 ## Only the tests with real engines.
-integration: build
+integration: setup build
 	scripts/test Tests/*/run-*
 
 ## The simulator over an inclusive range of seeds: make sim SEEDS=1..100000
-sim:
+sim: setup
 	$(BUILD) --product simulate
 	.build/release/simulate --seeds $(SEEDS)
 
 ## Fuzz the proxy's parsers and state machines: make fuzz SEEDS=1..1000000
 fuzz: SEEDS := $(if $(filter file,$(origin SEEDS)),1..1000000,$(SEEDS))
-fuzz:
+fuzz: setup
 	$(BUILD) --product fuzz
 	.build/release/fuzz --seeds $(SEEDS)
 
@@ -88,7 +88,7 @@ soak: setup build
 	BOREALIS_SOAK_SECONDS=$$(( $(MINUTES) * 30 )) Tests/ProxyConformance/run-conformance test_soak.py
 
 ## Random kills under load: make torture MINUTES=30
-torture: build
+torture: setup build
 	Tests/Integration/torture --minutes $(MINUTES)
 
 ## Apply, change and destroy Examples/terraform with real Terraform.
@@ -101,15 +101,15 @@ bench: setup build
 
 ## Measure failover, lag and adding a reader: make bench-failover ARGS="--layout compact --clients 16". ARGS=--help
 ## lists options.
-bench-failover: build
+bench-failover: setup build
 	Tests/Integration/bench-failover $(ARGS)
 
 ## Compare the proxy with PgBouncer (Debian package `pgbouncer`) in interleaved runs. ARGS=--help lists options.
-bench-proxy: build
+bench-proxy: setup build
 	Benchmarks/bench-proxy $(ARGS)
 
 ## How long the AWS API takes to describe fifty clusters.
-bench-api: build
+bench-api: setup build
 	source Tests/Integration/environment && "$$python" Benchmarks/bench-api $(ARGS)
 
 lint:
