@@ -88,7 +88,7 @@ def test_prefix_oracle(make_region, rng, seed, is_long, layout, arguments):
         sampler.stop()
         sampler.take()
         low, high = sampler.samples[0][0], sampler.samples[-1][0]
-        picks = sorted(rng.randint(low, high) for _ in range(20 if is_long else 1)) + [high]
+        picks = sorted(rng.randint(low, high) for _ in range(20 if is_long else 3)) + [high]
         print(f"seed {seed}: VDL went from {low} to {high} with {bank.commits} commits; picked {picks}")
         for lsn in picks:
             check(region, sampler, lsn)

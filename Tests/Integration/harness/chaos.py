@@ -127,7 +127,7 @@ class Torture:
         "kill_zone", "kill_zone_and_node", "partition", "freeze", "drop_cache", "kill_everything", "kill_supervisor",
     ]
     # The kinds that the issue names; the short form goes through each of them once.
-    NAMED = ["kill_backend", "kill_postmaster", "kill_driver", "kill_node", "kill_zone", "kill_everything"]
+    NAMED = ["kill_backend", "kill_postmaster", "kill_driver", "kill_storage", "kill_node", "kill_zone", "kill_everything"]
 
     # Rounds
 
