@@ -104,6 +104,7 @@ def test_an_idle_transaction_does_not_stop_a_secondary_for_good(regions):
             with regions.connect(AWAY) as other:
                 return other.execute("SELECT 1 FROM information_schema.columns WHERE column_name = 'later'")
         until("the secondary has replayed it", has_column, 120, 1, context=regions.context)
+    regions.wait_primary(HOME)
 
 
 @pytest.mark.parametrize("target, other", [(AWAY, HOME), (HOME, AWAY)])
