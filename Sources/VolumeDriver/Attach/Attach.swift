@@ -128,8 +128,13 @@ extension VolumeDriver {
     /// LSN.
     private func survey(for lsn: LSN?) throws -> (vdl: LSN, end: LSN) {
         let started = bx_monotonic_ns()
+        // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
+        func witnesses(among count: Int) -> Int { count - Membership.writeQuorum + 1 }
+        var known = transport.nodes.count
         while true {
-            let (vdl, end, missing) = surveyOnce()
+            let (vdl, end, answers, members) = surveyOnce(enough: witnesses(among: known))
+            known = max(known, members)
+            let missing = witnesses(among: members) - answers
             let elapsed = bx_monotonic_ns() - started
             if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
             if missing <= 0 {
@@ -142,9 +147,10 @@ extension VolumeDriver {
     }
 
     /// Looks at group 0, which has a part of every batch.
+    /// - Parameter enough: after this many answers, hung nodes are ignored
     /// - Returns: the newest LSN that a node both holds and knows to be durable; the end of the longest log, durable or
-    ///   not; and how many more answers are needed. A hung node is ignored once enough others have answered.
-    private func surveyOnce() -> (vdl: LSN, end: LSN, missing: Int) {
+    ///   not; and how many members have answered, of how many
+    private func surveyOnce(enough: Int) -> (vdl: LSN, end: LSN, answers: Int, members: Int) {
         let nodes = transport.nodes
         func read(_ node: NodeID, _ answer: ByteBuffer) throws -> NodeStatus.Segment {
             let status = try HostInventory(decoding: answer).nodes.first { $0.node == node && $0.state == .up }
@@ -155,12 +161,8 @@ extension VolumeDriver {
             guard let segment, segment.isMember else { throw DriverError("\(node) is not up, or has no copy") }
             return segment
         }
-        // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
-        func witnesses(among count: Int) -> Int { count - Membership.writeQuorum + 1 }
-        // The members are not known until the nodes have answered.
         let found = transport.answers(
-            from: nodes, enough: witnesses(among: nodes.count), atOnce: nodes.count, to: { _ in .inventory }, read: read
-        )
+            from: nodes, enough: enough, atOnce: nodes.count, to: { _ in .inventory }, read: read)
         var (vdl, end) = (LSN.zero, LSN.zero)
         for segment in found.good {
             vdl = max(vdl, LSN(min(segment.scl, segment.vdl)))
@@ -168,6 +170,6 @@ extension VolumeDriver {
         }
         // Vacancies count, because they may have been filled unknown to these nodes.
         let members = max(Set(found.good.flatMap(\.sets).joined()).count, Membership.copies)
-        return (vdl, end, witnesses(among: members) - found.good.count)
+        return (vdl, end, found.good.count, members)
     }
 }
