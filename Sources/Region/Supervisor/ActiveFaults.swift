@@ -16,7 +16,10 @@ struct ActiveFaults {
     /// The faults in force, in command-line syntax.
     func texts(among keepers: [any RoleKeeper]) -> [String] {
         entries.filter { entry in
-            !keepers.contains { $0.role == entry.role && $0.pid != nil && $0.pid != entry.pid }
+            guard let then = entry.pid, let now = keepers.first(where: { $0.role == entry.role })?.pid else {
+                return true
+            }
+            return then == now
         }.map(\.command.text)
     }
 
