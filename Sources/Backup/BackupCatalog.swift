@@ -149,8 +149,9 @@ package struct BackupCatalog: Sendable {
     ///   - wanted: the LSNs of the restore points to keep, if some may be missing from `points`
     /// - Returns: the names of needed objects that are missing and of damaged manifests, ascending
     @discardableResult
-    package func removeAll(but points: [RestorePoint], wanted: Set<UInt64> = [], of volume: VolumeID) throws -> [String]
-    {
+    package func removeAll(
+        but points: [RestorePoint], wanted: Set<UInt64> = [], of volume: VolumeID
+    ) throws -> [String] {
         try removePoints(but: points, of: volume)
         var needed = NeededObjects(of: volume, in: self)
         try needed.add(points, of: wanted)

@@ -9,6 +9,7 @@ internal import Synchronization
 internal import VolumeDriver
 internal import VolumeModel
 
+/// The thread that tends a serving engine (`Tending`).
 extension InstanceRunner {
     /// The interval between a writer's heartbeats, and between checks of a reader.
     static let beatInterval: Duration = .seconds(1)

@@ -55,9 +55,7 @@ extension RegionSetup {
         guard let record = try metadata.instances().first(where: { $0.cluster == command.cluster }),
             let path = command.directory
         else { throw RegionError("there is no cluster \(command.cluster ?? "")", remedy: "see `borealis status`") }
-        if let cluster = try metadata.cluster(record.cluster),
-            let obstacle = keyObstacle(to: cluster)
-        {
+        if let cluster = try metadata.cluster(record.cluster), let obstacle = keyObstacle(to: cluster) {
             throw obstacle
         }
         try DataDirectory.checkUnused(path)

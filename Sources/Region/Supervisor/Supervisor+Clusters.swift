@@ -188,8 +188,7 @@ extension Supervisor {
     private func ensureInstance(_ command: ClusterCommand) throws {
         let id = try named(command.instance)
         let cluster = try named(command.cluster)
-        var record =
-            try setup.metadata.instance(id) ?? InstanceRecord(id: id, cluster: cluster)
+        var record = try setup.metadata.instance(id) ?? InstanceRecord(id: id, cluster: cluster)
         guard record.cluster == cluster else {
             throw RegionError("\(id) is an instance of \(record.cluster)", remedy: "choose another name")
         }

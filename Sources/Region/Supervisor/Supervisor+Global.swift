@@ -45,10 +45,8 @@ extension Supervisor {
     /// caused it afterwards, so that a retry after a crash completes the remaining steps.
     func setGlobalPart(_ command: ClusterCommand) throws {
         let id = try named(command.cluster)
-        guard var part = command.global, let cluster = try setup.metadata.cluster(id)
-        else {
-            throw RegionError("there is no cluster \(id)", remedy: "see `borealis status`")
-        }
+        guard var part = command.global else { throw Self.unclear }
+        let cluster = try cluster(id)
         let known = try setup.globalPart(of: cluster)
         if part.isPrimary, known?.isPrimary == false, cluster.state != .available {
             // It would begin with an empty database, and the other regions would copy that.

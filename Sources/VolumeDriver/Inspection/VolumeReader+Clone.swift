@@ -86,8 +86,7 @@ extension VolumeReader {
         var left = nodes
         let began = ContinuousClock.now
         while !left.isEmpty {
-            let found = transport.answers(
-                fromAll: left, to: question, read: { node, _ in node })
+            let found = transport.answers(fromAll: left, to: question, read: { node, _ in node })
             left.removeAll { found.good.contains($0) }
             guard let trouble = found.failures.first else { continue }
             // A pin can keep the LSN readable within images of a later LSN, which a clone cannot share.

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import CBorealis
 internal import NIOCore
 internal import NamespaceCore
 internal import SegmentCore
 package import StorageNode
 internal import StorageWire
-internal import Synchronization
 internal import VolumeModel
 
 /// Where a driver finds its storage nodes.
