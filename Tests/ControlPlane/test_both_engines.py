@@ -218,6 +218,8 @@ def test_instances_created_on_the_command_line(api, trio):
     trio.rds.reboot_db_instance(DBInstanceIdentifier=name)
     api.wait("db_instance_available", DBInstanceIdentifier=name)
     assert trio.shown(parameter)[name] == expected
+    # The API is still busy with this second reboot, and must not bring the instance back.
+    trio.rds.reboot_db_instance(DBInstanceIdentifier=name)
     command("instance", "remove", name, timeout=180)
     until("the API no longer lists the instance", lambda: name not in trio.members, 30)
     assert "DB instance deleted." in api.messages(name, "db-instance")

@@ -45,6 +45,22 @@ import Testing
         #expect(members.map { $0["IsClusterWriter"]?.boolean } == [false, true])
     }
 
+    @Test(.mustEnd, arguments: [false, true])
+    func `an instance that is removed on the command line stays removed`(isStopped: Bool) async throws {
+        try await make("c", ["first", "second"])
+        try await settle("c")
+        if isStopped {
+            _ = try await fixture.perform("StopDBCluster", ["DBClusterIdentifier": "c"])
+            try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .stopped }
+            _ = try await fixture.perform("StartDBCluster", ["DBClusterIdentifier": "c"])
+        } else {
+            _ = try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "second"])
+        }
+        try await plane.removeInstance("second")
+        try await settle("c")
+        #expect(Array(fixture.keeper.state.instances.keys) == ["first"])
+    }
+
     @Test(.mustEnd) func `an engine that is slow to start is polled less and less often`() async throws {
         await plane.obstruct("the engine is recovering")
         try await make("c", ["i"])

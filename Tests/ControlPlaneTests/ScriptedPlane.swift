@@ -235,7 +235,7 @@ actor ScriptedPlane: DataPlane {
         if spec.isRunning { isPaused = false }
         if let index = instances.firstIndex(where: { $0.id == spec.id }) {
             instances[index] = spec
-        } else {
+        } else if !spec.mustExist {
             instances.append(spec)
         }
     }

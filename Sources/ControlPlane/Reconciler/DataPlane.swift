@@ -168,6 +168,8 @@ package struct InstanceSpec: Sendable {
     package var memoryBytes = 0
     /// Nil leaves the class unchanged.
     package var instanceClass: String?
+    /// If the data plane lacks such an instance, it has just been removed there, and nothing is done.
+    package var mustExist = false
 }
 
 /// A cluster's first instance is its writer, all later ones are readers, until a failover changes that.

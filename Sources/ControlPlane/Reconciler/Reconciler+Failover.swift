@@ -111,13 +111,16 @@ extension DesiredState {
     fileprivate mutating func compare(
         with found: ObservedCluster, _ cluster: ClusterRecord, _ offer: EngineOffer, _ account: Account
     ) {
-        guard cluster.status == .available else { return }
+        guard ![.creating, .deleting].contains(cluster.status) else { return }
         let known = members(of: cluster.id)
-        for id in found.instanceIDs where !known.contains(where: { $0.planeID == id }) && instances[id] == nil {
+        for id in found.instanceIDs where cluster.status == .available && instances[id] == nil {
+            guard !known.contains(where: { $0.planeID == id }) else { continue }
             instances[id] = Reconciler.record(of: id, found, cluster, offer, account)
             tellEndpoints(of: id)
         }
-        for member in known where member.status == .available && !found.instanceIDs.contains(member.planeID) {
+        for member in known where member.mustExist && !found.instanceIDs.contains(member.planeID) {
+            // Its own step completes a deletion.
+            guard member.status != .deleting else { continue }
             instances[member.id] = nil
             tellEndpoints(of: member.id)
             note(.instanceDeleted, instance: member, account: account, now: .now)

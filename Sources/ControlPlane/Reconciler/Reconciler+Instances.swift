@@ -69,7 +69,7 @@ extension Reconciler {
             settings: settings, zone: account.letter(ofZone: instance.zone),
             fallbackZones: instance.fallbackZones?.compactMap(account.letter), promotionTier: instance.promotionTier,
             memoryBytes: InstanceClass.of(instance, in: cluster)?.memoryBytes ?? 0,
-            instanceClass: instance.generation > 0 ? instance.instanceClass : nil)
+            instanceClass: instance.generation > 0 ? instance.instanceClass : nil, mustExist: instance.mustExist)
     }
 
     /// A writer first fails over to a reader, if any will remain. Otherwise it is removed last.
@@ -263,4 +263,10 @@ extension Reconciler {
             }
         }
     }
+}
+
+extension InstanceRecord {
+    /// Whether the data plane has had the instance, and the API is not the one creating it. If such an instance is
+    /// missing, `borealis instance remove` has removed it.
+    var mustExist: Bool { generation == 0 || status == .available || (status != .creating && host != nil) }
 }

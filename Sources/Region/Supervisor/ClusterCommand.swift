@@ -104,6 +104,8 @@ package struct ClusterCommand: Codable, Sendable {
     package var snapshot: String?
     package var isRunning: Bool?
     package var generation: Int?
+    /// If true, `ensureInstance` only changes an instance, and creates none.
+    package var mustExist: Bool?
     package var settings: [String: String]?
     /// The letter of an instance's availability zone. If nil, it is unchanged, or chosen at creation.
     package var zone: String?

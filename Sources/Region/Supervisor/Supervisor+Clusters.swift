@@ -188,20 +188,20 @@ extension Supervisor {
     private func ensureInstance(_ command: ClusterCommand) throws {
         let id = try named(command.instance)
         let cluster = try named(command.cluster)
-        var record = try setup.metadata.instance(id) ?? InstanceRecord(id: id, cluster: cluster)
+        let known = try setup.metadata.instance(id)
+        guard known != nil || command.mustExist != true else { return }
+        var record = known ?? InstanceRecord(id: id, cluster: cluster)
         guard record.cluster == cluster else {
             throw RegionError("\(id) is an instance of \(record.cluster)", remedy: "choose another name")
         }
-        let before = record
         record.isRunning = command.isRunning ?? true
         record.generation = max(record.generation, command.generation ?? 0)
         record.settings = command.settings ?? record.settings
         record.tier = command.tier ?? record.tier
         record.memoryBytes = command.memoryBytes ?? record.memoryBytes
         record.instanceClass = command.instanceClass ?? record.instanceClass
-        let isKnown = try setup.metadata.instances().contains { $0.id == id }
-        if !isKnown || record != before {
-            if !isKnown {
+        if record != known {
+            if known == nil {
                 let zones = command.zone.map { [$0] + (command.fallbackZones ?? []) } ?? []
                 let down = RegionDefaults.zones.filter(isDown(zone:))
                 try setup.completeNewInstance(&record, zones: zones, down: down)
@@ -213,7 +213,7 @@ extension Supervisor {
             CrashPoint.pass("instance-recorded")
         }
         // A retry of this command would find nothing changed.
-        try retellingOnError(cluster) { try announce(record, after: isKnown ? before : nil) }
+        try retellingOnError(cluster) { try announce(record, after: known) }
     }
 
     /// - Parameter before: nil if the instance is new

@@ -281,6 +281,7 @@ struct LocalDataPlane: DataPlane {
         command.tier = spec.promotionTier
         command.memoryBytes = spec.instanceClass == nil ? nil : spec.memoryBytes
         command.instanceClass = spec.instanceClass
+        command.mustExist = spec.mustExist
         try await perform(command)
     }
 
