@@ -269,10 +269,12 @@ def test_concurrent_calls_do_not_get_a_proxy_the_master_user(api, user):
 
 
 def test_a_proxy_s_resource_id_cannot_become_another_s_name(api):
-    real = api.rds.create_db_proxy(**proxy(api.name("proxy")))["DBProxy"]
+    tags = [{"Key": "team", "Value": "web"}]
+    real = api.rds.create_db_proxy(**proxy(api.name("proxy")), Tags=tags)["DBProxy"]
     with pytest.raises(ClientError, match="DBProxyAlreadyExists"):
         api.rds.create_db_proxy(**proxy(real["DBProxyArn"].split(":")[-1]))
-    api.rds.delete_db_proxy(DBProxyName=real["DBProxyName"])
+    assert api.rds.list_tags_for_resource(ResourceName=real["DBProxyArn"])["TagList"] == tags
+    assert api.rds.delete_db_proxy(DBProxyName=real["DBProxyName"])["DBProxy"]["DBProxyArn"] == real["DBProxyArn"]
 
 
 def test_policies_change(user):
