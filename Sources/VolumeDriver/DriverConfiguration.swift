@@ -25,6 +25,8 @@ package struct DriverConfiguration: Sendable {
     package var prefetchBytes: UInt64 = 0
     /// Account that owns the files; -1 keeps the caller's.
     package var owner: (uid: Int32, gid: Int32) = (-1, -1)
+    /// fnmatch patterns of the names of files and directories under the root that are not part of the volume.
+    package var localNames: [String] = []
     /// fnmatch patterns of the engine's log files. The newest are not evicted from, because commits would wait for that.
     package var logs: [String] = []
     /// fnmatch patterns of files whose existence keeps all `logs` from being evicted.

@@ -47,6 +47,7 @@ extension InstanceRunner {
         configuration.cacheBytesMax = role.cacheBytesMax
         if let bytes = role.prefetchBytes { configuration.prefetchBytes = bytes }
         if let account { configuration.owner = (account.uid, account.gid) }
+        configuration.localNames = engine.localNames
         (configuration.logs, configuration.logHolds) = (engine.logPaths, engine.logHoldPaths)
         if role.part == .reader { configuration.replayed = engine.replayedFiles }
         if role.part != .mount { configuration.networkFault = networkFault }

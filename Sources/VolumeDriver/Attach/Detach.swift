@@ -45,6 +45,7 @@ extension VolumeDriver {
         // Keeps any surviving engine process from changing files.
         ring.fail()
         let inDoubt = drain(ring, into: builder)
+        ring.isSettled = true
         // `consumed` stays: these entries are in no batch yet, so the next acknowledgement must not cover them.
         ring.release()
         // Checked last, because the ring may have been lost while it was being read.

@@ -36,13 +36,15 @@ struct FilePaths {
 extension VolumeDriver {
     /// The files that the shim tracks, sorted by id. Costs one system call per file.
     ///
-    /// Lists the directory, because files created by a mount's engine are in no namespace.
+    /// Lists the directory, because files created by a mount's engine are in no namespace. Local names are skipped:
+    /// such a file may have the inode of a volume file that was removed without the shim.
     func cachedFiles(_ ring: Ring) -> [CachedFile] {
         var files: [CachedFile] = []
         var directories = [""]
         asOwner {
             while let directory = directories.popLast(), !keeper.isStopping {
                 for name in (try? Directory.names(in: "\(root)/\(directory)")) ?? [] {
+                    if configuration.localNames.contains(where: { fnmatch($0, name, 0) == 0 }) { continue }
                     let path = directory + name
                     var info = stat()
                     guard lstat("\(root)/\(path)", &info) == 0 else { continue }

@@ -131,7 +131,7 @@ extension VolumeDriver {
         }
         guard Self.hasRoom(core) else { return nil }
         let before = ring.head
-        reading: while builder.bytes < Self.batchBytesMax {
+        reading: while !ring.isSettled, builder.bytes < Self.batchBytesMax {
             switch ring.next() {
             case .empty, .reserved: break reading
             case .nothing(let entry): ring.advance(past: entry)

@@ -55,6 +55,8 @@ final class Ring: @unchecked Sendable {  // Each `var` names its one thread; sha
 
     /// The consumer's position; only the consuming thread touches it.
     var head: UInt64 = 0
+    /// Whether the engine has exited and all that can safely be logged was read. Only the consuming thread touches it.
+    var isSettled = false
     /// Where `deadProducer` last found an entry without a pid, and since when. Only `deadProducer` touches it.
     var entryWithoutPID: (position: UInt64, since: ContinuousClock.Instant)?
     /// Pages of the file table that have memory; only `enter` touches it.

@@ -34,6 +34,11 @@ struct EngineRing {
         return bx_load32(&ring.pointee.state) == UInt32(BX_FAILED)
     }
 
+    /// Reports that the engine has written to the cache.
+    func count(written bytes: Int) {
+        bx_store64(&map.assumingMemoryBound(to: bx_ring.self).pointee.write_bytes, UInt64(bytes))
+    }
+
     /// Whether the driver has consumed and cleared every entry.
     var isDrained: Bool {
         let entry = (map + last).assumingMemoryBound(to: bx_entry.self)

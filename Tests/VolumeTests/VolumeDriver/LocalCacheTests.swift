@@ -26,8 +26,10 @@ import VolumeDriver
     }
 
     /// The second writer has found "OO" locally, and wants "OB".
-    @Test func `a write that overlaps that of a killed process is not mixed with it`() throws {
-        try VolumeCreationTests().withDriver { driver, _ in
+    @Test(arguments: [false, true])
+    func `a write that overlaps that of a killed process is not mixed with it`(detaches: Bool) throws {
+        let key = SymmetricKey(size: .bits256)
+        try VolumeCreationTests().withDriver(dataKey: key) { driver, host in
             #expect(try driver.createVolume())
             var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
             defer { ring.unmap() }
@@ -35,9 +37,33 @@ import VolumeDriver
             try until { ring.isDrained && driver.status().vdl == driver.status().end }
             ring.write("AA", to: 1, state: BX_RESERVED)
             ring.write("B", to: 1, at: 1)
-            let next = try EngineRing(mapping: driver.reattachAfterEngineExit().ringPath)
+            let successor = try rival(of: driver, host, key)
+            defer { successor.detach() }
+            if detaches { driver.detach() }
+            let attachment = try detaches ? successor.attach { _ in } : driver.reattachAfterEngineExit()
+            let next = try EngineRing(mapping: attachment.ringPath)
             defer { next.unmap() }
             #expect(["OO", "AA"].contains(try next.fetch(2, from: 1)))
+        }
+    }
+
+    /// The rename stands for a removal without the shim, after which the file system reuses the inode.
+    @Test func `eviction spares a local file that has the inode of a volume file`() throws {
+        func configure(_ settings: inout DriverConfiguration) {
+            settings.cacheBytesMax = 4096
+            settings.localNames = ["temporary*"]
+        }
+        try withFiles(configure: configure) { _, root, ringPath in
+            let content = Data(repeating: 1, count: 1 << 20)
+            try #require(rename(root + "/inner", root + "/temporary1") == 0)
+            let (local, cached) = (URL(filePath: root + "/temporary1/first"), URL(filePath: root + "/second"))
+            for url in [local, cached] { try FileHandle(forWritingTo: url).write(contentsOf: content) }
+            let ring = try EngineRing(mapping: ringPath)
+            defer { ring.unmap() }
+            ring.count(written: 2 * content.count)
+            // The sweep takes the files in the order of their creation.
+            try until { try Data(contentsOf: cached) == Data(count: content.count) }
+            #expect(try Data(contentsOf: local).allSatisfy { $0 == 1 })
         }
     }
 
@@ -141,10 +167,11 @@ import VolumeDriver
     }
 
     /// Runs `body` with a cold cache of `inner/first` and `second`, each of which contains its own name.
-    private func withFiles(owner: Int32? = nil, _ body: (VolumeDriver, _ root: String, _ ring: String) throws -> Void)
-        throws
-    {
-        try VolumeCreationTests().withDriver(owner: owner) { driver, _ in
+    private func withFiles(
+        owner: Int32? = nil, configure: (inout DriverConfiguration) -> Void = { _ in },
+        _ body: (VolumeDriver, _ root: String, _ ring: String) throws -> Void
+    ) throws {
+        try VolumeCreationTests().withDriver(owner: owner, configureDriver: configure) { driver, _ in
             #expect(try driver.createVolume())
             var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
             defer { ring.unmap() }

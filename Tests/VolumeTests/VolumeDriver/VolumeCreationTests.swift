@@ -18,7 +18,7 @@ import VolumeModel
 
     func withDriver(
         groupBytes: UInt64? = nil, owner: Int32? = nil, dataKey: DataKey = SymmetricKey(size: .bits256),
-        tailBytesMax: Int = 64 << 20,
+        tailBytesMax: Int = 64 << 20, configureDriver: (inout DriverConfiguration) -> Void = { _ in },
         onLayerStep: LayerStore.StepHook? = nil, configure: (inout StorageHostConfiguration) -> Void = { _ in },
         _ body: (VolumeDriver, StorageHost) throws -> Void
     ) throws {
@@ -44,6 +44,7 @@ import VolumeModel
             configuration.owner = (owner, owner)
             chmod(directory, 0o711)
         }
+        configureDriver(&configuration)
         let driver = try VolumeDriver(configuration, storage: .inProcess(host), keys: keys, logger: logger)
         defer { driver.detach() }
         try body(driver, host)
