@@ -89,6 +89,15 @@ extension StorageHost {
             if tail.add(header, payload) { unlayered.insert(GroupKey(volume: tail.volume, group: tail.group)) }
         }
 
+        /// Forgets the payload of a part that was refused or annulled, unless a segment of its group holds the part.
+        func release(_ header: BatchHeader, of segment: HostedSegment) {
+            let key = segment.id.groupKey
+            let isHeld =
+                segment.machine.retains(header)
+                || nodes.contains { segments[key.segment(on: $0)]?.machine.retains(header) == true }
+            if !isHeld { segment.tail.discard(header) }
+        }
+
         /// Makes a segment gossip at the next tick, and from then on until it is settled.
         mutating func rouse(_ segment: HostedSegment) {
             guard !segment.isRestless else { return }

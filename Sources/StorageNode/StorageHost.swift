@@ -163,7 +163,7 @@ package final class StorageHost: Sendable {
         state.withLock { state in
             for part in parts {
                 // The nodes' shared tail takes the payload once.
-                var isHeld = false
+                var taker: HostedSegment?
                 for node in part.nodes where state.hears(node) {
                     let id = SegmentID(volume: part.header.volume, group: part.header.group, node: node)
                     guard let segment = state.segments[id] else {
@@ -171,13 +171,14 @@ package final class StorageHost: Sendable {
                         continue
                     }
                     if segment.passesOver(part.header) { continue }
-                    if !isHeld { state.keep(part.payload, of: part.header, in: segment.tail) }
-                    isHeld = true
+                    if taker == nil { state.keep(part.payload, of: part.header, in: segment.tail) }
+                    taker = segment
                     withMachine(segment, payload: part.payload, in: &state) { machine, actions in
                         machine.append(
                             part.header, vdl: vdl, under: part.membership, from: .driver(connection), into: &actions)
                     }
                 }
+                if let taker { state.release(part.header, of: taker) }
             }
         }
         settle()
@@ -235,6 +236,7 @@ package final class StorageHost: Sendable {
             state.keep(payload, of: header, in: segment.tail)
         }
         withMachine(segment, in: &state) { machine, actions in machine.receive(message, from: peer, into: &actions) }
+        if let header = message.part { state.release(header, of: segment) }
     }
 
     /// Runs `body` on a segment's machine and queues the resulting actions.
@@ -298,12 +300,7 @@ package final class StorageHost: Sendable {
             case .node(let node):
                 state.outbox.append(.message(from: id, to: node, .repair(header), payload: payload))
             }
-        case .discard(let header):
-            let isHeld = state.nodes.contains { node in
-                let other = SegmentID(volume: id.volume, group: id.group, node: node)
-                return state.segments[other]?.machine.retains(header) ?? false
-            }
-            if !isHeld { segment.tail.discard(header) }
+        case .discard(let header): state.release(header, of: segment)
         case .needSnapshot(let node, _):
             guard !segment.isCopying else { return }
             (segment.isCopying, segment.awaitsCopy) = (true, true)

@@ -67,7 +67,7 @@ package final class GroupTail: Sendable {
         }
     }
 
-    /// Forgets an annulled part.
+    /// Forgets a part that was refused or annulled.
     package func discard(_ header: BatchHeader) {
         state.withLock { state in
             guard let found = state.sealed[header.end.value], found.header == header else { return }

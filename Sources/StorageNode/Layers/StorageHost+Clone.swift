@@ -38,7 +38,8 @@ extension StorageHost {
         }
         awaitFlush()
         let isMade = state.withLock { state in
-            state.segments[id].map { $0.machine.floor.lsn >= lsn && $0.machine.isMember } ?? false
+            guard let segment = state.segments[id], state.deviceFailure == nil else { return false }
+            return segment.machine.floor.lsn >= lsn && segment.machine.isMember
         }
         guard isMade else { throw CallFailure("the node did not persist the clone's segment") }
     }

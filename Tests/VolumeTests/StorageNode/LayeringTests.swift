@@ -43,6 +43,17 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a part that every node refuses is not kept in memory`() throws {
+        try F.run { fixture in
+            for node in F.both {
+                fixture.install(F.both, on: node)
+                fixture.tell(node, .claim(VolumeEpoch(1), claimant: 1))
+            }
+            try fixture.append(after: .zero, to: F.both)
+            #expect(fixture.host.bytesHeld == 0)
+        }
+    }
+
     @Test func `a node that is cut off keeps no payloads in memory, and catches up afterwards`() throws {
         try F.run { fixture in
             for node in F.both { fixture.install(F.both, on: node) }
