@@ -9,21 +9,26 @@ internal import VolumeModel
 /// missing layer would otherwise spoil every later restore point.
 extension BackupCatalog {
     /// The part of an archived group that the next backup can build on. Layers are listed, not read.
-    func salvage(_ entry: RestorePoint.Group, of volume: VolumeID) throws -> (segment: ArchivedSegment, isWhole: Bool) {
-        let group = GroupID(entry.group)
+    ///
+    /// That backup will overwrite no layer in the store: a later restore point may be lost, and be put back.
+    ///
+    /// - Parameter entry: the group in the newest restore point, if it is there
+    func salvage(
+        _ group: GroupID, of volume: VolumeID, from entry: RestorePoint.Group?
+    ) throws -> (segment: ArchivedSegment, isWhole: Bool) {
         let present = try layers(volume, group)
-        if var segment = try segmentIfReadable(volume, group, manifest: entry.manifest) {
+        if let entry, var segment = try segmentIfReadable(volume, group, manifest: entry.manifest) {
             let count = segment.layers.count
             segment.keepLayers(present)
+            segment.reserve(present)
             return (segment, segment.layers.count == count)
         }
-        // Start over, with numbers that no other restore point uses.
-        var used = present
+        var segment = ArchivedSegment(volume, group)
+        segment.reserve(present)
         for manifest in try numbers(after: "\(volume)/\(group)/manifest-") as [UInt64] {
-            used.formUnion(try segmentIfReadable(volume, group, manifest: manifest)?.layers.map(\.number) ?? [])
+            segment.reserve(Set(try segmentIfReadable(volume, group, manifest: manifest)?.layers.map(\.number) ?? []))
         }
-        // A stray object with a huge number must not use up the numbers.
-        return (ArchivedSegment(volume, group, numberingAfter: used.filter { $0 < .max / 2 }.max() ?? 0), false)
+        return (segment, false)
     }
 
     /// The numbers of the group's layers that are in the store.

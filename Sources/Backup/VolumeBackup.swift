@@ -87,7 +87,8 @@ package final class VolumeBackup: Sendable {
             var points = try points(&state)
             if checkingIdleGroups {
                 for (group, entry) in state.unfinished.newestGroups(after: points.last) {
-                    if try !catalog.salvage(entry, of: volume).isWhole { state.unfinished.broken.insert(group) }
+                    guard try !catalog.salvage(group, of: volume, from: entry).isWhole else { continue }
+                    state.unfinished.broken.insert(group)
                 }
             }
             let point = try take(reader, atLeast: lsn, after: points.last, claim, &state, progress)
@@ -207,8 +208,7 @@ package final class VolumeBackup: Sendable {
             // Only segments without a manifest stay in memory: a volume may have thousands of groups.
             var segment =
                 try unfinished.segments.removeValue(forKey: group)
-                ?? before.map { try catalog.salvage($0, of: volume).segment }
-                ?? ArchivedSegment(volume, group)
+                ?? catalog.salvage(group, of: volume, from: before).segment
             do {
                 try copy(group, upTo: end, keeping: tail.lsn, reader, &segment) {
                     sent += $0

@@ -37,11 +37,8 @@ package struct ArchivedSegment: Sendable {
     private let identity: SegmentID
     private var manifest = Manifest()
 
-    /// An empty archive, whose layers will get numbers above `last`.
-    package init(_ volume: VolumeID, _ group: GroupID, numberingAfter last: UInt32 = 0) {
-        identity = Self.identity(volume, group)
-        manifest.numbersBelow = last + 1
-    }
+    /// An empty archive.
+    package init(_ volume: VolumeID, _ group: GroupID) { identity = Self.identity(volume, group) }
 
     /// - Throws: `badManifest`
     package init(_ volume: VolumeID, _ group: GroupID, decoding bytes: ByteBuffer) throws(LayerStoreError) {
@@ -73,6 +70,13 @@ package struct ArchivedSegment: Sendable {
     /// Forgets the layers with other numbers. The archive is incomplete until `advance` has copied them again.
     package mutating func keepLayers(_ numbers: Set<UInt32>) {
         manifest.layers.removeAll { !numbers.contains($0.number) }
+    }
+
+    /// Gives future layers numbers above all of these.
+    package mutating func reserve(_ numbers: Set<UInt32>) {
+        // A stray object with a huge number must not use up the numbers.
+        guard let last = numbers.filter({ $0 < .max / 2 }).max() else { return }
+        manifest.numbersBelow = max(manifest.numbersBelow, last + 1)
     }
 
     /// Advances the archive to a later state of the segment. After a failure, finished layers need not be copied again.

@@ -446,6 +446,32 @@ private final class EventfulStore: ObjectStore, @unchecked Sendable {  // Used b
         }
     }
 
+    @Test(arguments: [1, 2])
+    func `a backup overwrites no layer of a newest restore point that is lost`(points: Int) throws {
+        try run { fixture, ring in
+            func layers() throws -> [String: Data?] {
+                let names = try fixture.store.list("\(Self.volume)/g0/layer-")
+                return try Dictionary(uniqueKeysWithValues: names.map { ($0, try fixture.store.get($0)) })
+            }
+            ring.create("a", as: 1, "0")
+            let lost = try (1...points).map { number in
+                ring.write("\(number)", to: 1)
+                try Self.settle(fixture, ring)
+                return try fixture.take()
+            }[points - 1]
+            let before = try layers()
+            let name = try #require(try fixture.store.list("\(Self.volume)/points/").max())
+            let document = try #require(try fixture.store.get(name))
+            try fixture.store.remove(name)
+            ring.write("9", to: 1)
+            try Self.settle(fixture, ring)
+            #expect(try fixture.restore(fixture.take()) == ["a": "9"])
+            #expect(try layers().filter { before.keys.contains($0.key) } == before)
+            try fixture.store.put(name, document)
+            #expect(try fixture.restore(lost) == ["a": "\(points)"])
+        }
+    }
+
     @Test func `a document with a changed digit is refused`() throws {
         try run { fixture, ring in
             ring.create("a", as: 1, "1")
