@@ -73,6 +73,20 @@ import Testing
         #expect(found?.first?["BacktrackedFrom"] != nil)
     }
 
+    /// The data plane starts over on another volume if it is interrupted while it restores from the backups.
+    @Test(.mustEnd) func `a backtrack ends even if its new volume is replaced`() async throws {
+        try await make()
+        await plane.keepHistory(of: "c", from: Self.past(3500))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.backtrackFrom != nil }
+        await plane.obstruct("restoring")
+        _ = try await goBack(60)
+        try await fixture.reconcile(plane) { $0.backtracks.values.first?.from != nil }
+        await plane.replaceVolume(of: "c")
+        await plane.obstruct(nil)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        #expect(fixture.keeper.state.backtracks.values.map(\.status) == [.completed])
+    }
+
     @Test(.mustEnd) func `a backtrack that the data plane refuses fails, and the cluster recovers`() async throws {
         try await make()
         await plane.keepHistory(of: "c", from: Self.past(3500))

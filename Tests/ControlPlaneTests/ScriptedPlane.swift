@@ -45,6 +45,8 @@ actor ScriptedPlane: DataPlane {
     /// The requested backtrack times, by backtrack id.
     private(set) var backtracks: [String: Date] = [:]
     private var refusesBacktracks = false
+    /// The volumes of the clusters that no longer have their first one.
+    private var volumes: [String: String] = [:]
     enum UpgradeOutcome: String { case done, refused, undone }
     private var upgradeOutcome = UpgradeOutcome.done
     /// The latest upgrade of each cluster.
@@ -75,7 +77,15 @@ actor ScriptedPlane: DataPlane {
     }
 
     func backUp(_ cluster: String, from earliest: Date, to latest: Date) {
-        windows[cluster] = RestoreWindow(volume: "vol-\(cluster)", earliest: earliest, latest: latest)
+        windows[cluster] = RestoreWindow(volume: volume(of: cluster), earliest: earliest, latest: latest)
+    }
+
+    private func volume(of cluster: String) -> String { volumes[cluster] ?? "vol-\(cluster)" }
+
+    /// Gives a cluster another volume, which has no backup yet.
+    func replaceVolume(of cluster: String) {
+        volumes[cluster] = volume(of: cluster) + "+"
+        windows[cluster] = nil
     }
 
     func refuseFailovers() { refusesFailovers = true }
@@ -121,7 +131,7 @@ actor ScriptedPlane: DataPlane {
             found.readers = seen
             found.failover = failovers[cluster.id]
             found.backupDays = backupDays[cluster.id]
-            found.volume = "vol-\(backtracks.count)"
+            found.volume = volume(of: cluster.id)
             if let upgrade = upgrades[cluster.id] {
                 found.upgradeID = upgrade.id
                 found.upgradeFailure = upgradeOutcome == .undone ? "undone" : nil
@@ -184,10 +194,9 @@ actor ScriptedPlane: DataPlane {
 
     func setBacktrack(window seconds: Int, of cluster: String) async throws { backtrackWindows[cluster] = seconds }
 
-    func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String {
+    func backtrack(_ cluster: String, to moment: Date, id: String) async throws {
         guard !refusesBacktracks else { throw PlaneRefusal("it is not kept") }
-        backtracks[id] = moment
-        return "vol-\(backtracks.count)"
+        if backtracks.updateValue(moment, forKey: id) == nil { replaceVolume(of: cluster) }
     }
 
     func upgrade(_ cluster: String, to majorVersion: Int, id: String) async throws {

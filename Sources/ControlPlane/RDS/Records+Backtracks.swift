@@ -16,11 +16,9 @@ package struct BacktrackRecord: StateRecord {
     package var cluster: String
     package var moment: Date
     package var asked: Timestamp
-    /// When the cluster was rewound.
+    /// When the cluster was rewound; nil until then.
     package var from: Timestamp?
     package var status = Status.applying
-    /// The data plane's name for the cluster's new volume; nil until the cluster has been rewound.
-    package var volume: String?
 }
 
 extension ClusterRecord {

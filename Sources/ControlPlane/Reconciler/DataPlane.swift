@@ -46,9 +46,8 @@ package protocol DataPlane: KeyPlane {
     /// a backup.
     ///
     /// - Parameter id: an idempotency key
-    /// - Returns: the new value of `ObservedCluster.volume`
     /// - Throws: `PlaneRefusal` if the backtrack is impossible
-    func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String
+    func backtrack(_ cluster: String, to moment: Date, id: String) async throws
     /// Begins a major version upgrade. If that fails later, the cluster returns to its former version by itself.
     ///
     /// - Parameter id: an idempotency key, which becomes `ObservedCluster.upgradeID`
@@ -272,7 +271,7 @@ package struct ObservedCluster: Sendable {
     package var backupDays: Int?
     /// Which backup objects are lost; nil if none is known to be.
     package var backupDamage: String?
-    /// The data plane's name for the cluster's volume. A backtrack changes it.
+    /// The data plane's name for the cluster's volume. A backtrack or an upgrade changes it.
     package var volume = ""
     /// As in `InstalledEngine`; nil if unknown.
     package var majorVersion: Int?

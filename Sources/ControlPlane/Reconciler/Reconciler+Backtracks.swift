@@ -6,12 +6,14 @@ internal import Foundation
 /// Backtracks. The data plane call can be slow, so it runs concurrently with the reconciler's passes.
 extension Reconciler {
     /// Advances a backtracking cluster by one step.
-    func goBack(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
+    func goBack(_ cluster: ClusterRecord) async throws {
         guard let backtrack = keeper.state.backtrack(of: cluster) else {
             return try await settle(cluster, .available, nil) { _ in }
         }
-        guard let volume = backtrack.volume else { return goBackAside(cluster, backtrack) }
-        guard let found, found.volume == volume, found.isFilled, found.writer?.isAvailable == true else { return }
+        guard backtrack.from != nil else { return goBackAside(cluster, backtrack) }
+        // The pass may have observed the cluster before it was rewound.
+        let found = try await plane.observe().first { $0.id == cluster.planeID }
+        guard let found, found.isFilled, found.writer?.isAvailable == true else { return }
         try await end(backtrack, of: cluster, .completed)
     }
 
@@ -20,13 +22,9 @@ extension Reconciler {
         Task {
             await attempt("backtrack of cluster", cluster.id) {
                 do {
-                    let volume = try await self.plane.backtrack(
-                        cluster.planeID, to: backtrack.moment, id: backtrack.id)
+                    try await self.plane.backtrack(cluster.planeID, to: backtrack.moment, id: backtrack.id)
                     self.crash.pass("backtracked")
-                    try await self.keeper.update { state in
-                        state.backtracks[backtrack.id]?.volume = volume
-                        state.backtracks[backtrack.id]?.from = .now
-                    }
+                    try await self.keeper.update { $0.backtracks[backtrack.id]?.from = .now }
                 } catch let refusal as PlaneRefusal {
                     try await self.end(backtrack, of: cluster, .failed)
                     throw refusal

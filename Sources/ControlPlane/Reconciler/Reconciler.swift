@@ -102,7 +102,7 @@ package actor Reconciler {
     private func waitsForBackup(_ cluster: ClusterRecord, in state: DesiredState) -> Bool {
         switch cluster.status {
         case .creating: cluster.origin != nil || state.isSecondary(cluster, in: account.region)
-        case .backtracking: state.backtrack(of: cluster).map { $0.volume == nil } ?? false
+        case .backtracking: state.backtrack(of: cluster).map { $0.from == nil } ?? false
         case .deleting:
             state.members(of: cluster.id).isEmpty
                 && (waiting.contains(cluster.id) || state.isInUse(cluster) || cluster.lacksLastBackup)
@@ -259,7 +259,7 @@ package actor Reconciler {
         case .failingOver where members.contains { isWriter($0, cluster) && $0.status == .incompatibleParameters }:
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         case .failingOver: try await failOver(cluster, observed.first { $0.id == cluster.planeID })
-        case .backtracking: try await goBack(cluster, observed.first { $0.id == cluster.planeID })
+        case .backtracking: try await goBack(cluster)
         case .upgrading: try await upgrade(cluster, observed.first { $0.id == cluster.planeID })
         case .available, .stopped, .stopping, .starting, .rebooting, .incompatibleParameters: break
         }

@@ -187,12 +187,11 @@ struct LocalDataPlane: DataPlane {
         try await perform(command)
     }
 
-    func backtrack(_ cluster: String, to moment: Date, id: String) async throws -> String {
+    func backtrack(_ cluster: String, to moment: Date, id: String) async throws {
         var command = ClusterCommand(.backtrack, cluster: cluster)
         command.backtrack = BacktrackRequest(id: id, time: moment.timeIntervalSince1970)
         do {
-            return try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
-                .required(\.backtrack, "backtrack").volume
+            _ = try await perform(command, timeoutSeconds: Self.backupTimeoutSeconds)
         } catch let error as RemoteError { throw PlaneRefusal("\(error)") }
     }
 
