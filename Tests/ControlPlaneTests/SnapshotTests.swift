@@ -286,6 +286,21 @@ import Testing
         #expect(await code(["RestoreToTime": ago(1)]) == nil)
     }
 
+    @Test func `no time can be restored while a cluster's new volume has no backup`() async throws {
+        await plane.backUp("c", from: .now - 3600, to: .now - 60)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable != nil }
+        await plane.replaceVolume(of: "c")
+        try await fixture.reconcile(plane, for: .milliseconds(200))
+        let now = Timestamp(seconds: Int64(Date.now.timeIntervalSince1970))
+        let input: AWSValue = [
+            "DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c", "RestoreToTime": .timestamp(now),
+        ]
+        #expect(await refusal("RestoreDBClusterToPointInTime", input) == "InvalidRestoreFault")
+        await plane.backUp("c", from: .now - 30, to: .now)
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable?.volume != "vol-c" }
+        _ = try await fixture.perform("RestoreDBClusterToPointInTime", input)
+    }
+
     @Test func `the reported earliest restorable time can be restored`() async throws {
         let earliest = Date(timeIntervalSince1970: Date.now.timeIntervalSince1970.rounded(.down) - 60 + 0.001_234)
         await plane.backUp("c", from: earliest, to: .now)

@@ -173,7 +173,7 @@ extension RDSService {
             throw .invalidCombination(
                 "RestoreToTime cannot be specified with UseLatestRestorableTime or with RestoreType \(Self.clone).")
         }
-        guard let window = source.window else {
+        guard let window = source.window, source.isRetained || window.isSuperseded != true else {
             throw fault(
                 "InvalidRestoreFault", "\(source.cluster.id) has no backup yet: specify UseLatestRestorableTime.")
         }

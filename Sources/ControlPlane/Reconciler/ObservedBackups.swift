@@ -9,6 +9,8 @@ package struct RestoreWindow: Codable, Equatable, Sendable {
     package var volume: String
     package var earliest: Date
     package var latest: Date
+    /// Whether the cluster has moved on to a volume that has no backup yet; nil means false.
+    package var isSuperseded: Bool?
 
     package init(volume: String, earliest: Date, latest: Date) {
         self.volume = volume

@@ -27,6 +27,8 @@ extension Reconciler {
             let isFilled = found.isFilled || found.instances.contains(where: \.isAvailable)
             record.isUnfilled = isFilled ? nil : true
             if isFilled { record.origin = nil }
+            let isBackedUp = record.restorable?.volume == found.volume
+            record.restorable?.isSuperseded = isBackedUp ? nil : true
             record.masterKey = found.masterKey ?? record.masterKey
             record.isLocked = found.isLocked ? true : nil
             // An upgrade outside the API changes the major version, as does a backtrack or restore across an upgrade.
