@@ -10,11 +10,6 @@ package struct Account: Sendable, Equatable {
         self.region = region
     }
 
-    /// A global cluster's ARN has no region.
-    func arn(_ type: String, _ name: String) -> String {
-        "arn:aws:rds:\(type == "global-cluster" ? "" : region):\(id):\(type):\(name)"
-    }
-
     /// The availability zone name for one of the data plane's zone letters.
     func zone(_ letter: String) -> String? { zones.first { !letter.isEmpty && $0 == region + letter } }
 

@@ -323,6 +323,15 @@ def test_the_tags_of_a_target_group_count_in_conditions(api, user):
     api.rds.delete_db_proxy(DBProxyName=name)
 
 
+def test_a_longer_arn_does_not_reach_a_denied_global_cluster(api, user):
+    name = api.name("world")
+    arn = api.rds.create_global_cluster(GlobalClusterIdentifier=name)["GlobalCluster"]["GlobalClusterArn"]
+    one = user(statement("Allow", "rds:*"), statement("Deny", "rds:*", arn))
+    with pytest.raises(ClientError, match="GlobalClusterNotFound"):
+        one.client("rds").add_tags_to_resource(ResourceName=arn.replace(name, f"x:{name}"), Tags=[{"Key": "a", "Value": "1"}])
+    api.rds.delete_global_cluster(GlobalClusterIdentifier=name)
+
+
 def test_a_deny_covers_equivalent_spellings(api, user):
     watch = api.client("cloudwatch")
     for spelling in "caf\u00e9", "cafe\u0301":

@@ -301,6 +301,16 @@ import Testing
         _ = try await fixture.perform("RestoreDBClusterToPointInTime", input)
     }
 
+    @Test(arguments: ["eu-west-1:123456789012", "us-east-1:210987654321"])
+    func `an ARN of another region or account names nothing here`(place: String) async throws {
+        try await makeSnapshot()
+        func arn(_ resource: String) -> AWSValue { .string("arn:aws:rds:\(place):\(resource)") }
+        let restore = Self.fromSnapshot.with(["SnapshotIdentifier": arn("cluster-snapshot:s")])
+        #expect(await refusal("RestoreDBClusterFromSnapshot", restore) == "DBClusterSnapshotNotFoundFault")
+        #expect(await refusal("StopDBCluster", ["DBClusterIdentifier": arn("cluster:c")]) == "DBClusterNotFoundFault")
+        #expect(await refusal("DeleteDBInstance", ["DBInstanceIdentifier": arn("db:i")]) == "DBInstanceNotFound")
+    }
+
     @Test func `the reported earliest restorable time can be restored`() async throws {
         let earliest = Date(timeIntervalSince1970: Date.now.timeIntervalSince1970.rounded(.down) - 60 + 0.001_234)
         await plane.backUp("c", from: earliest, to: .now)

@@ -74,7 +74,7 @@ extension RDSService {
     }
 
     private func cluster(ofActivity arn: String, in state: DesiredState) throws(AWSError) -> ClusterRecord {
-        guard arn.hasPrefix(account.arn("cluster", "")) else {
+        guard account.name(of: .cluster, inARN: arn) != nil else {
             throw fault(
                 "ResourceNotFoundFault",
                 "\(arn.prefix(200)) is not a DB cluster. Only DB clusters support activity streams in this region.")

@@ -55,7 +55,7 @@ package struct AutoScalingService: HandlerService {
         var found = [CallResource(arn: account.scalableTargetARN(target?.token ?? "*"), tags: target?.tags ?? [])]
         // A caller who may not create instances must not be able to create them through auto scaling.
         if ["RegisterScalableTarget", "PutScalingPolicy"].contains(operation), let id = try? cluster(input) {
-            var cluster = CallResource(arn: account.arn("cluster", id), tags: keeper.state.clusters[id]?.tags ?? [])
+            var cluster = CallResource(arn: account.arn(.cluster, id), tags: keeper.state.clusters[id]?.tags ?? [])
             cluster.action = "rds:CreateDBInstance"
             found.append(cluster)
         }

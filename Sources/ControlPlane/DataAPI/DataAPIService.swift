@@ -233,7 +233,7 @@ struct DataAPIService: AWSService {
     }
 
     private func cluster(_ arn: String, in state: DesiredState) throws -> ClusterRecord {
-        let found = state.clusters.values.first { account.arn("cluster", $0.id) == arn }
+        let found = state.clusters.values.first { account.arn(.cluster, $0.id) == arn }
         guard let found, found.hasHTTPEndpoint == true, found.status != .deleting else {
             throw fault(
                 "HttpEndpointNotEnabledException",

@@ -99,8 +99,7 @@ extension RDSService {
     // MARK: - Describe
 
     func globalCluster(_ name: String, in state: DesiredState) throws(AWSError) -> GlobalClusterRecord {
-        let bare = name.hasPrefix("arn:") ? String(name.split(separator: ":").last ?? "") : name
-        guard let found = state.globalCluster(named: bare) else {
+        guard let found = state.globalCluster(named: bareName(name, .globalCluster)) else {
             throw fault("GlobalClusterNotFoundFault", "Global cluster \(name.prefix(200)) not found.")
         }
         return found
@@ -123,7 +122,7 @@ extension RDSService {
     }
 
     private func arn(_ member: GlobalClusterRecord.Member) -> String {
-        Account(id: account.id, region: member.region).arn("cluster", member.cluster)
+        Account(id: account.id, region: member.region).arn(.cluster, member.cluster)
     }
 
     private func describe(_ global: GlobalClusterRecord, in state: DesiredState) -> AWSValue {
@@ -132,7 +131,7 @@ extension RDSService {
         let readers = global.members.filter { $0.region != global.primary }.map(arn)
         var fields: [String: AWSValue] = [
             "GlobalClusterIdentifier": .string(global.name), "GlobalClusterResourceId": .string(global.id),
-            "GlobalClusterArn": .string(account.arn("global-cluster", global.name)),
+            "GlobalClusterArn": .string(account.arn(.globalCluster, global.name)),
             "Status": .string(global.isDeleted ? "deleting" : status), "Engine": .string(global.engine),
             "EngineVersion": .string(global.engineVersion), "StorageEncrypted": true,
             "DeletionProtection": .boolean(global.isDeletionProtected), "TagList": AWSValue(tags: global.tags),

@@ -109,7 +109,7 @@ extension DataAPIService {
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
         let state = keeper.state
         let arn = input.string("resourceArn") ?? ""
-        let cluster = state.clusters.values.first { account.arn("cluster", $0.id) == arn }
+        let cluster = state.clusters.values.first { account.arn(.cluster, $0.id) == arn }
         var secret = CallResource(secret: input.string("secretArn") ?? "", in: state, of: account)
         secret.action = "secretsmanager:GetSecretValue"
         return [CallResource(arn: arn, tags: cluster?.tags ?? []), secret]

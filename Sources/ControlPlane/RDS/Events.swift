@@ -172,7 +172,7 @@ extension DesiredState {
     private static let troubleSeconds: Int64 = 600
 
     mutating func note(_ kind: EventKind, cluster: ClusterRecord, account: Account, now: Timestamp) {
-        note(kind, sourceType: "db-cluster", source: cluster.id, arn: account.arn("cluster", cluster.id), now: now)
+        note(kind, sourceType: "db-cluster", source: cluster.id, arn: account.arn(.cluster, cluster.id), now: now)
     }
 
     /// Records a recurring event at most once every `troubleSeconds`.
@@ -187,21 +187,21 @@ extension DesiredState {
     mutating func note(_ kind: EventKind, snapshot: SnapshotRecord, account: Account, now: Timestamp) {
         note(
             kind, sourceType: "db-cluster-snapshot", source: snapshot.id,
-            arn: account.arn("cluster-snapshot", snapshot.id), now: now)
+            arn: account.arn(.snapshot, snapshot.id), now: now)
     }
 
     mutating func note(_ kind: EventKind, instance: InstanceRecord, account: Account, now: Timestamp) {
-        note(kind, sourceType: "db-instance", source: instance.id, arn: account.arn("db", instance.id), now: now)
+        note(kind, sourceType: "db-instance", source: instance.id, arn: account.arn(.instance, instance.id), now: now)
     }
 
     mutating func note(_ kind: EventKind, group: ParameterGroupRecord, account: Account, now: Timestamp) {
         note(
             kind, sourceType: "db-parameter-group", source: group.name,
-            arn: account.arn(group.level == .cluster ? "cluster-pg" : "pg", group.name), now: now)
+            arn: account.arn(group.level.resourceType, group.name), now: now)
     }
 
     mutating func note(_ kind: EventKind, proxy: ProxyRecord, account: Account, now: Timestamp) {
-        note(kind, sourceType: "db-proxy", source: proxy.id, arn: account.arn("db-proxy", proxy.resourceID), now: now)
+        note(kind, sourceType: "db-proxy", source: proxy.id, arn: account.arn(.proxy, proxy.resourceID), now: now)
     }
 
     /// Records the event for every proxy that targets the cluster.

@@ -297,7 +297,7 @@ extension RDSService {
         let filters = try Filters<ClusterRecord>(
             input,
             [
-                "db-cluster-id": { [$0.id, account.arn("cluster", $0.id)] },
+                "db-cluster-id": { [$0.id, account.arn(.cluster, $0.id)] },
                 "db-cluster-resource-id": { [$0.resourceID] },
                 "engine": { [$0.engine.awsName] },
                 "clone-group-id": { $0.cloneGroup.map { [$0] } ?? [] },
@@ -320,7 +320,7 @@ extension RDSService {
             "PreferredMaintenanceWindow": .string(cluster.maintenanceWindow), "ReadReplicaIdentifiers": [],
             "DBClusterMembers": .list(members.map { member($0, cluster, state) }),
             "VpcSecurityGroups": securityGroups(cluster), "DbClusterResourceId": .string(cluster.resourceID),
-            "DBClusterArn": .string(account.arn("cluster", cluster.id)), "AssociatedRoles": [],
+            "DBClusterArn": .string(account.arn(.cluster, cluster.id)), "AssociatedRoles": [],
             "IAMDatabaseAuthenticationEnabled": .boolean(cluster.hasTokenLogins == true),
             "ClusterCreateTime": .timestamp(cluster.created),
             "EnabledCloudwatchLogsExports": AWSValue(cluster.logExports), "EngineMode": "provisioned",

@@ -149,7 +149,7 @@ extension RDSService {
         let filters = try Filters<Listed>(
             input,
             [
-                "db-cluster-id": { [$0.cluster.id, account.arn("cluster", $0.cluster.id)] },
+                "db-cluster-id": { [$0.cluster.id, account.arn(.cluster, $0.cluster.id)] },
                 "db-cluster-endpoint-type": { [$0.type] },
                 "db-cluster-endpoint-custom-type": { $0.customType.map { [$0] } ?? [] },
                 "db-cluster-endpoint-id": { $0.value["DBClusterEndpointIdentifier"]?.string.map { [$0] } ?? [] },
@@ -191,7 +191,7 @@ extension RDSService {
             "Status": .string(record.status.rawValue), "EndpointType": "CUSTOM",
             "CustomEndpointType": .string(record.type.rawValue), "StaticMembers": AWSValue(record.members),
             "ExcludedMembers": AWSValue(record.excluded),
-            "DBClusterEndpointArn": .string(account.arn("cluster-endpoint", record.id)),
+            "DBClusterEndpointArn": .string(account.arn(.endpoint, record.id)),
         ]
         if let host = record.host { fields["Endpoint"] = .string(host) }
         return .structure(fields)

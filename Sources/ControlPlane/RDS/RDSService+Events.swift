@@ -198,7 +198,7 @@ extension RDSService {
             "Status": state.hasTopic(record.topicARN, led: topics.current) ? "active" : "topic-not-exist",
             "SubscriptionCreationTime": .string(record.created.iso8601), "SourceIdsList": AWSValue(record.sources),
             "EventCategoriesList": AWSValue(record.categories), "Enabled": .boolean(record.isEnabled),
-            "EventSubscriptionArn": .string(account.arn("es", record.id)),
+            "EventSubscriptionArn": .string(account.arn(.subscription, record.id)),
         ]
         if let type = record.sourceType { fields["SourceType"] = .string(type) }
         return .structure(fields)

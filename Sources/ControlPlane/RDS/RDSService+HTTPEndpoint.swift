@@ -22,7 +22,7 @@ extension RDSService {
             }
             state.clusters[record.id]?.hasHTTPEndpoint = isEnabled
             return [
-                "ResourceArn": .string(account.arn("cluster", record.id)), "HttpEndpointEnabled": .boolean(isEnabled),
+                "ResourceArn": .string(account.arn(.cluster, record.id)), "HttpEndpointEnabled": .boolean(isEnabled),
             ]
         }
     }

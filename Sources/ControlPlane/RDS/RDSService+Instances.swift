@@ -195,8 +195,8 @@ extension RDSService {
         let filters = try Filters<InstanceRecord>(
             input,
             [
-                "db-cluster-id": { [$0.cluster, account.arn("cluster", $0.cluster)] },
-                "db-instance-id": { [$0.id, account.arn("db", $0.id)] },
+                "db-cluster-id": { [$0.cluster, account.arn(.cluster, $0.cluster)] },
+                "db-instance-id": { [$0.id, account.arn(.instance, $0.id)] },
                 "dbi-resource-id": { [$0.resourceID] },
                 "engine": { state.clusters[$0.cluster].map { [$0.engine.awsName] } ?? [] },
                 "domain": { _ in [] },
@@ -238,7 +238,7 @@ extension RDSService {
             "CACertificateIdentifier": .string(instance.certificateAuthority), "DomainMemberships": [],
             "CopyTagsToSnapshot": .boolean(instance.copiesTagsToSnapshots),
             "PromotionTier": .integer(Int64(instance.promotionTier)),
-            "DBInstanceArn": .string(account.arn("db", instance.id)),
+            "DBInstanceArn": .string(account.arn(.instance, instance.id)),
             "IAMDatabaseAuthenticationEnabled": .boolean(cluster.hasTokenLogins == true),
             "DeletionProtection": .boolean(cluster.isDeletionProtected),
             "AssociatedRoles": [], "TagList": AWSValue(tags: instance.tags), "NetworkType": "IPV4",

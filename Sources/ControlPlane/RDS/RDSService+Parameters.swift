@@ -11,7 +11,6 @@ private struct GroupAPI: Sendable {
     /// `DBClusterParameterGroup`
     var noun: String { level == .cluster ? "DBClusterParameterGroup" : "DBParameterGroup" }
     var nameKey: String { "\(noun)Name" }
-    var arnType: String { level == .cluster ? "cluster-pg" : "pg" }
     var groupsKey: String { "\(noun)s" }
 }
 
@@ -122,7 +121,7 @@ extension RDSService {
         [
             "\(api.noun)Name": .string(group.name), "DBParameterGroupFamily": .string(group.family),
             "Description": .string(group.description),
-            "\(api.noun)Arn": .string(account.arn(api.arnType, group.name)),
+            "\(api.noun)Arn": .string(account.arn(api.level.resourceType, group.name)),
         ]
     }
 

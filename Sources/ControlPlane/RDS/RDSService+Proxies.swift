@@ -200,9 +200,9 @@ extension RDSService {
     // MARK: - Describe
 
     func proxy(_ name: String, in state: DesiredState) throws(AWSError) -> ProxyRecord {
-        let bare = name.hasPrefix("arn:") ? String(name.split(separator: ":").last ?? "") : name
-        let named = state.proxies[bare.lowercased()]
-        let identified = state.proxies.values.first { $0.resourceID == bare.lowercased() }
+        let bare = bareName(name, .proxy)
+        let named = state.proxies[bare]
+        let identified = state.proxies.values.first { $0.resourceID == bare }
         // Earlier versions let one proxy's name be another's resource ID.
         let found = name.hasPrefix("arn:") ? identified ?? named : named ?? identified
         guard let found else { throw fault("DBProxyNotFoundFault", "DB Proxy \(name.prefix(100)) not found.") }
@@ -220,7 +220,7 @@ extension RDSService {
 
     func describe(_ record: ProxyRecord) -> AWSValue {
         var fields: [String: AWSValue] = [
-            "DBProxyName": .string(record.id), "DBProxyArn": .string(account.arn("db-proxy", record.resourceID)),
+            "DBProxyName": .string(record.id), "DBProxyArn": .string(account.arn(.proxy, record.resourceID)),
             "Status": .string(record.status.rawValue), "EngineFamily": .string(record.family.rawValue),
             "VpcId": .string(state.vpcID(ofSubnets: record.subnets)),
             "VpcSecurityGroupIds": AWSValue(record.securityGroups),

@@ -118,7 +118,7 @@ extension RDSService {
     private func describeDefaultEndpoint(of proxy: ProxyRecord) -> AWSValue {
         var fields: [String: AWSValue] = [
             "DBProxyEndpointName": "default", "DBProxyName": .string(proxy.id), "IsDefault": true,
-            "DBProxyEndpointArn": .string(account.arn("db-proxy-endpoint", "\(proxy.resourceID)-default")),
+            "DBProxyEndpointArn": .string(account.arn(.proxyEndpoint, "\(proxy.resourceID)-default")),
             "Status": .string(proxy.status.rawValue), "TargetRole": "READ_WRITE",
             "VpcId": .string(state.vpcID(ofSubnets: proxy.subnets)),
             "VpcSecurityGroupIds": AWSValue(proxy.securityGroups), "VpcSubnetIds": AWSValue(proxy.subnets),
@@ -131,7 +131,7 @@ extension RDSService {
     private func describe(_ record: ProxyEndpointRecord) -> AWSValue {
         var fields: [String: AWSValue] = [
             "DBProxyEndpointName": .string(record.id), "DBProxyName": .string(record.proxy), "IsDefault": false,
-            "DBProxyEndpointArn": .string(account.arn("db-proxy-endpoint", record.resourceID)),
+            "DBProxyEndpointArn": .string(account.arn(.proxyEndpoint, record.resourceID)),
             "Status": .string(record.status.rawValue), "VpcId": .string(state.vpcID(ofSubnets: record.subnets)),
             "TargetRole": .string(record.isReadOnly ? "READ_ONLY" : "READ_WRITE"),
             "VpcSecurityGroupIds": AWSValue(record.securityGroups), "VpcSubnetIds": AWSValue(record.subnets),

@@ -93,7 +93,7 @@ extension RDSService {
             var fields: [String: AWSValue] = [
                 "RdsResourceId": .string(instance.id), "Type": "RDS_INSTANCE",
                 "Port": .integer(Int64(instance.port ?? cluster.port)),
-                "TargetArn": .string(account.arn("db", instance.id)),
+                "TargetArn": .string(account.arn(.instance, instance.id)),
                 "Role": .string(state.isWriter(instance, of: cluster) ? "READ_WRITE" : "READ_ONLY"),
                 "TargetHealth": Self.health(of: instance, proxy, hasUsers: hasUsers),
             ]
@@ -104,7 +104,7 @@ extension RDSService {
         guard case .cluster = proxy.target else { return instances }
         let tracked: AWSValue = [
             "RdsResourceId": .string(cluster.id), "Type": "TRACKED_CLUSTER", "Port": .integer(Int64(cluster.port)),
-            "TargetArn": .string(account.arn("cluster", cluster.id)), "Role": "UNKNOWN",
+            "TargetArn": .string(account.arn(.cluster, cluster.id)), "Role": "UNKNOWN",
         ]
         return [tracked] + instances
     }
@@ -149,7 +149,7 @@ extension RDSService {
         if let query = proxy.pool.initQuery { pool["InitQuery"] = .string(query) }
         return [
             "DBProxyName": .string(proxy.id), "TargetGroupName": "default", "IsDefault": true,
-            "TargetGroupArn": .string(account.arn("target-group", "\(proxy.resourceID)-default")),
+            "TargetGroupArn": .string(account.arn(.targetGroup, "\(proxy.resourceID)-default")),
             "Status": .string(proxy.status.rawValue), "ConnectionPoolConfig": .structure(pool),
             "CreatedDate": .timestamp(proxy.created), "UpdatedDate": .timestamp(proxy.pool.updated),
         ]

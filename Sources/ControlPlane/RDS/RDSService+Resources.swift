@@ -4,58 +4,57 @@ internal import AWSProtocol
 
 /// The resources that RDS calls are authorized against.
 ///
-/// The types are those of <https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonrds.html>.
 /// Every resource that a parameter names counts, including a cluster's new name.
 extension RDSService {
     /// The parameters that name a resource, by ARN resource type.
-    private static let parameters: [(type: String, names: [String])] = [
+    private static let parameters: [(type: RDSResourceType, names: [String])] = [
         (
-            "cluster",
+            .cluster,
             [
                 "DBClusterIdentifier", "DBClusterIdentifiers", "NewDBClusterIdentifier", "SourceDBClusterIdentifier",
                 "ResourceArn", "DbClusterIdentifier", "TargetDbClusterIdentifier",
             ]
         ),
         (
-            "db",
+            .instance,
             ["DBInstanceIdentifier", "DBInstanceIdentifiers", "NewDBInstanceIdentifier", "TargetDBInstanceIdentifier"]
         ),
         (
-            "cluster-snapshot",
+            .snapshot,
             [
                 "DBClusterSnapshotIdentifier", "SnapshotIdentifier", "SourceDBClusterSnapshotIdentifier",
                 "TargetDBClusterSnapshotIdentifier", "FinalDBSnapshotIdentifier",
             ]
         ),
         (
-            "cluster-pg",
+            .clusterParameters,
             [
                 "DBClusterParameterGroupName", "SourceDBClusterParameterGroupIdentifier",
                 "TargetDBClusterParameterGroupIdentifier",
             ]
         ),
         (
-            "pg",
+            .instanceParameters,
             [
                 "DBParameterGroupName", "DBInstanceParameterGroupName", "SourceDBParameterGroupIdentifier",
                 "TargetDBParameterGroupIdentifier",
             ]
         ),
-        ("global-cluster", ["GlobalClusterIdentifier", "NewGlobalClusterIdentifier"]),
-        ("subgrp", ["DBSubnetGroupName"]),
-        ("cluster-endpoint", ["DBClusterEndpointIdentifier"]),
-        ("db-proxy", ["DBProxyName"]),
-        ("db-proxy-endpoint", ["DBProxyEndpointName"]),
-        ("es", ["SubscriptionName"]),
+        (.globalCluster, ["GlobalClusterIdentifier", "NewGlobalClusterIdentifier"]),
+        (.subnetGroup, ["DBSubnetGroupName"]),
+        (.endpoint, ["DBClusterEndpointIdentifier"]),
+        (.proxy, ["DBProxyName"]),
+        (.proxyEndpoint, ["DBProxyEndpointName"]),
+        (.subscription, ["SubscriptionName"]),
     ]
 
     /// The resource type that each operation lists when called without a name.
-    private static let lists = [
-        "DescribeDBClusters": "cluster", "DescribeDBInstances": "db", "DescribeDBClusterSnapshots": "cluster-snapshot",
-        "DescribeDBClusterParameterGroups": "cluster-pg", "DescribeDBParameterGroups": "pg",
-        "DescribeDBSubnetGroups": "subgrp", "DescribeDBClusterEndpoints": "cluster-endpoint",
-        "DescribeDBProxies": "db-proxy", "DescribeDBProxyEndpoints": "db-proxy-endpoint",
-        "DescribeEventSubscriptions": "es", "DescribeGlobalClusters": "global-cluster",
+    private static let lists: [String: RDSResourceType] = [
+        "DescribeDBClusters": .cluster, "DescribeDBInstances": .instance, "DescribeDBClusterSnapshots": .snapshot,
+        "DescribeDBClusterParameterGroups": .clusterParameters, "DescribeDBParameterGroups": .instanceParameters,
+        "DescribeDBSubnetGroups": .subnetGroup, "DescribeDBClusterEndpoints": .endpoint,
+        "DescribeDBProxies": .proxy, "DescribeDBProxyEndpoints": .proxyEndpoint,
+        "DescribeEventSubscriptions": .subscription, "DescribeGlobalClusters": .globalCluster,
     ]
 
     func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
@@ -73,7 +72,7 @@ extension RDSService {
         where !id.isEmpty {
             let clusters = state.clusters.values + state.retainedBackups.values.map(\.cluster)
             let owner = clusters.first { $0.resourceID.lowercased() == id }
-            found.append(CallResource(arn: account.arn("cluster", owner?.id ?? id), tags: owner?.tags ?? []))
+            found.append(CallResource(arn: account.arn(.cluster, owner?.id ?? id), tags: owner?.tags ?? []))
         }
         if let arn = input.string("ResourceName") { found.append(resource(tagged: arn, in: state)) }
         if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
@@ -99,7 +98,7 @@ extension RDSService {
                 resource?.action = "secretsmanager:GetSecretValue"
             } else if let cluster = proxy.flatMap(state.cluster(of:)) {
                 // Logging in as the master user is as good as resetting its password.
-                resource = CallResource(arn: account.arn("cluster", cluster.id), tags: cluster.tags)
+                resource = CallResource(arn: account.arn(.cluster, cluster.id), tags: cluster.tags)
                 resource?.action = "rds:ModifyDBCluster"
             }
             return resource
@@ -108,14 +107,13 @@ extension RDSService {
 
     /// Tag operations accept the ARN of any resource.
     private func resource(tagged arn: String, in state: DesiredState) -> CallResource {
-        let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
-        guard parts.count == 7 else { return CallResource(arn: arn) }
-        guard let found = try? tagged(arn, in: state) else { return resource(parts[5], parts[6], in: state) }
-        return CallResource(arn: account.arn(parts[5], found.name), tags: found.tags)
+        guard let (type, name) = account.resource(inARN: arn) else { return CallResource(arn: arn) }
+        guard let found = try? tagged(arn, in: state) else { return resource(type, name, in: state) }
+        return CallResource(arn: account.arn(type, found.name), tags: found.tags)
     }
 
     /// Resolves a resource as the operations do, so that no alternative name bypasses a policy.
-    private func resource(_ type: String, _ text: String, in state: DesiredState) -> CallResource {
+    private func resource(_ type: RDSResourceType, _ text: String, in state: DesiredState) -> CallResource {
         if let (name, tags) = find(type, text, in: state) {
             return CallResource(arn: account.arn(type, name), tags: tags)
         }
@@ -124,11 +122,10 @@ extension RDSService {
     }
 
     /// The resource's name as it appears in its ARN, and its tags.
-    private func find(_ type: String, _ text: String, in state: DesiredState) -> (name: String, tags: [Tag])? {
-        switch type {
-        case "global-cluster": (try? globalCluster(text, in: state)).map { ($0.name, $0.tags) }
-        case "db-proxy-endpoint": state.proxyEndpoints[text.lowercased()].map { ($0.resourceID, $0.tags) }
-        default: (try? tagged(type, text, in: state)).map { ($0.name, $0.tags) }
+    private func find(_ type: RDSResourceType, _ text: String, in state: DesiredState) -> (name: String, tags: [Tag])? {
+        guard type != .proxyEndpoint else {
+            return state.proxyEndpoints[text.lowercased()].map { ($0.resourceID, $0.tags) }
         }
+        return (try? tagged(type, text, in: state)).map { ($0.name, $0.tags) }
     }
 }

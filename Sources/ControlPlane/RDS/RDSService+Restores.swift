@@ -237,7 +237,7 @@ extension RDSService {
         var fields = backedUpProperties(backup.cluster)
         fields["Status"] = .string(Self.status(backup))
         fields["Region"] = .string(account.region)
-        fields["DBClusterArn"] = .string(account.arn("cluster", backup.cluster.id))
+        fields["DBClusterArn"] = .string(account.arn(.cluster, backup.cluster.id))
         fields["TagList"] = AWSValue(tags: backup.cluster.tags)
         if let window = backup.window {
             fields["RestoreWindow"] = [

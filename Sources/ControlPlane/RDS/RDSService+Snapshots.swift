@@ -140,7 +140,7 @@ extension RDSService {
             input,
             [
                 "db-cluster-id": { names(of: $0.cluster) },
-                "db-cluster-snapshot-id": { [$0.id, account.arn("cluster-snapshot", $0.id)] },
+                "db-cluster-snapshot-id": { [$0.id, account.arn(.snapshot, $0.id)] },
                 "snapshot-type": { [$0.type] },
                 "engine": { [$0.cluster.engine.awsName] },
             ])
@@ -153,11 +153,11 @@ extension RDSService {
             "DBClusterSnapshotIdentifier": .string(snapshot.id), "Status": .string(snapshot.status.rawValue),
             "SnapshotCreateTime": .timestamp(snapshot.created), "SnapshotType": .string(snapshot.type),
             "PercentProgress": snapshot.status == .creating ? 0 : 100,
-            "DBClusterSnapshotArn": .string(account.arn("cluster-snapshot", snapshot.id)),
+            "DBClusterSnapshotArn": .string(account.arn(.snapshot, snapshot.id)),
             "TagList": AWSValue(tags: snapshot.tags),
         ]
         if let source = snapshot.source {
-            more["SourceDBClusterSnapshotArn"] = .string(account.arn("cluster-snapshot", source))
+            more["SourceDBClusterSnapshotArn"] = .string(account.arn(.snapshot, source))
         }
         return .structure(backedUpProperties(snapshot.cluster).merging(more) { $1 })
     }
@@ -179,7 +179,7 @@ extension RDSService {
     }
 
     /// The names by which a filter can refer to a cluster.
-    func names(of cluster: ClusterRecord) -> [String] { [cluster.id, account.arn("cluster", cluster.id)] }
+    func names(of cluster: ClusterRecord) -> [String] { [cluster.id, account.arn(.cluster, cluster.id)] }
 
     private func describeSnapshotAttributes(_ input: Input) throws -> AWSValue {
         let record = try snapshot(input.required("DBClusterSnapshotIdentifier"), in: state)

@@ -142,7 +142,7 @@ extension RDSService {
                         "SubnetAvailabilityZone": ["Name": .string($0.zone)],
                     ]
                 }),
-            "DBSubnetGroupArn": .string(account.arn("subgrp", group.id)), "SupportedNetworkTypes": ["IPV4"],
+            "DBSubnetGroupArn": .string(account.arn(.subnetGroup, group.id)), "SupportedNetworkTypes": ["IPV4"],
         ]
     }
 }

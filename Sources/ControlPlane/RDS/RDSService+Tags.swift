@@ -14,57 +14,57 @@ extension RDSService {
         /// The last part of the resource's canonical ARN.
         var name: String
         var tags: [Tag]
-        /// Nil for an automated snapshot, which is derived from its cluster and not stored.
+        /// Nil for an automated snapshot, which is derived from its cluster and not stored, and for a global cluster,
+        /// which its primary region changes.
         var set: (@Sendable (inout DesiredState, [Tag]) -> Void)?
     }
 
     func tagged(_ arn: String, in state: DesiredState) throws -> Tagged {
-        let parts = arn.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false).map(String.init)
-        guard parts.count == 7, parts[0...4].joined(separator: ":") == "arn:aws:rds:\(account.region):\(account.id)"
-        else {
+        guard let (type, name) = account.resource(inARN: arn) else {
             throw AWSError.invalidValue("Invalid resource name: \(arn.prefix(200))")
         }
         // A proxy's ARN holds its resource ID instead of its name.
-        return try tagged(parts[5], parts[5] == "db-proxy" ? arn : parts[6], in: state)
+        return try tagged(type, type == .proxy ? arn : name, in: state)
     }
 
-    /// - Parameter type: the resource type, as in an ARN
-    func tagged(_ type: String, _ name: String, in state: DesiredState) throws -> Tagged {
+    func tagged(_ type: RDSResourceType, _ name: String, in state: DesiredState) throws -> Tagged {
         switch type {
-        case "cluster":
+        case .cluster:
             let record = try cluster(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.clusters[record.id]?.tags = $1 }
-        case "cluster-snapshot":
+        case .snapshot:
             let record = try snapshot(name, in: state)
             guard state.snapshots[record.id] != nil else { return Tagged(name: record.id, tags: record.tags) }
             return Tagged(name: record.id, tags: record.tags) { $0.snapshots[record.id]?.tags = $1 }
-        case "db":
+        case .instance:
             let record = try instance(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.instances[record.id]?.tags = $1 }
-        case "cluster-pg", "pg":
-            let record = try parameterGroup(type == "pg" ? .instance : .cluster, name, in: state)
+        case .clusterParameters, .instanceParameters:
+            let record = try parameterGroup(type == .instanceParameters ? .instance : .cluster, name, in: state)
             return Tagged(name: record.name, tags: record.tags) {
                 $0.parameterGroups[record.id, default: record].tags = $1
             }
-        case "subgrp":
+        case .subnetGroup:
             let record = try subnetGroup(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.subnetGroups[record.id, default: record].tags = $1 }
-        case "cluster-endpoint":
+        case .endpoint:
             let record = try endpoint(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.endpoints[record.id]?.tags = $1 }
-        case "db-proxy":
+        case .proxy:
             let record = try proxy(name, in: state)
             return Tagged(name: record.resourceID, tags: record.tags) { $0.proxies[record.id]?.tags = $1 }
-        case "db-proxy-endpoint": return try taggedEndpoint(name, in: state)
-        case "target-group":
+        case .proxyEndpoint: return try taggedEndpoint(name, in: state)
+        case .targetGroup:
             let record = try taggedProxy(name, in: state, fault: "DBProxyTargetGroupNotFoundFault")
             return Tagged(name: name.lowercased(), tags: record.groupTags ?? []) {
                 $0.proxies[record.id]?.groupTags = $1
             }
-        case "es":
+        case .subscription:
             let record = try subscription(name, in: state)
             return Tagged(name: record.id, tags: record.tags) { $0.subscriptions[record.id]?.tags = $1 }
-        default: throw AWSError.invalidValue("Invalid resource name: \(account.arn(type, name).prefix(200))")
+        case .globalCluster:
+            let record = try globalCluster(name, in: state)
+            return Tagged(name: record.name, tags: record.tags)
         }
     }
 
@@ -89,20 +89,15 @@ extension RDSService {
         return found
     }
 
-    private func globalCluster(tagged arn: String) throws(AWSError) -> GlobalClusterRecord? {
-        arn.hasPrefix(account.arn("global-cluster", "")) ? try globalCluster(arn, in: state) : nil
-    }
-
     private func listTags(_ input: Input) throws -> AWSValue {
         _ = try Filters<Tag>(input, [:])
-        let arn = try input.required("ResourceName")
-        return ["TagList": AWSValue(tags: try globalCluster(tagged: arn)?.tags ?? tagged(arn, in: state).tags)]
+        return ["TagList": AWSValue(tags: try tagged(input.required("ResourceName"), in: state).tags)]
     }
 
     private func retag(_ input: Input, _ change: TagChange) async throws -> AWSValue {
         let arn = try input.required("ResourceName")
-        if let global = try globalCluster(tagged: arn) {
-            _ = try await decide(.retag(change), about: global)
+        if let name = account.name(of: .globalCluster, inARN: arn) {
+            _ = try await decide(.retag(change), about: globalCluster(name, in: state))
             return [:]
         }
         return try await update { state in

@@ -56,7 +56,7 @@ package struct RDSService: HandlerService {
     // MARK: - Finding things
 
     func cluster(_ name: String, in state: DesiredState) throws(AWSError) -> ClusterRecord {
-        let id = Self.bareName(name, "cluster")
+        let id = bareName(name, .cluster)
         let found = state.clusters[id] ?? state.clusters.values.first { $0.resourceID.lowercased() == id }
         guard let found else { throw fault("DBClusterNotFoundFault", "DBCluster \(name) not found.") }
         return found
@@ -71,7 +71,7 @@ package struct RDSService: HandlerService {
     }
 
     func snapshot(_ name: String, in state: DesiredState) throws(AWSError) -> SnapshotRecord {
-        let id = Self.bareName(name, "cluster-snapshot")
+        let id = bareName(name, .snapshot)
         guard let found = state.snapshots[id] ?? state.automatedSnapshots.first(where: { $0.id == id }) else {
             throw fault("DBClusterSnapshotNotFoundFault", "DBClusterSnapshot \(name.prefix(200)) not found.")
         }
@@ -79,7 +79,7 @@ package struct RDSService: HandlerService {
     }
 
     func instance(_ name: String, in state: DesiredState) throws(AWSError) -> InstanceRecord {
-        let id = Self.bareName(name, "db")
+        let id = bareName(name, .instance)
         let found = state.instances[id] ?? state.instances.values.first { $0.resourceID.lowercased() == id }
         guard let found else { throw fault("DBInstanceNotFoundFault", "DBInstance \(name) not found.") }
         return found
@@ -88,7 +88,7 @@ package struct RDSService: HandlerService {
     func parameterGroup(
         _ level: ParameterGroupRecord.Level, _ name: String, in state: DesiredState
     ) throws(AWSError) -> ParameterGroupRecord {
-        let bare = Self.bareName(name, level == .cluster ? "cluster-pg" : "pg")
+        let bare = bareName(name, level.resourceType)
         guard let found = state.parameterGroup(level, bare, offers) else {
             let title = level == .cluster ? "DBClusterParameterGroup" : "DBParameterGroup"
             throw fault("DBParameterGroupNotFoundFault", "\(title) not found: \(name)")
@@ -97,17 +97,15 @@ package struct RDSService: HandlerService {
     }
 
     func subnetGroup(_ name: String, in state: DesiredState) throws(AWSError) -> SubnetGroupRecord {
-        guard let found = state.subnetGroup(Self.bareName(name, "subgrp"), account) else {
+        guard let found = state.subnetGroup(bareName(name, .subnetGroup), account) else {
             throw fault("DBSubnetGroupNotFoundFault", "DBSubnetGroup \(name) not found.")
         }
         return found
     }
 
     /// The lower-case resource name from a name or an ARN of the given type.
-    private static func bareName(_ text: String, _ type: String) -> String {
-        let parts = text.split(separator: ":", maxSplits: 6, omittingEmptySubsequences: false)
-        guard parts.count == 7, parts[0] == "arn", parts[5] == type else { return text.lowercased() }
-        return parts[6].lowercased()
+    func bareName(_ text: String, _ type: RDSResourceType) -> String {
+        (account.name(of: type, inARN: text) ?? text).lowercased()
     }
 
     /// The programs that a cluster, or a copy of its data, needs.

@@ -76,7 +76,7 @@ extension SecretRecord {
     static func tags(masterOf cluster: ClusterRecord, _ account: Account) -> [Tag] {
         [
             Tag(key: "aws:secretsmanager:owningService", value: "rds"),
-            Tag(key: "aws:rds:primaryDBClusterArn", value: account.arn("cluster", cluster.id)),
+            Tag(key: "aws:rds:primaryDBClusterArn", value: account.arn(.cluster, cluster.id)),
         ]
     }
 }
