@@ -35,6 +35,14 @@ import Testing
         #expect(made["DBProxyEndpoint"]?["Status"]?.string == "creating")
     }
 
+    @Test func `an additional endpoint is IPv4, and is not named like the default one`() async throws {
+        try await fixture.keeper.update { $0.proxies["p"]?.status = .available }
+        let dual = Self.endpoint.with(["EndpointNetworkType": "DUAL"])
+        #expect(await refusal("CreateDBProxyEndpoint", dual) == "InvalidParameterCombination")
+        let named = Self.endpoint.with(["DBProxyEndpointName": "default"])
+        #expect(await refusal("CreateDBProxyEndpoint", named) == "DBProxyEndpointAlreadyExistsFault")
+    }
+
     @Test func `a proxy that is being deleted gets no target and is not deleted again`() async throws {
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         _ = try await fixture.perform("DeleteDBProxy", ["DBProxyName": "p"])

@@ -155,7 +155,7 @@ extension RDSService {
         let changes = input.structures("Parameters") ?? []
         let resetsAll = input.boolean("ResetAllParameters") ?? changes.isEmpty
         guard resetsAll != !changes.isEmpty else {
-            throw AWSError.invalidCombination("ResetAllParameters and Parameters cannot be specified together.")
+            throw AWSError.invalidCombination("Specify either ResetAllParameters or Parameters.")
         }
         return try await changeValues(name, api) { group, catalog, state in
             if resetsAll {

@@ -12,11 +12,13 @@ extension RDSService {
     ]
 
     private static let proxyEndpointsMax = 20
+    private static let defaultProxyEndpoint = "default"
 
     private func createProxyEndpoint(_ input: Input) async throws -> AWSValue {
         let id = try input.identifier("DBProxyEndpointName")
         let proxyName = try input.required("DBProxyName")
         let subnets = try proxySubnets(input)
+        try input.refuse("EndpointNetworkType", otherThan: "IPV4")
         let role = input.string("TargetRole") ?? "READ_WRITE"
         guard ["READ_WRITE", "READ_ONLY"].contains(role) else {
             throw AWSError.invalidValue("Invalid TargetRole. It must be READ_WRITE or READ_ONLY.")
@@ -26,9 +28,7 @@ extension RDSService {
             let proxy = try proxy(proxyName, in: state)
             // Terraform changes the target group and makes endpoints at the same time.
             try check(proxy, is: .available, .modifying, for: "given an endpoint")
-            guard state.proxyEndpoints[id] == nil else {
-                throw fault("DBProxyEndpointAlreadyExistsFault", "DB Proxy Endpoint \(id) already exists.")
-            }
+            try checkIsFree(id, in: state)
             guard state.endpoints(of: proxy).count < Self.proxyEndpointsMax else {
                 throw fault(
                     "DBProxyEndpointQuotaExceededFault",
@@ -56,9 +56,7 @@ extension RDSService {
                     input, "VpcSecurityGroupIds", of: state.vpcID(ofSubnets: record.subnets), in: state)
             }
             if let newName, newName != record.id {
-                guard state.proxyEndpoints[newName] == nil else {
-                    throw fault("DBProxyEndpointAlreadyExistsFault", "DB Proxy Endpoint \(newName) already exists.")
-                }
+                try checkIsFree(newName, in: state)
                 state.proxyEndpoints[record.id] = nil
                 record.id = newName
             }
@@ -81,6 +79,12 @@ extension RDSService {
             record.status = .deleting
             state.proxyEndpoints[record.id] = record
             return ["DBProxyEndpoint": describe(record)]
+        }
+    }
+
+    private func checkIsFree(_ name: String, in state: DesiredState) throws(AWSError) {
+        guard name != Self.defaultProxyEndpoint, state.proxyEndpoints[name] == nil else {
+            throw fault("DBProxyEndpointAlreadyExistsFault", "DB Proxy Endpoint \(name) already exists.")
         }
     }
 
@@ -116,21 +120,18 @@ extension RDSService {
     }
 
     private func describeDefaultEndpoint(of proxy: ProxyRecord) -> AWSValue {
-        var fields: [String: AWSValue] = [
-            "DBProxyEndpointName": "default", "DBProxyName": .string(proxy.id), "IsDefault": true,
-            "DBProxyEndpointArn": .string(account.arn(.proxyEndpoint, "\(proxy.resourceID)-default")),
-            "Status": .string(proxy.status.rawValue), "TargetRole": "READ_WRITE",
-            "VpcId": .string(state.vpcID(ofSubnets: proxy.subnets)),
-            "VpcSecurityGroupIds": AWSValue(proxy.securityGroups), "VpcSubnetIds": AWSValue(proxy.subnets),
-            "CreatedDate": .timestamp(proxy.created), "EndpointNetworkType": "IPV4",
-        ]
-        if let host = proxy.networkHost ?? proxy.host { fields["Endpoint"] = .string(host) }
-        return .structure(fields)
+        var record = ProxyEndpointRecord(
+            id: Self.defaultProxyEndpoint, resourceID: "\(proxy.resourceID)-default", proxy: proxy.id,
+            isReadOnly: false, created: proxy.created, subnets: proxy.subnets, securityGroups: proxy.securityGroups,
+            tags: [])
+        (record.status, record.host, record.networkHost) = (proxy.status, proxy.host, proxy.networkHost)
+        return describe(record, isDefault: true)
     }
 
-    private func describe(_ record: ProxyEndpointRecord) -> AWSValue {
+    private func describe(_ record: ProxyEndpointRecord, isDefault: Bool = false) -> AWSValue {
         var fields: [String: AWSValue] = [
-            "DBProxyEndpointName": .string(record.id), "DBProxyName": .string(record.proxy), "IsDefault": false,
+            "DBProxyEndpointName": .string(record.id), "DBProxyName": .string(record.proxy),
+            "IsDefault": .boolean(isDefault),
             "DBProxyEndpointArn": .string(account.arn(.proxyEndpoint, record.resourceID)),
             "Status": .string(record.status.rawValue), "VpcId": .string(state.vpcID(ofSubnets: record.subnets)),
             "TargetRole": .string(record.isReadOnly ? "READ_ONLY" : "READ_WRITE"),
