@@ -45,20 +45,22 @@ struct Page {
         after = key
     }
 
-    /// - Parameters:
-    ///   - items: sorted by key
-    ///   - name: the response member that holds the list
-    ///   - isDescending: whether the items are in descending order
+    /// This page of the items, in the order of their keys.
+    ///
+    /// - Parameter name: the response member that holds the list
     func answer<Item>(
-        _ items: [Item], as name: String, isDescending: Bool = false, key: (Item) -> String,
+        _ items: some Sequence<Item>, as name: String, isDescending: Bool = false, key: (Item) -> String,
         _ value: (Item) throws -> AWSValue
     ) rethrows -> AWSValue {
-        let rest = items.drop { item in after.map { isDescending ? key(item) >= $0 : key(item) <= $0 } ?? false }
+        let precedes: (String, String) -> Bool = isDescending ? (>) : (<)
+        let rest = items.map { (key: key($0), item: $0) }
+            .filter { entry in after.map { precedes($0, entry.key) } ?? true }
+            .sorted { precedes($0.key, $1.key) }
         let page = rest.prefix(size)
-        var answer: [String: AWSValue] = [name: .list(try page.map(value))]
+        var answer: [String: AWSValue] = [name: .list(try page.map { try value($0.item) })]
         if let truncation = style.truncation { answer[truncation] = .boolean(page.count < rest.count) }
         if page.count < rest.count, let last = page.last {
-            answer[style.nextMarker ?? style.marker] = .string(Data(key(last).utf8).base64EncodedString())
+            answer[style.nextMarker ?? style.marker] = .string(Data(last.key.utf8).base64EncodedString())
         }
         return .structure(answer)
     }

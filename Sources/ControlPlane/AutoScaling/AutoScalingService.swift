@@ -130,7 +130,7 @@ package struct AutoScalingService: HandlerService {
             target.activities.map { (key: "\($0.began.iso8601)/\($0.id)", target: target, activity: $0) }
         }
         return try Page(input, Self.pages).answer(
-            all.sorted { $0.key > $1.key }, as: "ScalingActivities", isDescending: true, key: \.key
+            all, as: "ScalingActivities", isDescending: true, key: \.key
         ) { _, target, activity in
             var fields: [String: AWSValue] = [
                 "ActivityId": .string(activity.id), "Cause": .string(activity.cause),
@@ -207,7 +207,7 @@ package struct AutoScalingService: HandlerService {
             target.policies.filter { names.isEmpty || names.contains($0.name) }
                 .map { (key: "\(target.id)/\($0.name)", target: target, policy: $0) }
         }
-        return try Page(input, Self.pages).answer(all.sorted { $0.key < $1.key }, as: "ScalingPolicies", key: \.key) {
+        return try Page(input, Self.pages).answer(all, as: "ScalingPolicies", key: \.key) {
             _, target, policy in
             var configuration: [String: AWSValue] = [
                 "TargetValue": .double(policy.target),
@@ -275,7 +275,7 @@ package struct AutoScalingService: HandlerService {
             [nil, Self.dimension].contains(input.string("ScalableDimension"))
         else { return [] }
         let named = input.strings("ResourceIds") ?? input.string("ResourceId").map { [$0] } ?? []
-        return keeper.state.scalableTargets.values.sorted { $0.id < $1.id }.filter { target in
+        return keeper.state.scalableTargets.values.filter { target in
             named.isEmpty || named.contains { $0.lowercased() == target.resourceID }
         }
     }

@@ -165,7 +165,7 @@ extension CloudWatchService {
                 guard action.map({ action in topics.contains { $0.hasPrefix(action) } }) ?? true else { return false }
                 return state == nil || state == alarm.state.rawValue
             }
-            answer = try page(input).answer(found.sorted { $0.id < $1.id }, as: "MetricAlarms", key: \.id, describe)
+            answer = try page(input).answer(found, as: "MetricAlarms", key: \.id, describe)
         }
         return .structure((answer.structure ?? [:]).merging(["CompositeAlarms": []]) { $1 })
     }
@@ -226,8 +226,7 @@ extension CloudWatchService {
             return (start ?? change.date) <= change.date && change.date <= (end ?? change.date)
         }
         let isDescending = input.string("ScanBy") != "TimestampAscending"
-        let sorted = found.sorted { isDescending ? $0.id > $1.id : $0.id < $1.id }
-        return try page(input).answer(sorted, as: "AlarmHistoryItems", isDescending: isDescending, key: \.id, describe)
+        return try page(input).answer(found, as: "AlarmHistoryItems", isDescending: isDescending, key: \.id, describe)
     }
 
     private func describe(_ change: AlarmChangeRecord) throws -> AWSValue {

@@ -36,7 +36,7 @@ extension CloudWatchService {
             return (key: "\(metric.name) \(dimensions)", value: Self.describe(metric))
         }
         return try Page(input, Self.pages(usualSize: Self.metricsPerPage)).answer(
-            items.sorted { $0.key < $1.key }, as: "Metrics", key: \.key, \.value)
+            items, as: "Metrics", key: \.key, \.value)
     }
 
     private static func describe(_ metric: MetricName) -> AWSValue {

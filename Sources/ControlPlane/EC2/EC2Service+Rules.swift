@@ -139,7 +139,7 @@ extension EC2Service {
         let filters = try EC2Filters<Found>(
             input, ["group-id": { [$0.group.id] }, "security-group-rule-id": { [$0.rule.id] }], tags: \.rule.tags)
         return try page(
-            wanted.filter(filters.admits).sorted { $0.rule.id < $1.rule.id }, as: "SecurityGroupRules", input,
+            wanted.filter(filters.admits), as: "SecurityGroupRules", input,
             id: \.rule.id
         ) { describe($0.rule, of: $0.group) }
     }

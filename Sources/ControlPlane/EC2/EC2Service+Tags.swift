@@ -73,7 +73,7 @@ extension EC2Service {
                 "resource-type": { [$0.type] },
             ]
         ) { [$0.tag] }
-        return try page(all.filter(filters.admits).sorted { $0.id < $1.id }, as: "Tags", input, id: \.id) { found in
+        return try page(all.filter(filters.admits), as: "Tags", input, id: \.id) { found in
             [
                 "Key": .string(found.tag.key), "Value": .string(found.tag.value),
                 "ResourceId": .string(found.resource), "ResourceType": .string(found.type),

@@ -74,9 +74,7 @@ package struct EC2Service: HandlerService {
 
     /// One page of a list, selected by `MaxResults` and `NextToken`. The token names the previous page's last item.
     ///
-    /// - Parameters:
-    ///   - items: sorted by identifier
-    ///   - name: the response member that holds the list
+    /// - Parameter name: the response member that holds the list
     func page<Item>(
         _ items: [Item], as name: String, _ input: Input, id: (Item) -> String, _ describe: (Item) -> AWSValue
     ) throws(AWSError) -> AWSValue {

@@ -117,8 +117,9 @@ extension RDSService {
                 "region": { $0.members.map(\.region) },
                 "db-cluster-id": { global in global.members.flatMap { [$0.cluster, arn($0)] } },
             ])
-        found = found.filter(filters.admits).sorted { $0.name < $1.name }
-        return try Page(input).answer(found, as: "GlobalClusters", key: \.name) { describe($0, in: state) }
+        return try Page(input).answer(found.filter(filters.admits), as: "GlobalClusters", key: \.name) {
+            describe($0, in: state)
+        }
     }
 
     private func arn(_ member: GlobalClusterRecord.Member) -> String {

@@ -126,7 +126,7 @@ package struct IAMService: HandlerService {
     func page<Item>(
         _ items: [Item], as name: String, _ input: Input, key: (Item) -> String, _ value: (Item) -> AWSValue
     ) throws(AWSError) -> AWSValue {
-        try Page(input, Self.pages).answer(items.sorted { key($0) < key($1) }, as: name, key: key, value)
+        try Page(input, Self.pages).answer(items, as: name, key: key, value)
     }
 
     /// Merges a call's tags into `old`, keeping one value per key.

@@ -54,6 +54,6 @@ struct KMSService: HandlerService {
     ///
     /// - Parameter items: pairs of a unique sort key and a value
     func page(_ items: [(String, AWSValue)], as name: String, _ input: Input) throws -> AWSValue {
-        try Page(input, Self.pages).answer(items.sorted { $0.0 < $1.0 }, as: name, key: \.0, \.1)
+        try Page(input, Self.pages).answer(items, as: name, key: \.0, \.1)
     }
 }

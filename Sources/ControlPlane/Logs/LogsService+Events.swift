@@ -62,7 +62,6 @@ extension LogsService {
         let streams = try await store.series(of: group.stored)
             .filter { $0.name.hasPrefix(input.string("logStreamNamePrefix") ?? "") }
             .map { (key: isByTime ? "\($0.times.upperBound)/\($0.name)" : $0.name, name: $0.name, times: $0.times) }
-            .sorted { ($0.key < $1.key) != isDescending }
         return try Page(input, Self.pages).answer(streams, as: "logStreams", isDescending: isDescending, key: \.key) {
             let (first, last) = (AWSValue.integer($0.times.lowerBound), AWSValue.integer($0.times.upperBound))
             return [

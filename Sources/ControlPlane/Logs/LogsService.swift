@@ -82,7 +82,7 @@ struct LogsService: HandlerService {
             group.id.hasPrefix(prefix) && (part.isEmpty || group.id.contains(part))
                 && names?.contains(group.id) != false
         }
-        return try Page(input, Self.pages).answer(found.sorted { $0.id < $1.id }, as: "logGroups", key: \.id) { group in
+        return try Page(input, Self.pages).answer(found, as: "logGroups", key: \.id) { group in
             let arn = account.logGroupARN(group.id)
             var fields: [String: AWSValue] = [
                 "logGroupName": .string(group.id), "creationTime": .integer(group.created.milliseconds),

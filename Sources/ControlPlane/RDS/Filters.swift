@@ -21,3 +21,8 @@ struct Filters<Item> {
 
     func admits(_ item: Item) -> Bool { tests.allSatisfy { $0(item) } }
 }
+
+extension Input {
+    /// For the operations that have a `Filters` member but, as on AWS, support no filter.
+    func refuseFilters() throws(AWSError) { _ = try Filters<Never>(self, [:]) }
+}

@@ -80,7 +80,7 @@ extension RDSService {
         let filters = try Filters<BacktrackRecord>(
             input, ["db-cluster-backtrack-id": { [$0.id] }, "db-cluster-backtrack-status": { [$0.status.rawValue] }])
         return try Page(input).answer(
-            backtracks.filter(filters.admits).sorted { $0.id < $1.id }, as: "DBClusterBacktracks", key: \.id
+            backtracks.filter(filters.admits), as: "DBClusterBacktracks", key: \.id
         ) { describe($0, of: cluster) }
     }
 

@@ -26,14 +26,14 @@ extension RDSService {
     static let authorities = ["rds-ca-rsa2048-g1", "rds-ca-rsa4096-g1", "rds-ca-ecc384-g1"]
 
     private func describeCertificates(_ input: Input) throws -> AWSValue {
-        var names = Self.authorities.sorted()
+        var names = Self.authorities
         if let wanted = input.string("CertificateIdentifier"), !wanted.isEmpty {
             guard names.contains(wanted) else {
                 throw fault("CertificateNotFoundFault", "Certificate \(wanted) not found.")
             }
             names = [wanted]
         }
-        _ = try Filters<String>(input, [:])
+        try input.refuseFilters()
         var answer =
             try Page(input).answer(names, as: "Certificates", key: \.self) { name in
                 [

@@ -303,8 +303,9 @@ extension RDSService {
                 "clone-group-id": { $0.cloneGroup.map { [$0] } ?? [] },
                 "domain": { _ in [] },
             ])
-        clusters = clusters.filter(filters.admits).sorted { $0.id < $1.id }
-        return try Page(input).answer(clusters, as: "DBClusters", key: \.id) { describe($0, state) }
+        return try Page(input).answer(clusters.filter(filters.admits), as: "DBClusters", key: \.id) {
+            describe($0, state)
+        }
     }
 
     func describe(_ cluster: ClusterRecord, _ state: DesiredState) -> AWSValue {

@@ -155,8 +155,7 @@ extension RDSService {
                 "db-cluster-endpoint-id": { $0.value["DBClusterEndpointIdentifier"]?.string.map { [$0] } ?? [] },
                 "db-cluster-endpoint-status": { [$0.status] },
             ])
-        listed = listed.filter(filters.admits).sorted { $0.key < $1.key }
-        return try Page(input).answer(listed, as: "DBClusterEndpoints", key: \.key, \.value)
+        return try Page(input).answer(listed.filter(filters.admits), as: "DBClusterEndpoints", key: \.key, \.value)
     }
 
     private static func key(_ record: ClusterEndpointRecord) -> String { "\(record.cluster)/2/\(record.id)" }

@@ -18,7 +18,7 @@ extension RDSService {
     ]
 
     private func describeEvents(_ input: Input) throws -> AWSValue {
-        _ = try Filters<EventRecord>(input, [:])
+        try input.refuseFilters()
         let type = input.string("SourceType")
         if let type, !EventKind.categories.contains(where: { $0.sourceType == type }) {
             throw AWSError.invalidValue("Invalid source type: \(type)")
@@ -37,7 +37,7 @@ extension RDSService {
             event.date >= start && event.date <= end && (type == nil || event.sourceType == type)
                 && (source == nil || event.source == source)
                 && (categories == nil || !event.categories.allSatisfy { categories?.contains($0) == false })
-        }.sorted { $0.id < $1.id }
+        }
         return try Page(input).answer(events, as: "Events", key: \.id) { event in
             [
                 "SourceIdentifier": .string(event.source), "SourceType": .string(event.sourceType),
@@ -48,7 +48,7 @@ extension RDSService {
     }
 
     private func describeEventCategories(_ input: Input) throws -> AWSValue {
-        _ = try Filters<EventRecord>(input, [:])
+        try input.refuseFilters()
         let type = input.string("SourceType")
         let found = EventKind.categories.filter { type == nil || type == "" || $0.sourceType == type }
         guard !found.isEmpty else { throw AWSError.invalidValue("Invalid source type: \(type ?? "")") }
@@ -184,11 +184,11 @@ extension RDSService {
 
     private func describeSubscriptions(_ input: Input) throws -> AWSValue {
         let state = state
-        _ = try Filters<EventSubscriptionRecord>(input, [:])
+        try input.refuseFilters()
         var found = Array(state.subscriptions.values)
         if let name = input.string("SubscriptionName"), !name.isEmpty { found = [try subscription(name, in: state)] }
         return try Page(input).answer(
-            found.sorted { $0.id < $1.id }, as: "EventSubscriptionsList", key: \.id, describe)
+            found, as: "EventSubscriptionsList", key: \.id, describe)
     }
 
     private func describe(_ record: EventSubscriptionRecord) -> AWSValue {

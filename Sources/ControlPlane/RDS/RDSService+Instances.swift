@@ -201,8 +201,7 @@ extension RDSService {
                 "engine": { state.clusters[$0.cluster].map { [$0.engine.awsName] } ?? [] },
                 "domain": { _ in [] },
             ])
-        instances = instances.filter(filters.admits).sorted { $0.id < $1.id }
-        return try Page(input).answer(instances, as: "DBInstances", key: \.id) { instance in
+        return try Page(input).answer(instances.filter(filters.admits), as: "DBInstances", key: \.id) { instance in
             guard let cluster = state.clusters[instance.cluster] else { throw AWSError.internalFailure }
             return describe(instance, cluster, state)
         }

@@ -27,7 +27,7 @@ extension RDSService {
                 "status": { _ in ["available"] },
             ])
         return try Page(input).answer(
-            found.filter(filters.admits).sorted { $0.family < $1.family }, as: "DBEngineVersions", key: \.family
+            found.filter(filters.admits), as: "DBEngineVersions", key: \.family
         ) { offer in
             [
                 "Engine": .string(offer.name), "EngineVersion": .string(offer.version),
@@ -65,11 +65,11 @@ extension RDSService {
         }
         var classes = InstanceClass.all.map(\.name) + [InstanceClass.serverless]
         if let name = input.string("DBInstanceClass") { classes = classes.filter { $0 == name } }
-        _ = try Filters<String>(input, [:])
+        try input.refuseFilters()
         let isComplete = !offer.isMySQL
         let zones = AWSValue.list(account.zones.map { ["Name": .string($0)] })
         return try Page(input, Page.Style(sizes: 20...1000)).answer(
-            classes.sorted(), as: "OrderableDBInstanceOptions", key: \.self
+            classes, as: "OrderableDBInstanceOptions", key: \.self
         ) { name in
             [
                 "Engine": .string(offer.name), "EngineVersion": .string(offer.version),

@@ -112,8 +112,7 @@ extension RDSService {
         if let name = input.string(api.nameKey), !name.isEmpty {
             groups = [try parameterGroup(api.level, name, in: state)]
         }
-        let filters = try Filters<ParameterGroupRecord>(input, [:])
-        groups = groups.filter(filters.admits).sorted { $0.name < $1.name }
+        try input.refuseFilters()
         return try Page(input).answer(groups, as: api.groupsKey, key: \.name) { describe($0, api) }
     }
 

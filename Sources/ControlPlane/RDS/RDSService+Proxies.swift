@@ -211,10 +211,9 @@ extension RDSService {
 
     private func describeProxies(_ input: Input) throws -> AWSValue {
         let state = state
-        var proxies = state.proxies.values.sorted { $0.id < $1.id }
+        var proxies = Array(state.proxies.values)
         if let name = input.string("DBProxyName"), !name.isEmpty { proxies = [try proxy(name, in: state)] }
-        // AWS accepts the parameter but supports no filters yet.
-        _ = try Filters<ProxyRecord>(input, [:])
+        try input.refuseFilters()
         return try Page(input).answer(proxies, as: "DBProxies", key: \.id) { describe($0) }
     }
 

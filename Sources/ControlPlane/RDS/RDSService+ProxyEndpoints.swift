@@ -115,7 +115,6 @@ extension RDSService {
             listed = listed.filter { $0.value["DBProxyEndpointName"]?.string == name.lowercased() }
             if listed.isEmpty { _ = try proxyEndpoint(name, in: state) }
         }
-        listed.sort { $0.key < $1.key }
         return try Page(input).answer(listed, as: "DBProxyEndpoints", key: \.key, \.value)
     }
 

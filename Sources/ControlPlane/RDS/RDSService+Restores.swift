@@ -207,7 +207,7 @@ extension RDSService {
                 "db-cluster-resource-id": { [$0.cluster.resourceID] },
             ])
         return try Page(input).answer(
-            backups.filter(filters.admits).sorted { $0.cluster.resourceID < $1.cluster.resourceID },
+            backups.filter(filters.admits),
             as: "DBClusterAutomatedBackups", key: \.cluster.resourceID, describe)
     }
 

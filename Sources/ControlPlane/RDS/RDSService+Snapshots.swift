@@ -145,7 +145,7 @@ extension RDSService {
                 "engine": { [$0.cluster.engine.awsName] },
             ])
         return try Page(input).answer(
-            snapshots.filter(filters.admits).sorted { $0.id < $1.id }, as: "DBClusterSnapshots", key: \.id, describe)
+            snapshots.filter(filters.admits), as: "DBClusterSnapshots", key: \.id, describe)
     }
 
     private func describe(_ snapshot: SnapshotRecord) -> AWSValue {

@@ -127,8 +127,8 @@ extension RDSService {
         var groups = Array(state.subnetGroups.values)
         if let fallback, state.subnetGroups[fallback.id] == nil { groups.append(fallback) }
         if let name = input.string("DBSubnetGroupName"), !name.isEmpty { groups = [try subnetGroup(name, in: state)] }
-        _ = try Filters<SubnetGroupRecord>(input, [:])
-        return try Page(input).answer(groups.sorted { $0.id < $1.id }, as: "DBSubnetGroups", key: \.id, describe)
+        try input.refuseFilters()
+        return try Page(input).answer(groups, as: "DBSubnetGroups", key: \.id, describe)
     }
 
     func describe(_ group: SubnetGroupRecord) -> AWSValue {

@@ -90,7 +90,7 @@ extension RDSService {
     }
 
     private func listTags(_ input: Input) throws -> AWSValue {
-        _ = try Filters<Tag>(input, [:])
+        try input.refuseFilters()
         return ["TagList": AWSValue(tags: try tagged(input.required("ResourceName"), in: state).tags)]
     }
 

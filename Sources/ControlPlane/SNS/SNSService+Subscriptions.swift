@@ -79,7 +79,7 @@ extension SNSService {
     private func list(_ topics: [TopicRecord], _ input: Input) throws -> AWSValue {
         let all = topics.flatMap { topic in topic.subscribers.map { (topic: topic.id, subscriber: $0) } }
         return try Page(input, Self.pages).answer(
-            all.sorted { $0.subscriber.arn < $1.subscriber.arn }, as: "Subscriptions", key: \.subscriber.arn
+            all, as: "Subscriptions", key: \.subscriber.arn
         ) { topic, subscriber in
             var fields = try describe(subscriber, of: topic)
             if !subscriber.isConfirmed { fields["SubscriptionArn"] = "PendingConfirmation" }

@@ -93,7 +93,7 @@ struct SNSService: HandlerService {
     }
 
     private func list(_ input: Input) throws -> AWSValue {
-        try Page(input, Self.pages).answer(keeper.state.topics.keys.sorted(), as: "Topics", key: \.self) {
+        try Page(input, Self.pages).answer(keeper.state.topics.keys, as: "Topics", key: \.self) {
             ["TopicArn": .string($0)]
         }
     }

@@ -321,7 +321,7 @@ struct SecretsService: HandlerService {
             }
             filters.append((key, filter.strings("Values") ?? []))
         }
-        let found = keeper.state.secrets.values.sorted { $0.id < $1.id }.filter { secret in
+        let found = keeper.state.secrets.values.filter { secret in
             if let deletion = secret.deletion {
                 guard deletion > now, input.boolean("IncludePlannedDeletion") == true else { return false }
             }
