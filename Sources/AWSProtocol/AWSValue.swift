@@ -26,6 +26,11 @@ extension AWSValue: ExpressibleByStringLiteral, ExpressibleByIntegerLiteral, Exp
 
     package init(_ strings: some Sequence<String>) { self = .list(strings.map(AWSValue.string)) }
 
+    /// A structure with these members added or replaced.
+    package func with(_ members: [String: AWSValue]) -> AWSValue {
+        .structure((structure ?? [:]).merging(members) { $1 })
+    }
+
     package var string: String? { if case .string(let value) = self { value } else { nil } }
     package var integer: Int? { if case .integer(let value) = self { Int(value) } else { nil } }
     package var double: Double? { if case .double(let value) = self { value } else { nil } }

@@ -159,10 +159,3 @@ struct ServiceFixture {
         ]
     }
 }
-
-extension AWSValue {
-    /// The same structure with the given members added or replaced.
-    func with(_ members: [String: AWSValue]) -> AWSValue {
-        .structure((structure ?? [:]).merging(members) { $1 })
-    }
-}

@@ -10,6 +10,8 @@ struct Input: Sendable {
     init(_ value: AWSValue) { self.value = value }
 
     func string(_ name: String) -> String? { value[name]?.string }
+    /// Nil for an empty string too, which is how some clients leave a member out.
+    func nonEmpty(_ name: String) -> String? { string(name).flatMap { $0.isEmpty ? nil : $0 } }
     func integer(_ name: String) -> Int? { value[name]?.integer }
     func double(_ name: String) -> Double? { value[name]?.double }
     func boolean(_ name: String) -> Bool? { value[name]?.boolean }
@@ -25,13 +27,11 @@ struct Input: Sendable {
     func has(_ name: String) -> Bool { value[name] != nil }
     func hasOnly(_ names: Set<String>) -> Bool { value.structure?.keys.allSatisfy(names.contains) ?? true }
     /// A copy with one member added or replaced.
-    func with(_ name: String, _ member: AWSValue) -> Input {
-        Input(.structure((value.structure ?? [:]).merging([name: member]) { $1 }))
-    }
+    func with(_ name: String, _ member: AWSValue) -> Input { Input(value.with([name: member])) }
 
     /// A member that the operation cannot do without, although its shape does not say so.
     func required(_ name: String) throws(AWSError) -> String {
-        guard let found = string(name), !found.isEmpty else { throw .missingParameter(name) }
+        guard let found = nonEmpty(name) else { throw .missingParameter(name) }
         return found
     }
 

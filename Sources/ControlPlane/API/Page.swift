@@ -35,7 +35,7 @@ struct Page {
                     + "\(style.sizes.upperBound)")
         }
         size = input.integer(style.size) ?? style.usualSize
-        guard let marker = input.string(style.marker), !marker.isEmpty else {
+        guard let marker = input.nonEmpty(style.marker) else {
             after = nil
             return
         }

@@ -14,11 +14,13 @@ package struct TagChange: Codable, Sendable {
     var added: [Tag] = []
     var removed: Set<String> = []
 
-    /// Returns nil if the result exceeds the quota. Removal always succeeds, since a snapshot may have inherited more
-    /// tags than the quota allows.
-    func applied(to old: [Tag]) -> [Tag]? {
+    /// Removal always succeeds, since a snapshot may have inherited more tags than the quota allows.
+    ///
+    /// - Parameter refusal: makes the service's error for exceeding the quota from a message
+    func applied<Refusal: Error>(to old: [Tag], or refusal: (String) -> Refusal) throws(Refusal) -> [Tag] {
         let tags = old.filter { !removed.contains($0.key) }.merging(added)
-        return added.isEmpty || tags.count <= Quota.tagsPerResource ? tags : nil
+        guard added.isEmpty || tags.count <= Quota.tagsPerResource else { throw refusal(Self.tooMany) }
+        return tags
     }
 }
 

@@ -37,7 +37,7 @@ extension RDSService {
             var record = try cluster(ofActivity: name, in: state)
             try checkAvailable(record)
             guard record.activity == nil else {
-                throw fault("InvalidDBClusterStateFault", "DB cluster \(record.id) already has an activity stream.")
+                throw invalidCluster("DB cluster \(record.id) already has an activity stream.")
             }
             if let offer = offers.offer(for: record),
                 let missing = offer.kind.missingAuditLibrary(binaries: offer.binaries)
@@ -63,7 +63,7 @@ extension RDSService {
         return try await update { state in
             var record = try cluster(ofActivity: name, in: state)
             guard var stream = record.activity else {
-                throw fault("InvalidDBClusterStateFault", "DB cluster \(record.id) has no activity stream.")
+                throw invalidCluster("DB cluster \(record.id) has no activity stream.")
             }
             stream.isWanted = false
             stream.isUrgent = input.boolean("ApplyImmediately") == true

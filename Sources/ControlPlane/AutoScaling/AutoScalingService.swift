@@ -117,10 +117,9 @@ package struct AutoScalingService: HandlerService {
     private func retag(_ input: Input, _ change: TagChange) async throws -> AWSValue {
         try await keeper.update { state in
             let target = try target(input, in: state)
-            guard let tags = change.applied(to: target.tags) else {
-                throw fault("TooManyTagsException", TagChange.tooMany)
+            state.scalableTargets[target.id]?.tags = try change.applied(to: target.tags) {
+                fault("TooManyTagsException", $0)
             }
-            state.scalableTargets[target.id]?.tags = tags
         }
         return [:]
     }

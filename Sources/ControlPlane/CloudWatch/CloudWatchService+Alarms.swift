@@ -167,7 +167,7 @@ extension CloudWatchService {
             }
             answer = try page(input).answer(found, as: "MetricAlarms", key: \.id, describe)
         }
-        return .structure((answer.structure ?? [:]).merging(["CompositeAlarms": []]) { $1 })
+        return answer.with(["CompositeAlarms": []])
     }
 
     private func page(_ input: Input) throws(AWSError) -> Page {

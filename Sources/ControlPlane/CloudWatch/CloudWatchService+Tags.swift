@@ -24,8 +24,7 @@ extension CloudWatchService {
         let arn = try input.required("ResourceARN")
         try await keeper.update { state in
             let alarm = try tagged(arn, in: state)
-            guard let tags = change.applied(to: alarm.tags) else { throw AWSError.invalidValue(TagChange.tooMany) }
-            state.alarms[alarm.id]?.tags = tags
+            state.alarms[alarm.id]?.tags = try change.applied(to: alarm.tags, or: AWSError.invalidValue)
         }
         return [:]
     }

@@ -221,7 +221,7 @@ struct DataAPIService: AWSService {
                 "InvalidSecretException",
                 "The value of the secret \(secret.id) must be a JSON object with username and password.")
         }
-        let database = input.string("database").flatMap { $0.isEmpty ? nil : $0 }
+        let database = input.nonEmpty("database")
         let standard = cluster.databaseName ?? (cluster.engine == .postgres ? "postgres" : nil)
         return Target(
             engine: cluster.engine,

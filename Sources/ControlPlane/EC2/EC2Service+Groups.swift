@@ -12,8 +12,8 @@ extension EC2Service {
 
     /// The group that a call specifies by identifier or name.
     func group(_ input: Input, in state: DesiredState) throws(AWSError) -> SecurityGroupRecord {
-        if let id = input.string("GroupId"), !id.isEmpty { return try group(id, in: state) }
-        guard let name = input.string("GroupName"), !name.isEmpty else {
+        if let id = input.nonEmpty("GroupId") { return try group(id, in: state) }
+        guard let name = input.nonEmpty("GroupName") else {
             throw .missingParameter("GroupId or GroupName")
         }
         guard let found = state.defaultVPCGroup(named: name) else { throw Self.noGroup(name) }

@@ -19,7 +19,7 @@ extension RDSService {
 
     private func createGlobalCluster(_ input: Input) async throws -> AWSValue {
         let name = try input.identifier("GlobalClusterIdentifier")
-        let source = input.string("SourceDBClusterIdentifier").flatMap { $0.isEmpty ? nil : $0 }
+        let source = input.nonEmpty("SourceDBClusterIdentifier")
         if source != nil, let extra = ["Engine", "EngineVersion", "DatabaseName"].first(where: input.has) {
             throw AWSError.invalidCombination("\(extra) is inherited from the source cluster: omit it.")
         }
@@ -74,7 +74,7 @@ extension RDSService {
 
     /// The global cluster that a new cluster should join, if any.
     func globalCluster(for record: ClusterRecord, _ input: Input) throws -> GlobalClusterRecord? {
-        guard let name = input.string("GlobalClusterIdentifier"), !name.isEmpty else { return nil }
+        guard let name = input.nonEmpty("GlobalClusterIdentifier") else { return nil }
         let global = try globalCluster(name, in: state)
         try checkReplicates(record.engine.awsName)
         guard global.engine == record.engine.awsName,
@@ -108,7 +108,7 @@ extension RDSService {
     private func describeGlobalClusters(_ input: Input) throws -> AWSValue {
         let state = state
         var found = state.globalClusters.values.filter { !$0.isDeleted }
-        if let name = input.string("GlobalClusterIdentifier"), !name.isEmpty {
+        if let name = input.nonEmpty("GlobalClusterIdentifier") {
             found = [try globalCluster(name, in: state)]
         }
         let filters = try Filters<GlobalClusterRecord>(
@@ -260,13 +260,10 @@ extension RDSService {
                     ![.deleting, .incompatibleParameters].contains($0.status)
                 })
             else {
-                throw fault(
-                    "InvalidDBClusterStateFault", "DB cluster \(target.cluster) has no available instance.")
+                throw invalidCluster("DB cluster \(target.cluster) has no available instance.")
             }
             guard state.clusters[target.cluster]?.isUnfilled != true else {
-                throw fault(
-                    "InvalidDBClusterStateFault",
-                    "DB cluster \(target.cluster) has no complete copy of the primary cluster.")
+                throw invalidCluster("DB cluster \(target.cluster) has no complete copy of the primary cluster.")
             }
             current.takeOver(in: account.region)
             state.globalClusters[current.id] = current
@@ -284,8 +281,7 @@ extension RDSService {
                 "InvalidGlobalClusterStateFault",
                 "\(cluster.id) is the primary cluster of \(global.name), which has other members: remove those first.")
         }
-        throw fault(
-            "InvalidDBClusterStateFault",
+        throw invalidCluster(
             "\(cluster.id) is a member of global cluster \(global.name): remove it from the global cluster first."
         )
     }

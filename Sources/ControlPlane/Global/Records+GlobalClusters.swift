@@ -110,10 +110,7 @@ extension GlobalClusterRecord {
             self.name = name ?? self.name
             isDeletionProtected = isProtected ?? isDeletionProtected
         case .retag(let change):
-            guard let changed = change.applied(to: tags) else {
-                throw GlobalRefusal(shape: "InvalidParameterValue", message: TagChange.tooMany)
-            }
-            tags = changed
+            tags = try change.applied(to: tags) { GlobalRefusal(shape: "InvalidParameterValue", message: $0) }
         case .delete:
             guard members.isEmpty else {
                 throw .state("Global cluster \(name) is not empty: remove its members first.")

@@ -102,7 +102,7 @@ extension IAMService {
         let found = try identity(kind, input, in: keeper.state)
         guard !found.tags.isEmpty else { return [kind.noun: describe(found)] }
         let tags = AWSValue(tags: found.tags)
-        return [kind.noun: .structure((describe(found).structure ?? [:]).merging(["Tags": tags]) { $1 })]
+        return [kind.noun: describe(found).with(["Tags": tags])]
     }
 
     private func list(_ kind: Kind, _ input: Input) throws -> AWSValue {

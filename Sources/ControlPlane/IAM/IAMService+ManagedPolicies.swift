@@ -10,9 +10,7 @@ extension IAMService {
             let (arn, state) = (try input.required("PolicyArn"), service.keeper.state)
             if let policy = AWSManagedPolicy.all[arn] { return ["Policy": service.describe(policy, in: state)] }
             let policy = try service.managed(input, in: state)
-            let tags = AWSValue(tags: policy.tags)
-            let fields = service.describe(policy, in: state).structure ?? [:]
-            return ["Policy": .structure(fields.merging(["Tags": tags]) { $1 })]
+            return ["Policy": service.describe(policy, in: state).with(["Tags": AWSValue(tags: policy.tags)])]
         },
         "ListPolicies": { try $0.listPolicies($1) },
         "DeletePolicy": { try await $0.deletePolicy($1) },
@@ -123,7 +121,7 @@ extension IAMService {
         let policy = ManagedPolicyRecord(
             name: try name(input, "PolicyName"), uniqueID: "ANPA" + RandomText.capitals(17),
             path: try path(input) ?? "/",
-            description: input.string("Description").flatMap { $0.isEmpty ? nil : $0 }, created: now, updated: now,
+            description: input.nonEmpty("Description"), created: now, updated: now,
             tags: try input.tags(), versions: [.init(number: 1, created: now, policy: try document(input))],
             standard: 1,
             lastVersion: 1)
@@ -182,14 +180,12 @@ extension IAMService {
         if let policy = AWSManagedPolicy.all[try input.required("PolicyArn")] {
             guard input.string("VersionId") == "v1" else { throw missing("policy version", policy.name) }
             let document = ["Document": Self.encoded(policy.policy.text)]
-            return ["PolicyVersion": .structure((Self.awsVersion.structure ?? [:]).merging(document) { $1 })]
+            return ["PolicyVersion": Self.awsVersion.with(document)]
         }
         let policy = try managed(input, in: keeper.state)
         let version = try version(input, of: policy)
         let document = ["Document": Self.encoded(version.policy.text)]
-        return [
-            "PolicyVersion": .structure((Self.describe(version, of: policy).structure ?? [:]).merging(document) { $1 })
-        ]
+        return ["PolicyVersion": Self.describe(version, of: policy).with(document)]
     }
 
     private func listPolicies(_ input: Input) throws -> AWSValue {

@@ -70,7 +70,7 @@ extension IAMService {
             let group = try service.identity(.group, input, in: state)
             let members = state.identities(.user).filter { $0.groups.contains(group.uniqueID) }
             let answer = try service.page(members, as: "Users", input, key: \.name, service.describe)
-            return .structure((answer.structure ?? [:]).merging(["Group": service.describe(group)]) { $1 })
+            return answer.with(["Group": service.describe(group)])
         },
         "ListGroupsForUser": { service, input in
             let state = service.keeper.state

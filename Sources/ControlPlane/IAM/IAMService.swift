@@ -131,9 +131,8 @@ package struct IAMService: HandlerService {
 
     /// Merges a call's tags into `old`, keeping one value per key.
     func tags(_ old: [Tag], with input: Input) throws(AWSError) -> [Tag] {
-        guard let tags = TagChange(added: try input.tags()).applied(to: old) else {
-            throw fault("LimitExceededException", "Cannot exceed quota for TagsPerResource: \(Quota.tagsPerResource)")
+        try TagChange(added: input.tags()).applied(to: old) { _ in
+            fault("LimitExceededException", "Cannot exceed quota for TagsPerResource: \(Quota.tagsPerResource)")
         }
-        return tags
     }
 }

@@ -77,11 +77,10 @@ struct STSService: AWSService {
         var token = SessionToken(identity: role.uniqueID, sessionName: name, seconds: seconds)
         if let text = input.string("Policy") {
             do throws(IAMPolicy.Invalid) { token.policy = try IAMPolicy(text) } catch {
-                throw AWSError(model, "MalformedPolicyDocumentException", "The policy is not valid: \(error).")
+                throw fault("MalformedPolicyDocumentException", "The policy is not valid: \(error).")
             }
             guard IAMService.size(text) <= 2048 else {
-                throw AWSError(
-                    model, "PackedPolicyTooLargeException", "A session policy must be at most 2048 characters.")
+                throw fault("PackedPolicyTooLargeException", "A session policy must be at most 2048 characters.")
             }
         }
         token.policyARNs = (input.structures("PolicyArns") ?? []).compactMap { $0.string("arn") }

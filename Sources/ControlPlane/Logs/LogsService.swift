@@ -97,10 +97,8 @@ struct LogsService: HandlerService {
 
     private func retag(_ input: Input, _ tags: TagChange) async throws -> AWSValue {
         try await change(input) { group in
-            guard let new = tags.applied(to: group?.tags ?? []) else {
-                throw fault("TooManyTagsException", TagChange.tooMany)
-            }
-            group?.tags = new
+            let old = group?.tags ?? []
+            group?.tags = try tags.applied(to: old) { fault("TooManyTagsException", $0) }
         }
     }
 
@@ -135,7 +133,7 @@ struct LogsService: HandlerService {
     }
 
     private func masterKey(_ input: Input) async throws -> String? {
-        guard let text = input.string("kmsKeyId"), !text.isEmpty else { return nil }
+        guard let text = input.nonEmpty("kmsKeyId") else { return nil }
         do {
             return try await keys.answer(.use(account.keyName(text) ?? text)).keys.first?.customersID
         } catch let refusal as KeyRefusal {

@@ -83,7 +83,7 @@ extension EC2Service {
         try input.refuse(["RouteTableIds", "AddRouteTableIds", "SubnetConfigurations"])
         try input.refuse("IpAddressType", otherThan: "ipv4")
         record.hasPrivateDNS = input.boolean("PrivateDnsEnabled") ?? record.hasPrivateDNS
-        guard let text = input.string("PolicyDocument"), !text.isEmpty else { return }
+        guard let text = input.nonEmpty("PolicyDocument") else { return }
         let invalid = "InvalidPolicyDocument"
         guard text.utf8.count <= Self.policyBytesMax else {
             throw AWSError(invalid, "The policy has more than \(Self.policyBytesMax) bytes.")

@@ -47,7 +47,7 @@ package struct Monitoring: Codable, Equatable, Sendable {
     private static func insights(_ old: Insights?, _ input: Input) throws(AWSError) -> Insights? {
         // Terraform sends 0 and an empty string for unset values.
         let days = input.integer(retentionParameter).flatMap { $0 == 0 ? nil : $0 }
-        let key = input.string(keyParameter).flatMap { $0.isEmpty ? nil : $0 }
+        let key = input.nonEmpty(keyParameter)
         let flag = input.boolean("EnablePerformanceInsights")
         guard flag ?? (old != nil) else {
             guard flag != nil || (days == nil && key == nil) else {
@@ -90,7 +90,7 @@ extension RDSService {
         if flag == true, let offer = offers.first(where: { $0.kind == engine }), offer.isMySQL {
             throw AWSError.invalidCombination("Performance Insights is not supported with MySQL; use MariaDB.")
         }
-        guard flag != false, let key = input.string(Monitoring.keyParameter), !key.isEmpty else { return input }
+        guard flag != false, let key = input.nonEmpty(Monitoring.keyParameter) else { return input }
         return input.with(Monitoring.keyParameter, .string(try await usableKey(key).customersID ?? ""))
     }
 

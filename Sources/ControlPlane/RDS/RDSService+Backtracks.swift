@@ -30,7 +30,7 @@ extension RDSService {
         return try await update { state in
             var record = try cluster(name, in: state)
             func refuse(_ reason: String) -> AWSError {
-                fault("InvalidDBClusterStateFault", "The DB cluster \(record.id) cannot be backtracked: \(reason).")
+                invalidCluster("The DB cluster \(record.id) cannot be backtracked: \(reason).")
             }
             guard record.backtrackWindow != nil else { throw refuse("backtrack is not enabled for it") }
             try checkAvailable(record)
@@ -71,7 +71,7 @@ extension RDSService {
         let state = state
         let cluster = try cluster(input.required("DBClusterIdentifier"), in: state)
         var backtracks = state.backtracks.values.filter { $0.cluster == cluster.resourceID }
-        if let id = input.string("BacktrackIdentifier"), !id.isEmpty {
+        if let id = input.nonEmpty("BacktrackIdentifier") {
             backtracks = backtracks.filter { $0.id == id.lowercased() }
             guard !backtracks.isEmpty else {
                 throw fault("DBClusterBacktrackNotFoundFault", "Backtrack \(id.prefix(100)) not found.")

@@ -27,24 +27,22 @@ extension RDSService {
 
     private func describeCertificates(_ input: Input) throws -> AWSValue {
         var names = Self.authorities
-        if let wanted = input.string("CertificateIdentifier"), !wanted.isEmpty {
+        if let wanted = input.nonEmpty("CertificateIdentifier") {
             guard names.contains(wanted) else {
                 throw fault("CertificateNotFoundFault", "Certificate \(wanted) not found.")
             }
             names = [wanted]
         }
         try input.refuseFilters()
-        var answer =
-            try Page(input).answer(names, as: "Certificates", key: \.self) { name in
-                [
-                    "CertificateIdentifier": .string(name), "CertificateType": "CA",
-                    "Thumbprint": .string(authority.thumbprint),
-                    "ValidFrom": .timestamp(Timestamp(seconds: authority.validFrom)),
-                    "ValidTill": .timestamp(Timestamp(seconds: authority.validTill)),
-                    "CertificateArn": .string("arn:aws:rds:\(account.region)::cert:\(name)"), "CustomerOverride": false,
-                ]
-            }.structure ?? [:]
-        answer["DefaultCertificateForNewLaunches"] = .string(Self.authorities[0])
-        return .structure(answer)
+        let page = try Page(input).answer(names, as: "Certificates", key: \.self) { name in
+            [
+                "CertificateIdentifier": .string(name), "CertificateType": "CA",
+                "Thumbprint": .string(authority.thumbprint),
+                "ValidFrom": .timestamp(Timestamp(seconds: authority.validFrom)),
+                "ValidTill": .timestamp(Timestamp(seconds: authority.validTill)),
+                "CertificateArn": .string("arn:aws:rds:\(account.region)::cert:\(name)"), "CustomerOverride": false,
+            ]
+        }
+        return page.with(["DefaultCertificateForNewLaunches": .string(Self.authorities[0])])
     }
 }

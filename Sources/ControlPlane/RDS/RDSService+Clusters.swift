@@ -151,7 +151,7 @@ extension RDSService {
     }
 
     static func databaseName(_ input: Input, _ engine: EngineKind) throws(AWSError) -> String? {
-        guard let name = input.string("DatabaseName"), !name.isEmpty else { return nil }
+        guard let name = input.nonEmpty("DatabaseName") else { return nil }
         // PostgreSQL truncates longer names.
         let lengthMax = engine == .postgres ? 63 : 64
         let isValid =
@@ -291,7 +291,7 @@ extension RDSService {
     private func describeClusters(_ input: Input) throws -> AWSValue {
         let state = state
         var clusters = Array(state.clusters.values)
-        if let name = input.string("DBClusterIdentifier"), !name.isEmpty {
+        if let name = input.nonEmpty("DBClusterIdentifier") {
             clusters = [try cluster(name, in: state)]
         }
         let filters = try Filters<ClusterRecord>(
@@ -450,7 +450,7 @@ extension RDSService {
         return try await update { state in
             var record = try cluster(name, in: state)
             guard record.status != .deleting else {
-                throw fault("InvalidDBClusterStateFault", "Cluster \(record.id) is already being deleted.")
+                throw invalidCluster("Cluster \(record.id) is already being deleted.")
             }
             try checkAlone(record, in: state)
             guard !record.isDeletionProtected else {
@@ -460,9 +460,7 @@ extension RDSService {
             let snapshot = try Self.finalSnapshot(input)
             let members = state.members(of: record.id)
             guard members.allSatisfy({ $0.status == .deleting || $0.isAutoScaled }) else {
-                throw fault(
-                    "InvalidDBClusterStateFault",
-                    "Cluster cannot be deleted, it still contains DB instances in non-deleting state.")
+                throw invalidCluster("Cluster cannot be deleted, it still contains DB instances in non-deleting state.")
             }
             if let snapshot {
                 // An unfilled cluster with no origin or backups has no data to lose.
@@ -507,8 +505,7 @@ extension RDSService {
             if let record = state.clusters[id] { try checkAlone(record, in: state) }
             let members = state.members(of: id)
             guard !members.isEmpty, members.allSatisfy({ $0.status == .available }) else {
-                throw fault(
-                    "InvalidDBInstanceStateFault",
+                throw invalidInstance(
                     "DbCluster \(id) must have at least one instance, and all of them must be available.")
             }
             for member in members {
@@ -537,9 +534,7 @@ extension RDSService {
             let target = try wanted.map { try failoverTarget($0, of: record, in: state) }
             let readers = state.members(of: record.id).filter { !state.isWriter($0, of: record) }
             guard readers.contains(where: { $0.status == .available }) else {
-                throw fault(
-                    "InvalidDBClusterStateFault",
-                    "Cluster \(record.id) cannot be failed over, it has no available Aurora Replica.")
+                throw invalidCluster("Cluster \(record.id) cannot be failed over, it has no available Aurora Replica.")
             }
             record.status = .failingOver
             record.failoverWish = ClusterRecord.FailoverRequest(
@@ -554,13 +549,10 @@ extension RDSService {
     ) throws -> InstanceRecord {
         let target = try instance(name, in: state)
         guard target.cluster == cluster.id, !state.isWriter(target, of: cluster) else {
-            throw fault(
-                "InvalidDBInstanceStateFault",
-                "The instance \(target.id) is not an Aurora Replica of the cluster \(cluster.id).")
+            throw invalidInstance("The instance \(target.id) is not an Aurora Replica of the cluster \(cluster.id).")
         }
         guard target.status == .available else {
-            throw fault(
-                "InvalidDBInstanceStateFault",
+            throw invalidInstance(
                 "The instance \(target.id) is not in available state: it is \(target.status.rawValue).")
         }
         return target
@@ -575,7 +567,7 @@ extension RDSService {
             try await update { state in
                 var record = try cluster(name, in: state)
                 guard record.status == old else {
-                    throw fault("InvalidDBClusterStateFault", "DbCluster \(record.id) is not in \(old.rawValue) state.")
+                    throw invalidCluster("DbCluster \(record.id) is not in \(old.rawValue) state.")
                 }
                 try members(&state, record.id)
                 record.status = new

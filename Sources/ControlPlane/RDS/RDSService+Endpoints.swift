@@ -109,8 +109,7 @@ extension RDSService {
         for name in names {
             let instance = try instance(name, in: state)
             guard instance.cluster == cluster, instance.status != .deleting else {
-                throw fault(
-                    "InvalidDBInstanceStateFault", "The instance \(instance.id) is not a member of \(cluster).")
+                throw invalidInstance("The instance \(instance.id) is not a member of \(cluster).")
             }
             if !found.contains(instance.id) { found.append(instance.id) }
         }
@@ -139,9 +138,9 @@ extension RDSService {
     private func describeEndpoints(_ input: Input) throws -> AWSValue {
         let state = state
         var clusters = Array(state.clusters.values)
-        if let name = input.string("DBClusterIdentifier"), !name.isEmpty { clusters = [try cluster(name, in: state)] }
+        if let name = input.nonEmpty("DBClusterIdentifier") { clusters = [try cluster(name, in: state)] }
         var listed = clusters.flatMap { self.listed($0, state) }
-        if let name = input.string("DBClusterEndpointIdentifier"), !name.isEmpty {
+        if let name = input.nonEmpty("DBClusterEndpointIdentifier") {
             // As at AWS, a missing endpoint is not an error: clients take an empty list to mean that it is gone.
             let key = state.endpoints[name.lowercased()].map(Self.key)
             listed = listed.filter { $0.key == key }

@@ -186,7 +186,7 @@ extension RDSService {
         let state = state
         try input.refuseFilters()
         var found = Array(state.subscriptions.values)
-        if let name = input.string("SubscriptionName"), !name.isEmpty { found = [try subscription(name, in: state)] }
+        if let name = input.nonEmpty("SubscriptionName") { found = [try subscription(name, in: state)] }
         return try Page(input).answer(
             found, as: "EventSubscriptionsList", key: \.id, describe)
     }

@@ -34,7 +34,7 @@ extension RDSService {
         let id = try input.identifier("DBInstanceIdentifier")
         let engine = try offer(input.required("Engine"), version: nil)
         let version = input.string("EngineVersion")
-        guard let clusterName = input.string("DBClusterIdentifier"), !clusterName.isEmpty else {
+        guard let clusterName = input.nonEmpty("DBClusterIdentifier") else {
             throw AWSError.invalidCombination("The engine \(engine.name) requires DBClusterIdentifier.")
         }
         try input.refuse(Self.unsupported)
@@ -55,9 +55,7 @@ extension RDSService {
             guard
                 [.creating, .available, .modifying, .renaming, .resettingMasterCredentials].contains(cluster.status)
             else {
-                throw fault(
-                    "InvalidDBClusterStateFault",
-                    "The DB cluster \(cluster.id) is not available: it is \(cluster.status.rawValue).")
+                throw invalidCluster("The DB cluster \(cluster.id) is not available: it is \(cluster.status.rawValue).")
             }
             let members = state.members(of: cluster.id)
             try checkRoom(for: cluster, members, binaries: offer.binaries, in: state)
@@ -121,8 +119,7 @@ extension RDSService {
 
     private func checkedClass(_ name: String, of cluster: ClusterRecord) throws(AWSError) -> String {
         guard name != InstanceClass.serverless || cluster.scaling != nil else {
-            throw fault(
-                "InvalidDBClusterStateFault",
+            throw invalidCluster(
                 "Set the Serverless v2 scaling configuration on the parent DB cluster before creating a Serverless v2 "
                     + "DB instance.")
         }
@@ -189,7 +186,7 @@ extension RDSService {
     private func describeInstances(_ input: Input) throws -> AWSValue {
         let state = state
         var instances = Array(state.instances.values)
-        if let name = input.string("DBInstanceIdentifier"), !name.isEmpty {
+        if let name = input.nonEmpty("DBInstanceIdentifier") {
             instances = [try instance(name, in: state)]
         }
         let filters = try Filters<InstanceRecord>(
@@ -274,8 +271,7 @@ extension RDSService {
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
             guard [.available, .incompatibleParameters].contains(record.status) else {
-                throw fault(
-                    "InvalidDBInstanceStateFault",
+                throw invalidInstance(
                     "Database instance is not in available state: \(record.id) is \(record.status.rawValue).")
             }
             try change(&record, cluster, input, in: state)
@@ -318,9 +314,7 @@ extension RDSService {
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
             guard [.available, .incompatibleParameters].contains(record.status) else {
-                throw fault(
-                    "InvalidDBInstanceStateFault",
-                    "Instance \(record.id) cannot be rebooted while it is \(record.status.rawValue).")
+                throw invalidInstance("Instance \(record.id) cannot be rebooted while it is \(record.status.rawValue).")
             }
             if input.boolean("ForceFailover") == true {
                 throw AWSError.invalidCombination(
@@ -342,7 +336,7 @@ extension RDSService {
             var record = try instance(name, in: state)
             guard let cluster = state.clusters[record.cluster] else { throw AWSError.internalFailure }
             guard record.status != .deleting else {
-                throw fault("InvalidDBInstanceStateFault", "Instance \(record.id) is already being deleted.")
+                throw invalidInstance("Instance \(record.id) is already being deleted.")
             }
             // An Aurora instance's data is in the cluster's volume, which is kept.
             if input.string("FinalDBSnapshotIdentifier") != nil {
@@ -352,8 +346,7 @@ extension RDSService {
             let heirs = state.members(of: cluster.id).filter { $0.id != record.id && $0.status != .deleting }
             // After a backtrack or upgrade, the new volume has no data until an instance has run on it.
             guard !heirs.isEmpty || ![.backtracking, .upgrading].contains(cluster.status) else {
-                throw fault(
-                    "InvalidDBClusterStateFault",
+                throw invalidCluster(
                     "The last instance of \(cluster.id) cannot be deleted while the cluster is \(cluster.status.rawValue)."
                 )
             }
@@ -362,8 +355,7 @@ extension RDSService {
                 heirs.isEmpty || !state.isWriter(record, of: cluster)
                     || ![.stopping, .stopped, .starting].contains(cluster.status)
             else {
-                throw fault(
-                    "InvalidDBClusterStateFault",
+                throw invalidCluster(
                     "The writer \(record.id) cannot be deleted before its readers while the cluster \(cluster.id) is "
                         + "\(cluster.status.rawValue).")
             }

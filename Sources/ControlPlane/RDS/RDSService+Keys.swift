@@ -7,7 +7,7 @@ internal import Keyring
 extension RDSService {
     /// The id of the key that a request names; nil: it names none.
     func masterKey(_ input: Input) async throws -> String? {
-        guard let text = input.string("KmsKeyId"), !text.isEmpty else { return nil }
+        guard let text = input.nonEmpty("KmsKeyId") else { return nil }
         return try await usableKey(text).id
     }
 

@@ -14,7 +14,7 @@ extension RDSService {
     func chosenPassword(_ input: Input) throws(AWSError) -> String? {
         let isManaged = input.boolean("ManageMasterUserPassword") == true
         try checkSecretKey(input, isManaged: isManaged)
-        guard let password = input.string("MasterUserPassword"), !password.isEmpty else {
+        guard let password = input.nonEmpty("MasterUserPassword") else {
             guard isManaged else {
                 throw .invalidCombination("Specify MasterUserPassword, or ManageMasterUserPassword to generate one.")
             }
@@ -68,7 +68,7 @@ extension RDSService {
     }
 
     private func checkSecretKey(_ input: Input, isManaged: Bool) throws(AWSError) {
-        guard let key = input.string("MasterUserSecretKmsKeyId"), !key.isEmpty else { return }
+        guard let key = input.nonEmpty("MasterUserSecretKmsKeyId") else { return }
         guard isManaged else {
             throw .invalidCombination("MasterUserSecretKmsKeyId can only be specified with ManageMasterUserPassword.")
         }

@@ -13,7 +13,7 @@ extension RDSService {
 
     private func describeVersions(_ input: Input) throws -> AWSValue {
         var found = offers
-        if let engine = input.string("Engine"), !engine.isEmpty { found = found.filter { $0.name == engine } }
+        if let engine = input.nonEmpty("Engine") { found = found.filter { $0.name == engine } }
         if let version = input.string("EngineVersion") { found = found.filter { $0.satisfies(version) } }
         if let family = input.string("DBParameterGroupFamily") { found = found.filter { $0.family == family } }
         if input.boolean("DefaultOnly") == true, input.string("EngineVersion") == nil {

@@ -109,7 +109,7 @@ extension RDSService {
         var groups = state.parameterGroups.values.filter { $0.level == api.level }
         // A default group is stored once it has tags.
         groups += state.defaultGroups(api.level, offers).filter { state.parameterGroups[$0.id] == nil }
-        if let name = input.string(api.nameKey), !name.isEmpty {
+        if let name = input.nonEmpty(api.nameKey) {
             groups = [try parameterGroup(api.level, name, in: state)]
         }
         try input.refuseFilters()
@@ -315,7 +315,7 @@ extension RDSService {
         let state = state
         let system = systemValues(group.family)
         var parameters = try catalog(group.family, state).parameters
-        if let source = input.string("Source"), !source.isEmpty {
+        if let source = input.nonEmpty("Source") {
             guard Self.sources.contains(source) else {
                 throw AWSError.invalidValue("Source \(source) is not user, system or engine-default.")
             }
@@ -338,10 +338,7 @@ extension RDSService {
         let page = try Page(input).answer(parameters, as: "Parameters", key: \.name) {
             describe($0, [:], systemValues(family))
         }
-        return [
-            "EngineDefaults": .structure(
-                (page.structure ?? [:]).merging(["DBParameterGroupFamily": .string(family)]) { $1 })
-        ]
+        return ["EngineDefaults": page.with(["DBParameterGroupFamily": .string(family)])]
     }
 
     private static let sources = ["user", "system", "engine-default"]

@@ -162,7 +162,7 @@ extension RDSService {
             throw .invalidCombination("UserName cannot be specified: the user name comes from the secret.")
         }
         var login = ProxyRecord.Login()
-        if let name = item.string("SecretArn"), !name.isEmpty {
+        if let name = item.nonEmpty("SecretArn") {
             guard name.hasPrefix("arn:"), let secret = state.secret(name, account), secret.deletion == nil else {
                 throw .invalidValue("There is no secret \(name.prefix(200)) in this region.")
             }
@@ -212,7 +212,7 @@ extension RDSService {
     private func describeProxies(_ input: Input) throws -> AWSValue {
         let state = state
         var proxies = Array(state.proxies.values)
-        if let name = input.string("DBProxyName"), !name.isEmpty { proxies = [try proxy(name, in: state)] }
+        if let name = input.nonEmpty("DBProxyName") { proxies = [try proxy(name, in: state)] }
         try input.refuseFilters()
         return try Page(input).answer(proxies, as: "DBProxies", key: \.id) { describe($0) }
     }

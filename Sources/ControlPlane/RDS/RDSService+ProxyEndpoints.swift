@@ -106,12 +106,12 @@ extension RDSService {
     private func describeProxyEndpoints(_ input: Input) throws -> AWSValue {
         let state = state
         var proxies = Array(state.proxies.values)
-        if let name = input.string("DBProxyName"), !name.isEmpty { proxies = [try proxy(name, in: state)] }
+        if let name = input.nonEmpty("DBProxyName") { proxies = [try proxy(name, in: state)] }
         var listed = proxies.flatMap { proxy in
             [(key: proxy.id, value: describeDefaultEndpoint(of: proxy))]
                 + state.endpoints(of: proxy).map { (key: "\(proxy.id)/\($0.id)", value: describe($0)) }
         }
-        if let name = input.string("DBProxyEndpointName"), !name.isEmpty {
+        if let name = input.nonEmpty("DBProxyEndpointName") {
             listed = listed.filter { $0.value["DBProxyEndpointName"]?.string == name.lowercased() }
             if listed.isEmpty { _ = try proxyEndpoint(name, in: state) }
         }

@@ -190,6 +190,6 @@ extension RDSService {
             }
             pool.pinningFilters = filters
         }
-        if request.has("InitQuery") { pool.initQuery = request.string("InitQuery").flatMap { $0.isEmpty ? nil : $0 } }
+        if request.has("InitQuery") { pool.initQuery = request.nonEmpty("InitQuery") }
     }
 }

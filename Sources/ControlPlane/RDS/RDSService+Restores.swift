@@ -79,8 +79,7 @@ extension RDSService {
     // MARK: - To a point in time
 
     private func restoreToPointInTime(_ input: Input) async throws -> AWSValue {
-        // Terraform sends an empty string for an unset type.
-        if let type = input.string("RestoreType"), !type.isEmpty, !Self.restoreTypes.contains(type) {
+        if let type = input.nonEmpty("RestoreType"), !Self.restoreTypes.contains(type) {
             throw AWSError.invalidValue("Invalid value \(type.prefix(100)) for RestoreType.")
         }
         let source = try source(input, in: state)
@@ -107,8 +106,7 @@ extension RDSService {
         }
         try checkAvailable(cluster)
         guard !state.members(of: cluster.id).isEmpty else {
-            throw fault(
-                "InvalidDBClusterStateFault", "The DB cluster \(cluster.id) has no DB instance, and cannot be cloned.")
+            throw invalidCluster("The DB cluster \(cluster.id) has no DB instance, and cannot be cloned.")
         }
     }
 
@@ -153,8 +151,7 @@ extension RDSService {
     private func source(_ input: Input, in state: DesiredState) throws -> Source {
         let found = try sourceOfAnyStatus(input, in: state)
         guard found.isRetained || found.cluster.isUnfilled != true && found.cluster.status != .deleting else {
-            throw fault(
-                "InvalidDBClusterStateFault",
+            throw invalidCluster(
                 "The DB cluster \(found.cluster.id) is being deleted, or has no data until a DB instance starts.")
         }
         return found
@@ -193,7 +190,7 @@ extension RDSService {
     private func describeAutomatedBackups(_ input: Input) throws -> AWSValue {
         var backups = sources(in: state).filter { $0.window != nil }
         for member in ["DbClusterResourceId", "DBClusterIdentifier"] {
-            guard let name = input.string(member)?.lowercased(), !name.isEmpty else { continue }
+            guard let name = input.nonEmpty(member)?.lowercased() else { continue }
             // As in the authorization, a name does not stand for a resource ID.
             backups = backups.filter {
                 $0.cluster.resourceID.lowercased() == name || member == "DBClusterIdentifier" && $0.cluster.id == name

@@ -32,9 +32,7 @@ extension RDSService {
 
     func checkFilled(_ cluster: ClusterRecord) throws(AWSError) {
         guard cluster.isUnfilled != true else {
-            throw fault(
-                "InvalidDBClusterStateFault",
-                "The DB cluster \(cluster.id) has no data until its first DB instance starts.")
+            throw invalidCluster("The DB cluster \(cluster.id) has no data until its first DB instance starts.")
         }
     }
 
@@ -85,9 +83,7 @@ extension RDSService {
         if let known = state.snapshots[id] {
             // Terraform recreates a snapshot without waiting for its deletion, and retries on this fault and message.
             throw known.status == .deleting
-                ? fault(
-                    "InvalidDBClusterStateFault",
-                    "The snapshot \(id) is not currently in the available state: it is being deleted.")
+                ? invalidCluster("The snapshot \(id) is not currently in the available state: it is being deleted.")
                 : fault("DBClusterSnapshotAlreadyExistsFault", "DB Cluster Snapshot \(id) already exists.")
         }
         guard state.snapshots.count < Quota.snapshots else {
@@ -120,17 +116,17 @@ extension RDSService {
     private func describeSnapshots(_ input: Input) throws -> AWSValue {
         let state = state
         var snapshots = state.snapshots.values + state.automatedSnapshots
-        if let name = input.string("DBClusterSnapshotIdentifier"), !name.isEmpty {
+        if let name = input.nonEmpty("DBClusterSnapshotIdentifier") {
             snapshots = [try snapshot(name, in: state)]
         }
         // Do not require the cluster to exist: this is how clients find a deleted cluster's final snapshot.
-        if let name = input.string("DBClusterIdentifier")?.lowercased(), !name.isEmpty {
+        if let name = input.nonEmpty("DBClusterIdentifier")?.lowercased() {
             snapshots = snapshots.filter { names(of: $0.cluster).contains(name) }
         }
-        if let id = input.string("DbClusterResourceId")?.lowercased(), !id.isEmpty {
+        if let id = input.nonEmpty("DbClusterResourceId")?.lowercased() {
             snapshots = snapshots.filter { $0.cluster.resourceID.lowercased() == id }
         }
-        if let type = input.string("SnapshotType"), !type.isEmpty {
+        if let type = input.nonEmpty("SnapshotType") {
             guard Self.snapshotTypes.contains(type) else {
                 throw AWSError.invalidValue("Invalid snapshot type: \(type.prefix(100))")
             }

@@ -126,7 +126,7 @@ extension RDSService {
         let fallback = state.subnetGroup(ClusterRecord.defaultSubnetGroup, account)
         var groups = Array(state.subnetGroups.values)
         if let fallback, state.subnetGroups[fallback.id] == nil { groups.append(fallback) }
-        if let name = input.string("DBSubnetGroupName"), !name.isEmpty { groups = [try subnetGroup(name, in: state)] }
+        if let name = input.nonEmpty("DBSubnetGroupName") { groups = [try subnetGroup(name, in: state)] }
         try input.refuseFilters()
         return try Page(input).answer(groups, as: "DBSubnetGroups", key: \.id, describe)
     }

@@ -102,7 +102,7 @@ extension RDSService {
         }
         return try await update { state in
             let resource = try tagged(arn, in: state)
-            guard let tags = change.applied(to: resource.tags) else { throw AWSError.invalidValue(TagChange.tooMany) }
+            let tags = try change.applied(to: resource.tags, or: AWSError.invalidValue)
             guard let set = resource.set else { throw AWSError.invalidValue("The tags of \(arn) cannot be changed.") }
             set(&state, tags)
             return [:]

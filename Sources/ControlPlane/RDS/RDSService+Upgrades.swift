@@ -9,7 +9,7 @@ internal import Foundation
 extension RDSService {
     /// The upgrade that a modification asks for; nil if the cluster keeps its major version.
     func upgrade(of cluster: ClusterRecord, _ input: Input, in state: DesiredState) throws -> ClusterRecord.Upgrade? {
-        let instanceGroup = input.string("DBInstanceParameterGroupName").flatMap { $0.isEmpty ? nil : $0 }
+        let instanceGroup = input.nonEmpty("DBInstanceParameterGroupName")
         guard let version = input.string("EngineVersion"), version != cluster.engineVersion,
             case let offer = try offer(cluster.engine.awsName, version: version), let to = offer.majorNumber,
             let from = cluster.majorNumber, to != from
@@ -31,8 +31,7 @@ extension RDSService {
         try checkAlone(cluster, in: state)
         let members = state.members(of: cluster.id)
         guard !members.isEmpty, members.allSatisfy({ $0.status == .available }), !state.isInUse(cluster) else {
-            throw fault(
-                "InvalidDBClusterStateFault",
+            throw invalidCluster(
                 "The DB cluster \(cluster.id) can be upgraded only if it has DB instances, all of them are available, "
                     + "and no snapshot, clone or restore of it is in progress.")
         }

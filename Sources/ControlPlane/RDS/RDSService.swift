@@ -53,6 +53,9 @@ package struct RDSService: HandlerService {
         try await keeper.update(body)
     }
 
+    func invalidCluster(_ message: String) -> AWSError { fault("InvalidDBClusterStateFault", message) }
+    func invalidInstance(_ message: String) -> AWSError { fault("InvalidDBInstanceStateFault", message) }
+
     // MARK: - Finding things
 
     func cluster(_ name: String, in state: DesiredState) throws(AWSError) -> ClusterRecord {
@@ -64,8 +67,7 @@ package struct RDSService: HandlerService {
 
     func checkAvailable(_ cluster: ClusterRecord) throws(AWSError) {
         guard cluster.status == .available, cluster.isLocked != true else {
-            throw fault(
-                "InvalidDBClusterStateFault",
+            throw invalidCluster(
                 "DB cluster \(cluster.id) is not in available state: it is \(cluster.shown(cluster.status)).")
         }
     }

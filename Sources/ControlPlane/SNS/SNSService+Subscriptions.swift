@@ -38,8 +38,8 @@ extension SNSService {
             }
             if old == nil { topic.subscribers.append(subscriber) }
             guard topic.subscribers.count <= Quota.subscribersPerTopic else {
-                throw AWSError(
-                    model, "SubscriptionLimitExceededException",
+                throw fault(
+                    "SubscriptionLimitExceededException",
                     "A topic can have at most \(Quota.subscribersPerTopic) subscriptions.")
             }
             state.topics[topic.id] = topic
@@ -114,7 +114,7 @@ extension SNSService {
 
     private func subscriber(_ input: Input, in state: DesiredState) throws(AWSError) -> (TopicRecord, index: Int) {
         guard let found = state.subscriber(try input.required("SubscriptionArn")), let topic = state.topics[found.topic]
-        else { throw AWSError(model, "NotFoundException", "Subscription does not exist") }
+        else { throw fault("NotFoundException", "Subscription does not exist") }
         return (topic, found.index)
     }
 

@@ -48,13 +48,13 @@ struct SNSService: HandlerService {
     }
 
     func invalid(_ message: String) -> AWSError {
-        AWSError(model, "InvalidParameterException", "Invalid parameter: \(message)")
+        fault("InvalidParameterException", "Invalid parameter: \(message)")
     }
 
     func topic(_ input: Input, in state: DesiredState) throws(AWSError) -> TopicRecord {
         let arn = try input.required("TopicArn")
         guard Topics.isTopic(arn) else { throw invalid("TopicArn") }
-        guard let topic = state.topics[arn] else { throw AWSError(model, "NotFoundException", "Topic does not exist") }
+        guard let topic = state.topics[arn] else { throw fault("NotFoundException", "Topic does not exist") }
         return topic
     }
 
@@ -77,8 +77,7 @@ struct SNSService: HandlerService {
                 throw invalid("Topic already exists with different attributes or tags")
             }
             guard old != nil || state.topics.count < Quota.topics else {
-                throw AWSError(
-                    model, "TopicLimitExceededException", "The quota of \(Quota.topics) topics has been reached.")
+                throw fault("TopicLimitExceededException", "The quota of \(Quota.topics) topics has been reached.")
             }
             state.topics[topic.id] = topic
             return ["TopicArn": .string(topic.id)]
@@ -175,7 +174,7 @@ struct SNSService: HandlerService {
 
     private func tagged(_ input: Input, in state: DesiredState) throws(AWSError) -> TopicRecord {
         guard let topic = state.topics[try input.required("ResourceArn")] else {
-            throw AWSError(model, "ResourceNotFoundException", "Resource does not exist")
+            throw fault("ResourceNotFoundException", "Resource does not exist")
         }
         return topic
     }
@@ -183,10 +182,7 @@ struct SNSService: HandlerService {
     private func retag(_ input: Input, _ change: TagChange) async throws -> AWSValue {
         try await keeper.update { state in
             let topic = try tagged(input, in: state)
-            guard let tags = change.applied(to: topic.tags) else {
-                throw AWSError(model, "TagLimitExceededException", TagChange.tooMany)
-            }
-            state.topics[topic.id]?.tags = tags
+            state.topics[topic.id]?.tags = try change.applied(to: topic.tags) { fault("TagLimitExceededException", $0) }
         }
         return [:]
     }

@@ -35,8 +35,8 @@ struct SecretsService: HandlerService {
         "RestoreSecret": { try await $0.restore($1) },
         "RotateSecret": { try await $0.rotate($1) },
         "CancelRotateSecret": { try await $0.cancelRotation($1) },
-        "TagResource": { try await $0.tag($1) },
-        "UntagResource": { try await $0.untag($1) },
+        "TagResource": { try await $0.retag($1, TagChange(added: $1.tags())) },
+        "UntagResource": { try await $0.retag($1, TagChange(removed: Set($1.strings("TagKeys") ?? []))) },
         "GetResourcePolicy": { try $0.policy($1) },
     ]
 
@@ -101,9 +101,7 @@ struct SecretsService: HandlerService {
         guard input.has("SecretString") || input.has("SecretBinary") else {
             throw fault("InvalidParameterException", "Specify SecretString or SecretBinary.")
         }
-        var fields = try await change(input) { _ in }.structure ?? [:]
-        fields["VersionStages"] = ["AWSCURRENT"]
-        return .structure(fields)
+        return try await change(input) { _ in }.with(["VersionStages": ["AWSCURRENT"]])
     }
 
     private func update(_ input: Input) async throws -> AWSValue {
@@ -113,20 +111,10 @@ struct SecretsService: HandlerService {
         }
     }
 
-    private func tag(_ input: Input) async throws -> AWSValue {
-        let added = try input.tags()
+    private func retag(_ input: Input, _ tags: TagChange) async throws -> AWSValue {
         _ = try await change(input) { secret in
-            guard let tags = TagChange(added: added).applied(to: secret.tags) else {
-                throw fault("InvalidParameterException", TagChange.tooMany)
-            }
-            secret.tags = tags
+            secret.tags = try tags.applied(to: secret.tags) { fault("InvalidParameterException", $0) }
         }
-        return [:]
-    }
-
-    private func untag(_ input: Input) async throws -> AWSValue {
-        let keys = Set(input.strings("TagKeys") ?? [])
-        _ = try await change(input) { secret in secret.tags.removeAll { keys.contains($0.key) } }
         return [:]
     }
 
