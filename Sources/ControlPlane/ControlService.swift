@@ -48,7 +48,7 @@ package struct ControlService: Sendable {
             crash: crash, logger: logger)
         let url = network.map { "https://\($0.host):\(port)" }
         delivery = TopicDelivery(
-            keeper: keeper, led: topics, account: account, box: secrets, endpoint: url ?? "http://\(host):\(port)",
+            keeper: keeper, routes: topics, account: account, box: secrets, endpoint: url ?? "http://\(host):\(port)",
             logger: logger)
         let loadStore = try SealedStore(path: insights, keys: plane, box: secrets, logger: logger)
         let logStore = try SealedStore(path: exportedLogs, keys: plane, box: secrets, logger: logger)
@@ -76,8 +76,8 @@ package struct ControlService: Sendable {
                 CloudWatchService(keeper: keeper, account: account, store: metrics),
                 EC2Service(keeper: keeper, account: account, addresses: network?.range, ports: ports),
                 KinesisService(keeper: keeper, account: account, store: streams, box: secrets),
-                SNSService(keeper: keeper, account: account, box: secrets, led: topics),
-                ConfigService(keeper: keeper, plane: plane, trail: audit, account: account, led: topics),
+                SNSService(keeper: keeper, account: account, box: secrets, routes: topics),
+                ConfigService(keeper: keeper, plane: plane, trail: audit, account: account, routes: topics),
                 InsightsService(keeper: keeper, account: account, recorder: load),
                 LogsService(keeper: keeper, account: account, store: logStore, keys: plane),
                 AutoScalingService(keeper: keeper, account: account),

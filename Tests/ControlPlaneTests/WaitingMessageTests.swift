@@ -10,12 +10,12 @@ import Testing
     private static let start = Timestamp(seconds: 1_800_000_000)
 
     private var state = DesiredState()
-    private var led = Topics()
+    private var routes = Topics()
 
-    init() throws { led.set(try #require(Topics.Topic(arn: Self.topic, url: "http://127.0.0.1/", authority: nil))) }
+    init() throws { routes.set(try #require(Topics.Topic(arn: Self.topic, url: "http://127.0.0.1/", authority: nil))) }
 
     private mutating func publish(_ text: String) {
-        state.publish(TopicMessage(date: Self.start, text: text), in: Self.topic, led: led)
+        state.publish(TopicMessage(date: Self.start, text: text), in: Self.topic, routes: routes)
     }
 
     @Test mutating func `the oldest messages are dropped when the queue is full`() {
@@ -27,7 +27,7 @@ import Testing
     @Test mutating func `a queued message expires after an hour`() throws {
         publish("late")
         for (seconds, left) in [(3600, 1), (3601, 0)] as [(Int64, Int)] {
-            try state.feedTopics(led: led, of: Account(), now: Timestamp(seconds: Self.start.seconds + seconds))
+            try state.feedTopics(routes: routes, of: Account(), now: Timestamp(seconds: Self.start.seconds + seconds))
             #expect(state.waitingMessages.count == left)
         }
     }

@@ -106,12 +106,11 @@ actor ActivityDelivery {
     /// Records why delivery to a stream is blocked or, given nil, that it has resumed.
     private func note(_ obstacle: String?, of cluster: ClusterRecord) async throws {
         guard keeper.state.clusters[cluster.id]?.activity?.obstacle != obstacle else { return }
-        let account = account
         try await keeper.update { state in
             guard state.clusters[cluster.id]?.activity != nil else { return }
             state.clusters[cluster.id]?.activity?.obstacle = obstacle
             state.note(
-                obstacle.map { .activityWaits($0) } ?? .activityStarted, cluster: cluster, account: account, now: .now)
+                obstacle.map { .activityWaits($0) } ?? .activityStarted, cluster: cluster, account: account)
         }
     }
 }

@@ -179,7 +179,7 @@ extension ComplianceRule {
             of: .clusters
         ) { cluster, facts in
             let subscriptions = facts.state.subscriptions.values.filter { subscription in
-                subscription.isEnabled && facts.state.hasTopic(subscription.topicARN, led: facts.led)
+                subscription.isEnabled && facts.state.hasTopic(subscription.topicARN, routes: facts.routes)
                     && ["failover", "failure"].allSatisfy { subscription.wants([$0], of: "db-cluster", cluster.id) }
             }
             return either(

@@ -29,7 +29,7 @@ package struct ComplianceRule: Sendable {
         var account: Account
         var now: Timestamp
         /// The topics of `borealis topic set`.
-        var led = Topics()
+        var routes = Topics()
 
         package init(
             state: DesiredState, observed: [ObservedCluster], keys: [KeyFacts], trail: AuditLog, account: Account,

@@ -27,7 +27,7 @@ struct ConfigService: HandlerService {
     let plane: any DataPlane
     let trail: AuditTrail
     let account: Account
-    let led: TopicFile
+    let routes: TopicFile
 
     private func describeRules(_ input: Input) throws -> AWSValue {
         let rules = try rules(named: input.strings("ConfigRuleNames") ?? [])
@@ -101,7 +101,7 @@ struct ConfigService: HandlerService {
         var facts = ComplianceRule.Facts(
             state: keeper.state, observed: try await plane.observe(), keys: try await plane.answer(.describe(nil)).keys,
             trail: trail.log, account: account, now: .now)
-        facts.led = led.current
+        facts.routes = routes.current
         return try await Blocking.run { [facts] in
             // If the flush fails, the older records can still be read.
             try? trail.flush()

@@ -153,7 +153,6 @@ package actor GlobalReconciler {
                 allowed: keeper.state.allowedClients(of: cluster.securityGroups, at: cluster.port),
                 masterKey: cluster.masterKey, origin: nil, majorVersion: cluster.majorNumber))
         try await tell(part, to: cluster)
-        let account = account
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id], record.status == .creating else { return }
             record.status = .available
@@ -162,7 +161,7 @@ package actor GlobalReconciler {
             record.password = nil
             record.appliedBackupDays = cluster.backupRetentionDays
             state.clusters[record.id] = record
-            state.note(.clusterCreated, cluster: record, account: account, now: .now)
+            state.note(.clusterCreated, cluster: record, account: account)
         }
     }
 
@@ -173,8 +172,8 @@ package actor GlobalReconciler {
     private func detach(_ cluster: ClusterRecord) async throws {
         let lossTerm = keeper.state.globalCluster(of: cluster)?.lossTerm ?? 0
         do { try await tell(GlobalPart(isPrimary: true, lossTerm: lossTerm), to: cluster) } catch {
-            let (event, account) = (EventKind.detachFailed("\(error)"), account)
-            try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account, now: .now) }
+            let event = EventKind.detachFailed("\(error)")
+            try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account) }
             throw error
         }
         told[cluster.resourceID] = nil

@@ -440,7 +440,7 @@ extension RDSService {
         }
         state.renameScalableTarget(old, to: id, account)
         state.renameSource("db-cluster", from: old, to: id)
-        state.note(.clusterRenamed(from: old, to: id), cluster: record, account: account, now: .now)
+        state.note(.clusterRenamed(from: old, to: id), cluster: record, account: account)
     }
 
     // MARK: - Delete, stop, start
@@ -563,17 +563,15 @@ extension RDSService {
         _ members: @Sendable (inout DesiredState, String) throws -> Void
     ) async throws -> AWSValue {
         let name = try input.required("DBClusterIdentifier")
-        return try await withoutActuallyEscaping(members) { members in
-            try await update { state in
-                var record = try cluster(name, in: state)
-                guard record.status == old else {
-                    throw invalidCluster("DbCluster \(record.id) is not in \(old.rawValue) state.")
-                }
-                try members(&state, record.id)
-                record.status = new
-                state.clusters[record.id] = record
-                return ["DBCluster": describe(record, state)]
+        return try await update { state in
+            var record = try cluster(name, in: state)
+            guard record.status == old else {
+                throw invalidCluster("DbCluster \(record.id) is not in \(old.rawValue) state.")
             }
+            try members(&state, record.id)
+            record.status = new
+            state.clusters[record.id] = record
+            return ["DBCluster": describe(record, state)]
         }
     }
 }

@@ -195,7 +195,7 @@ extension RDSService {
         var fields: [String: AWSValue] = [
             "CustomerAwsId": .string(account.id), "CustSubscriptionId": .string(record.id),
             "SnsTopicArn": .string(record.topicARN),
-            "Status": state.hasTopic(record.topicARN, led: topics.current) ? "active" : "topic-not-exist",
+            "Status": state.hasTopic(record.topicARN, routes: topics.current) ? "active" : "topic-not-exist",
             "SubscriptionCreationTime": .string(record.created.iso8601), "SourceIdsList": AWSValue(record.sources),
             "EventCategoriesList": AWSValue(record.categories), "Enabled": .boolean(record.isEnabled),
             "EventSubscriptionArn": .string(account.arn(.subscription, record.id)),

@@ -286,7 +286,7 @@ extension RDSService {
                     record.pendingClass = nil
                     record.generation += 1
                     record.status = .modifying
-                    state.note(.classChanging, instance: record, account: account, now: .now)
+                    state.note(.classChanging, instance: record, account: account)
                 } else {
                     record.pendingClass = newClass
                 }
@@ -324,7 +324,7 @@ extension RDSService {
             record.pendingClass = nil
             record.generation += 1
             record.status = .rebooting
-            state.note(.instanceShutDown, instance: record, account: account, now: .now)
+            state.note(.instanceShutDown, instance: record, account: account)
             state.instances[record.id] = record
             return ["DBInstance": describe(record, cluster, state)]
         }

@@ -144,7 +144,7 @@ extension RDSService {
                 group.values[name] = .init(value: value, waitsForReboot: method == "pending-reboot")
                 state.setPendingReset(false, of: name, in: group)
                 state.note(
-                    .parameterUpdated(name, to: value, method: method), group: group, account: account, now: .now)
+                    .parameterUpdated(name, to: value, method: method), group: group, account: account)
             }
         }
     }
@@ -177,19 +177,17 @@ extension RDSService {
         _ body: @Sendable (inout ParameterGroupRecord, ParameterCatalogRecord, inout DesiredState) throws -> Void
     ) async throws -> AWSValue {
         await learnCatalog(try parameterGroup(api.level, name, in: state).family)
-        return try await withoutActuallyEscaping(body) { body in
-            try await update { state in
-                var group = try parameterGroup(api.level, name, in: state)
-                guard !group.isDefault else {
-                    throw invalidGroup("\(group.name) is a default parameter group, which cannot be modified.")
-                }
-                let known = try catalog(group.family, state)
-                let before = group
-                try body(&group, known, &state)
-                if isUsed(group, in: state) { try checkTableNameCase(from: before, to: group) }
-                state.parameterGroups[group.id] = group
-                return [api.nameKey: .string(group.name)]
+        return try await update { state in
+            var group = try parameterGroup(api.level, name, in: state)
+            guard !group.isDefault else {
+                throw invalidGroup("\(group.name) is a default parameter group, which cannot be modified.")
             }
+            let known = try catalog(group.family, state)
+            let before = group
+            try body(&group, known, &state)
+            if isUsed(group, in: state) { try checkTableNameCase(from: before, to: group) }
+            state.parameterGroups[group.id] = group
+            return [api.nameKey: .string(group.name)]
         }
     }
 

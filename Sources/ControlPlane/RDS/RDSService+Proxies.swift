@@ -48,7 +48,7 @@ extension RDSService {
                 defaultsToIAM: defaultsToIAM, requiresTLS: input.boolean("RequireTLS") ?? false,
                 idleClientSeconds: idle, pool: .init(updated: now), tags: tags)
             state.proxies[id] = record
-            state.note(.proxyCreated, proxy: record, account: account, now: now)
+            state.note(.proxyCreated, proxy: record, account: account)
             return ["DBProxy": describe(record)]
         }
     }
@@ -83,7 +83,7 @@ extension RDSService {
             record.status = .modifying
             record.updated = .now
             state.proxies[record.id] = record
-            state.note(.proxyModified, proxy: record, account: account, now: .now)
+            state.note(.proxyModified, proxy: record, account: account)
             return ["DBProxy": describe(record)]
         }
     }

@@ -40,7 +40,7 @@ extension RDSService {
                 securityGroups: try securityGroups(
                     input, "VpcSecurityGroupIds", of: vpc(ofSubnets: subnets, in: state), in: state), tags: tags)
             state.proxyEndpoints[id] = record
-            state.note(.proxyEndpointCreated, proxy: proxy, account: account, now: .now)
+            state.note(.proxyEndpointCreated, proxy: proxy, account: account)
             return ["DBProxyEndpoint": describe(record)]
         }
     }
@@ -62,7 +62,7 @@ extension RDSService {
             }
             state.proxyEndpoints[record.id] = record
             if let proxy = state.proxies[record.proxy] {
-                state.note(.proxyEndpointModified, proxy: proxy, account: account, now: .now)
+                state.note(.proxyEndpointModified, proxy: proxy, account: account)
             }
             return ["DBProxyEndpoint": describe(record)]
         }

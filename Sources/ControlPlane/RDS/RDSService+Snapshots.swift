@@ -90,7 +90,7 @@ extension RDSService {
             throw fault("SnapshotQuotaExceededFault", "The quota of \(Quota.snapshots) manual snapshots is reached.")
         }
         state.snapshots[id] = snapshot
-        state.note(.snapshotCreating, snapshot: snapshot, account: account, now: .now)
+        state.note(.snapshotCreating, snapshot: snapshot, account: account)
     }
 
     private func deleteSnapshot(_ input: Input) async throws -> AWSValue {

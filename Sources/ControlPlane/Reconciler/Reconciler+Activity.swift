@@ -17,21 +17,20 @@ extension Reconciler {
         guard let stream = cluster.activity else { return }
         let tells = members.map { $0.status == .available && $0.activity != nil }
         let isSilent = members.allSatisfy { $0.activity == nil || $0.status == .stopped }
-        let account = account
         if stream.isWanted, !stream.isStarted, !members.isEmpty, tells.allSatisfy({ $0 }) {
             crash.pass("activity-started")
             try await keeper.update { state in
                 // A concurrent API request takes precedence.
                 guard state.clusters[cluster.id]?.activity == stream else { return }
                 state.clusters[cluster.id]?.activity?.isStarted = true
-                state.note(.activityStarted, cluster: cluster, account: account, now: .now)
+                state.note(.activityStarted, cluster: cluster, account: account)
             }
         } else if !stream.isWanted, isSilent {
             crash.pass("activity-stopped")
             try await keeper.update { state in
                 guard state.clusters[cluster.id]?.activity == stream else { return }
                 state.clusters[cluster.id]?.activity = nil
-                state.note(.activityStopped, cluster: cluster, account: account, now: .now)
+                state.note(.activityStopped, cluster: cluster, account: account)
             }
         }
     }

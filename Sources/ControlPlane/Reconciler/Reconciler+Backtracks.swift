@@ -54,7 +54,7 @@ extension DesiredState {
             let writer = members(of: id).first(where: { isWriter($0, of: record) })
         {
             record.isBacktrackShortened = isShort ? true : nil
-            note(isShort ? .backtrackShort : .backtrackRestored, instance: writer, account: account, now: .now)
+            note(isShort ? .backtrackShort : .backtrackRestored, instance: writer, account: account)
         }
         clusters[id] = record
     }

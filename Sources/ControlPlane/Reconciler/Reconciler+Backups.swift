@@ -21,7 +21,6 @@ extension Reconciler {
     private func followBackups() async throws {
         let found = try await plane.backups()
         let offers = offers
-        let account = account
         try await keeper.update { $0.compare(with: found, offers, account) }
         for snapshot in keeper.state.snapshots.values.sorted(by: { $0.id < $1.id }) {
             let made = found.snapshots.first { $0.name == snapshot.planeID }
@@ -74,14 +73,13 @@ extension Reconciler {
     }
 
     private func settle(_ snapshot: SnapshotRecord, _ found: ObservedBackups.Snapshot) async throws {
-        let account = account
         try await keeper.update { state in
             // A concurrent API request takes precedence.
             guard var record = state.snapshots[snapshot.id], record.status == .creating else { return }
             record.status = .available
             record.created = Timestamp(found.time)
             state.snapshots[record.id] = record
-            state.note(.snapshotCreated, snapshot: record, account: account, now: .now)
+            state.note(.snapshotCreated, snapshot: record, account: account)
         }
     }
 }

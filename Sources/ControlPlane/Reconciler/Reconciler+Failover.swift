@@ -13,7 +13,7 @@ extension Reconciler {
     /// Records what the data plane decides on its own: which instance is the writer, and all addresses.
     func follow(_ found: ObservedCluster) async throws {
         guard let cluster = keeper.state.clusters.values.first(where: { $0.planeID == found.id }) else { return }
-        let (account, offer) = (account, offers.offer(found.engine, found.majorVersion))
+        let offer = offers.offer(found.engine, found.majorVersion)
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id] else { return }
             if !record.host.isEmpty, let host = found.endpoint(.writer)?.host { record.host = host }
@@ -83,7 +83,7 @@ extension DesiredState {
         instances[instance.id]?.isPaused = found.isPaused ? true : nil
         if found.isPaused { instances[instance.id]?.enginePID = nil }
         let events: [EventKind] = found.isPaused ? [.pauseStarted, .paused] : [.resumeStarted, .resumed]
-        for event in events { note(event, instance: instance, account: account, now: .now) }
+        for event in events { note(event, instance: instance, account: account) }
     }
 
     /// Records the recovery of an engine that exited unexpectedly, and its restart as a new process.
@@ -97,16 +97,16 @@ extension DesiredState {
         let isLost = found.endedByItself && current.enginePID != nil && (isNew || !found.isAvailable)
         if isLost && current.isRecovering != true {
             instances[instance.id]?.isRecovering = true
-            note(.recoveryStarted, instance: current, account: account, now: .now)
+            note(.recoveryStarted, instance: current, account: account)
         }
         guard found.isAvailable else { return }
         if instances[instance.id]?.isRecovering == true {
             instances[instance.id]?.isRecovering = nil
-            note(.recoveryCompleted, instance: current, account: account, now: .now)
+            note(.recoveryCompleted, instance: current, account: account)
         }
         guard isNew else { return }
         instances[instance.id]?.enginePID = found.enginePID
-        if current.enginePID != nil { note(.instanceRestarted, instance: current, account: account, now: .now) }
+        if current.enginePID != nil { note(.instanceRestarted, instance: current, account: account) }
     }
 
     /// Mirrors instances that were added or removed with `borealis instance`.
@@ -115,17 +115,17 @@ extension DesiredState {
     ) {
         guard ![.creating, .deleting].contains(cluster.status) else { return }
         let known = members(of: cluster.id)
-        for id in found.instanceIDs where cluster.status == .available && instances[id] == nil {
-            guard !known.contains(where: { $0.planeID == id }) else { continue }
+        let added = cluster.status == .available ? found.instanceIDs : []
+        for id in added where instances[id] == nil && !known.contains(where: { $0.planeID == id }) {
             instances[id] = Reconciler.record(of: id, found, cluster, offer, account)
             tellEndpoints(of: id)
         }
-        for member in known where member.mustExist && !found.instanceIDs.contains(member.planeID) {
-            // Its own step completes a deletion.
-            guard member.status != .deleting else { continue }
+        // The step of an instance that is being deleted removes its record.
+        let expected = known.filter { $0.mustExist && $0.status != .deleting }
+        for member in expected where !found.instanceIDs.contains(member.planeID) {
             instances[member.id] = nil
             tellEndpoints(of: member.id)
-            note(.instanceDeleted, instance: member, account: account, now: .now)
+            note(.instanceDeleted, instance: member, account: account)
         }
     }
 
@@ -138,8 +138,7 @@ extension DesiredState {
             record.failover = ClusterRecord.FailoverNote(number: failover.number, isComplete: false)
             let old = instances.values.first { $0.planeID == failover.from }
             note(
-                .failoverStarted(to: name, crossesZones: old?.zone != target?.zone), cluster: record, account: account,
-                now: .now)
+                .failoverStarted(to: name, crossesZones: old?.zone != target?.zone), cluster: record, account: account)
             if record.status == .available { record.status = .failingOver }
             // The old and new writers restart in their new roles. The other instances keep running.
             for member in members(of: record.id)
@@ -153,7 +152,7 @@ extension DesiredState {
             let success: EventKind = failover.from == failover.to ? .promotedAgain(name) : .failoverCompleted(to: name)
             // The data plane also ends a failover when its target is removed.
             let event: EventKind = found.instanceIDs.contains(failover.to) ? success : .failoverFailed
-            note(event, cluster: record, account: account, now: .now)
+            note(event, cluster: record, account: account)
             if record.status == .failingOver { record.status = .available }
         }
         clusters[cluster.id] = record

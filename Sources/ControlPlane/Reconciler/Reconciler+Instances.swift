@@ -81,7 +81,7 @@ extension Reconciler {
             let others = others(of: instance)
             let heirs = others.filter { $0.status != .deleting }
             if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters }) {
-                return try await note(.deletionWaits(instance.id), of: cluster)
+                return try await noteTrouble(.deletionWaits(instance.id), of: cluster)
             }
             guard heirs.isEmpty else { return try await handOver(cluster, to: heirs, found) }
             guard others.isEmpty else { return }
@@ -91,13 +91,12 @@ extension Reconciler {
         crash.pass("instance-removed")
         looked[instance.id] = nil
         guard found?.instanceIDs.contains(instance.planeID) != true else { return }
-        let account = account
         try await keeper.update { state in
             guard state.instances.removeValue(forKey: instance.id) != nil else { return }
             state.tellEndpoints(of: instance.id)
-            state.note(.instanceDeleted, instance: instance, account: account, now: .now)
+            state.note(.instanceDeleted, instance: instance, account: account)
             state.note(
-                .targetRemoved(instance.id), proxiesOf: state.clusters[instance.cluster], account: account, now: .now)
+                .targetRemoved(instance.id), proxiesOf: state.clusters[instance.cluster], account: account)
         }
     }
 
@@ -246,21 +245,18 @@ extension Reconciler {
         _ instance: InstanceRecord, _ status: ResourceStatus, _ event: EventKind?,
         _ change: @Sendable (inout InstanceRecord) -> Void
     ) async throws {
-        let account = account
-        try await withoutActuallyEscaping(change) { change in
-            try await keeper.update { state in
-                guard var record = state.instances[instance.id], record.status == instance.status,
-                    record.generation == instance.generation
-                else { return }
-                record.status = status
-                change(&record)
-                state.instances[instance.id] = record
-                guard let event else { return }
-                state.note(event, instance: record, account: account, now: .now)
-                guard instance.status == .creating else { return }
-                state.note(
-                    .targetAdded(record.id), proxiesOf: state.clusters[record.cluster], account: account, now: .now)
-            }
+        try await keeper.update { state in
+            guard var record = state.instances[instance.id], record.status == instance.status,
+                record.generation == instance.generation
+            else { return }
+            record.status = status
+            change(&record)
+            state.instances[instance.id] = record
+            guard let event else { return }
+            state.note(event, instance: record, account: account)
+            guard instance.status == .creating else { return }
+            state.note(
+                .targetAdded(record.id), proxiesOf: state.clusters[record.cluster], account: account)
         }
     }
 }

@@ -31,12 +31,11 @@ extension Reconciler {
             try await plane.releaseNetworkHost(ofProxy: id)
         }
         crash.pass("proxy-removed")
-        let account = account
         try await keeper.update { state in
             guard state.proxies[proxy.id]?.status == .deleting else { return }
             state.proxies[proxy.id] = nil
             for endpoint in state.endpoints(of: proxy) { state.proxyEndpoints[endpoint.id] = nil }
-            state.note(.proxyDeleted, proxy: proxy, account: account, now: .now)
+            state.note(.proxyDeleted, proxy: proxy, account: account)
         }
     }
 
@@ -192,7 +191,6 @@ extension Reconciler {
         let fresh = endpoints.filter { $0.endpoint.status != .available }
         guard isRunning, proxy.status != .available || !fresh.isEmpty || !leaving.isEmpty else { return }
         for endpoint in leaving { try await plane.releaseNetworkHost(ofProxy: endpoint.resourceID) }
-        let account = account
         try await keeper.update { state in
             // A concurrent API request takes precedence.
             if state.proxies[proxy.id]?.status == proxy.status { state.proxies[proxy.id]?.status = .available }
@@ -201,7 +199,7 @@ extension Reconciler {
             }
             for endpoint in leaving where state.proxyEndpoints[endpoint.id]?.status == .deleting {
                 state.proxyEndpoints[endpoint.id] = nil
-                state.note(.proxyEndpointDeleted, proxy: proxy, account: account, now: .now)
+                state.note(.proxyEndpointDeleted, proxy: proxy, account: account)
             }
         }
     }

@@ -29,7 +29,6 @@ extension Reconciler {
     }
 
     private func end(_ upgrade: ClusterRecord.Upgrade, of cluster: ClusterRecord, failure: String?) async throws {
-        let account = account
         try await keeper.update { state in
             guard var record = state.clusters[cluster.id], record.upgrade == upgrade else { return }
             record.upgrade = nil
@@ -37,7 +36,7 @@ extension Reconciler {
             if failure == nil { state.complete(upgrade, of: &record) }
             state.clusters[record.id] = record
             let event = failure.map(EventKind.upgradeFailed) ?? .upgraded
-            state.note(event, cluster: record, account: account, now: .now)
+            state.note(event, cluster: record, account: account)
         }
     }
 }

@@ -159,7 +159,6 @@ package actor Reconciler {
         let known = Set(keeper.state.clusters.values.map(\.planeID))
         for found in observed where !known.contains(found.id) {
             guard let offer = offers.offer(found.engine, found.majorVersion) else { continue }
-            let account = account
             let records = Self.records(of: found, offer, account)
             try await keeper.update { state in
                 guard state.clusters[records.0.id] == nil else { return }
@@ -205,33 +204,38 @@ package actor Reconciler {
 
     // MARK: - Clusters
 
-    private func step(_ cluster: ClusterRecord, _ observed: [ObservedCluster]) async throws {
-        let members = keeper.state.members(of: cluster.id)
-        if let found = observed.first(where: { $0.id == cluster.planeID }) {
+    /// Sends the data plane those of a cluster's settings that have changed.
+    private func tellSettings(
+        of cluster: ClusterRecord, _ members: [InstanceRecord], _ found: ObservedCluster?
+    ) async throws {
+        if let found {
             let allowed = keeper.state.allowedClients(of: cluster.securityGroups, at: found.port)
             if found.allowed != allowed { try await plane.setAllowed(allowed, of: cluster.planeID) }
             if let isWanted = cluster.hasTokenLogins { try await tellLogins(of: cluster, areWanted: isWanted) }
         } else {
             toldLogins.removeValue(forKey: cluster.planeID)
         }
-        if ![.creating, .deleting].contains(cluster.status) {
-            if cluster.appliedBackupDays ?? 1 != cluster.backupRetentionDays {
-                try await plane.setBackupDays(cluster.backupRetentionDays, of: cluster.planeID)
-                try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
-            }
-            // A paused member of a global cluster could neither serve replication nor learn of a role change.
-            let pauseSeconds = cluster.globalCluster == nil ? cluster.pauseSeconds(with: members) : 0
-            if cluster.appliedPauseSeconds ?? 0 != pauseSeconds {
-                try await plane.setPause(after: pauseSeconds, of: cluster.planeID)
-                try await keeper.update { $0.clusters[cluster.id]?.appliedPauseSeconds = pauseSeconds }
-            }
-            if cluster.appliedBacktrackWindow != cluster.backtrackWindow {
-                try await plane.setBacktrack(window: cluster.backtrackWindow ?? 0, of: cluster.planeID)
-                try await keeper.update {
-                    $0.clusters[cluster.id]?.appliedBacktrackWindow = cluster.backtrackWindow
-                }
-            }
+        guard ![.creating, .deleting].contains(cluster.status) else { return }
+        if cluster.appliedBackupDays ?? 1 != cluster.backupRetentionDays {
+            try await plane.setBackupDays(cluster.backupRetentionDays, of: cluster.planeID)
+            try await keeper.update { $0.clusters[cluster.id]?.appliedBackupDays = cluster.backupRetentionDays }
         }
+        // A paused member of a global cluster could neither serve replication nor learn of a role change.
+        let pauseSeconds = cluster.globalCluster == nil ? cluster.pauseSeconds(with: members) : 0
+        if cluster.appliedPauseSeconds ?? 0 != pauseSeconds {
+            try await plane.setPause(after: pauseSeconds, of: cluster.planeID)
+            try await keeper.update { $0.clusters[cluster.id]?.appliedPauseSeconds = pauseSeconds }
+        }
+        if cluster.appliedBacktrackWindow != cluster.backtrackWindow {
+            try await plane.setBacktrack(window: cluster.backtrackWindow ?? 0, of: cluster.planeID)
+            try await keeper.update { $0.clusters[cluster.id]?.appliedBacktrackWindow = cluster.backtrackWindow }
+        }
+    }
+
+    private func step(_ cluster: ClusterRecord, _ observed: [ObservedCluster]) async throws {
+        let members = keeper.state.members(of: cluster.id)
+        let found = observed.first { $0.id == cluster.planeID }
+        try await tellSettings(of: cluster, members, found)
         try await followActivity(of: cluster, members)
         switch cluster.status {
         case .creating where cluster.origin != nil: createAside(cluster)
@@ -249,18 +253,18 @@ package actor Reconciler {
             try await settle(cluster, .available, .clusterStarted) { $0.automaticRestart = nil }
         case .stopped where cluster.isLocked != true && cluster.automaticRestart.map { $0 < .now } == true:
             try await startByItself(cluster)
-        case .resettingMasterCredentials: try await resetPassword(of: cluster, members, observed)
+        case .resettingMasterCredentials: try await resetPassword(of: cluster, members, found)
         // A secondary cluster's users come from the primary.
         case .available where keeper.state.isSecondary(cluster, in: account.region): break
-        case .available where cluster.password != nil: try await changePassword(of: cluster, members, observed, nil)
+        case .available where cluster.password != nil: try await changePassword(of: cluster, members, found, nil)
         case .available where keeper.state.isRotationDue(of: cluster): try await rotatePassword(of: cluster)
         case .modifying, .renaming: try await settle(cluster, .available, nil) { _ in }
         // The failover cannot complete until the user fixes the writer's parameters, so allow modifications again.
         case .failingOver where members.contains { isWriter($0, cluster) && $0.status == .incompatibleParameters }:
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
-        case .failingOver: try await failOver(cluster, observed.first { $0.id == cluster.planeID })
+        case .failingOver: try await failOver(cluster, found)
         case .backtracking: try await goBack(cluster)
-        case .upgrading: try await upgrade(cluster, observed.first { $0.id == cluster.planeID })
+        case .upgrading: try await upgrade(cluster, found)
         case .available, .stopped, .stopping, .starting, .rebooting, .incompatibleParameters: break
         }
     }
@@ -281,7 +285,7 @@ package actor Reconciler {
         Task {
             await attempt("backup for cluster", cluster.id) {
                 do { try await self.create(cluster) } catch {
-                    try await self.note(.restoreFailed("\(error)"), of: cluster)
+                    try await self.noteTrouble(.restoreFailed("\(error)"), of: cluster)
                     throw error
                 }
             }
@@ -289,9 +293,8 @@ package actor Reconciler {
         }
     }
 
-    func note(_ event: EventKind, of cluster: ClusterRecord) async throws {
-        let account = account
-        try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account, now: .now) }
+    func noteTrouble(_ event: EventKind, of cluster: ClusterRecord) async throws {
+        try await keeper.update { $0.noteTrouble(event, cluster: cluster, account: account) }
     }
 
     private func create(_ cluster: ClusterRecord) async throws {
@@ -325,18 +328,17 @@ package actor Reconciler {
     private func remove(_ cluster: ClusterRecord) async throws {
         try await plane.removeCluster(cluster.planeID, keepsBackups: cluster.keepsBackups == true)
         crash.pass("cluster-removed")
-        let account = account
         try await keeper.update { state in
             guard let last = state.clusters.removeValue(forKey: cluster.id) else { return }
             if last.keepsBackups == true, last.restorable != nil {
                 state.retainedBackups[last.resourceID] = RetainedBackupRecord(cluster: last)
             }
-            state.note(.targetClusterRemoved(cluster.id), proxiesOf: cluster, account: account, now: .now)
+            state.note(.targetClusterRemoved(cluster.id), proxiesOf: cluster, account: account)
             state.backtracks = state.backtracks.filter { $0.value.cluster != cluster.resourceID }
             for proxy in state.proxies.values where proxy.target == .cluster(cluster.resourceID) {
                 state.proxies[proxy.id]?.target = nil
             }
-            state.note(.clusterDeleted, cluster: cluster, account: account, now: .now)
+            state.note(.clusterDeleted, cluster: cluster, account: account)
         }
     }
 
@@ -344,86 +346,28 @@ package actor Reconciler {
         _ cluster: ClusterRecord, _ status: ResourceStatus, _ event: EventKind?,
         _ change: @Sendable (inout ClusterRecord) -> Void
     ) async throws {
-        let account = account
-        try await withoutActuallyEscaping(change) { change in
-            try await keeper.update { state in
-                // A concurrent API request takes precedence.
-                guard var record = state.clusters[cluster.id], record.status == cluster.status else { return }
-                record.status = status
-                change(&record)
-                state.clusters[cluster.id] = record
-                if record.password == nil { state.publishPassword(of: record) }
-                if let event { state.note(event, cluster: record, account: account, now: .now) }
-            }
+        try await keeper.update { state in
+            // A concurrent API request takes precedence.
+            guard var record = state.clusters[cluster.id], record.status == cluster.status else { return }
+            record.status = status
+            change(&record)
+            state.clusters[cluster.id] = record
+            if record.password == nil { state.publishPassword(of: record) }
+            if let event { state.note(event, cluster: record, account: account) }
         }
     }
 
     /// Starts a cluster that has been stopped for the maximum time. Its status and its members change in one
     /// transaction, because nothing would start the members of a cluster that is already `starting`.
     private func startByItself(_ cluster: ClusterRecord) async throws {
-        let account = account
         try await keeper.update { state in
             // A concurrent API request takes precedence.
             guard var record = state.clusters[cluster.id], record.status == .stopped else { return }
             record.status = .starting
             state.clusters[record.id] = record
             state.start(membersOf: record.id)
-            state.note(.clusterStartedByItself, cluster: record, account: account, now: .now)
+            state.note(.clusterStartedByItself, cluster: record, account: account)
         }
-    }
-
-    private func resetPassword(
-        of cluster: ClusterRecord, _ members: [InstanceRecord], _ observed: [ObservedCluster]
-    ) async throws {
-        // If no instance can come up, there is no engine to set the password in. The volume may be filled with the old
-        // password, so the new one stays in the record until there is a writer.
-        guard cluster.password != nil, members.contains(where: { $0.status != .incompatibleParameters }) else {
-            try await keeper.update { $0.publishPassword(of: cluster) }
-            return try await settle(cluster, .available, .credentialsReset) { _ in }
-        }
-        try await changePassword(of: cluster, members, observed, .credentialsReset)
-    }
-
-    /// Starts a scheduled master password rotation. No request caused it, so the cluster stays available.
-    private func rotatePassword(of cluster: ClusterRecord) async throws {
-        let (secrets, account) = (secrets, account)
-        try await keeper.update { state in
-            // A concurrent API request takes precedence.
-            guard var record = state.clusters[cluster.id], state.isRotationDue(of: record) else { return }
-            try state.renewPassword(of: &record, secrets, account)
-            state.clusters[cluster.id] = record
-        }
-    }
-
-    /// Changes the password on a running writer. `bringUp` handles a writer that is still starting.
-    private func changePassword(
-        of cluster: ClusterRecord, _ members: [InstanceRecord], _ observed: [ObservedCluster], _ event: EventKind?
-    ) async throws {
-        guard let writer = members.first(where: { isWriter($0, cluster) }), !writer.status.isComingUp else { return }
-        guard let session = session(cluster, observed) else {
-            let found = observed.first { $0.id == cluster.planeID }
-            guard found?.writer?.isPaused == true else { return }
-            return try await plane.ensureInstance(spec(writer, cluster, isRunning: true))
-        }
-        try await givePassword(of: cluster, session)
-        try await settle(cluster, .available, event) { $0.password = nil }
-    }
-
-    /// Sets the pending master password on a running writer, then records it in the data plane.
-    func givePassword(of cluster: ClusterRecord, _ session: EngineSession) async throws {
-        guard let sealed = cluster.password else { return }
-        let password = try secrets.open(sealed, context: cluster.resourceID)
-        let user = cluster.masterUsername
-        try await Blocking.run {
-            if !session.accepts(password: password) { try session.setPassword(password, of: user) }
-        }
-        crash.pass("password-set")
-        try await plane.setPassword(password, of: cluster.planeID)
-        crash.pass("password-noted")
-    }
-
-    private func session(_ cluster: ClusterRecord, _ observed: [ObservedCluster]) -> EngineSession? {
-        observed.first { $0.id == cluster.planeID }?.writer.flatMap { session(cluster, $0) }
     }
 
     func session(_ cluster: ClusterRecord, _ found: ObservedCluster.Instance) -> EngineSession? {

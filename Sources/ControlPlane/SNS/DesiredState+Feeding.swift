@@ -10,24 +10,24 @@ extension DesiredState {
         !subscriptions.isEmpty || !waitingMessages.isEmpty || !untoldAlarmChanges(now: now).isEmpty
     }
 
-    package mutating func feedTopics(led: Topics, of account: Account, now: Timestamp) throws {
+    package mutating func feedTopics(routes: Topics, of account: Account, now: Timestamp) throws {
         let oldest = Timestamp(seconds: now.seconds - Self.messageSeconds)
         for waiting in waitingMessages.values where waiting.message.date < oldest { waitingMessages[waiting.id] = nil }
         for subscription in subscriptions.values
-        where subscription.isEnabled && hasTopic(subscription.topicARN, led: led) {
+        where subscription.isEnabled && hasTopic(subscription.topicARN, routes: routes) {
             let after = max(
                 subscription.delivered ?? EventRecord.id(at: subscription.created), EventRecord.id(at: oldest))
             // Unwanted events count as delivered, or widening the subscription would send them late.
             for event in events.values.filter({ $0.id > after }).sorted(by: { $0.id < $1.id }) {
                 if subscription.wants(event) {
-                    publish(try TopicMessage(event, of: account), in: subscription.topicARN, led: led)
+                    publish(try TopicMessage(event, of: account), in: subscription.topicARN, routes: routes)
                 }
                 subscriptions[subscription.id]?.delivered = event.id
             }
         }
         for change in untoldAlarmChanges(now: now) {
-            for topic in change.undelivered where hasTopic(topic, led: led) {
-                publish(try AlarmNotification(change: change, account: account).message(), in: topic, led: led)
+            for topic in change.undelivered where hasTopic(topic, routes: routes) {
+                publish(try AlarmNotification(change: change, account: account).message(), in: topic, routes: routes)
                 alarmChanges[change.id]?.undelivered.removeAll { $0 == topic }
             }
         }

@@ -48,7 +48,7 @@ extension DesiredState {
     private static let waitingMax = 500
 
     /// Whether a topic exists in SNS or has a route from `borealis topic set`.
-    func hasTopic(_ arn: String, led: Topics) -> Bool { topics[arn] != nil || led.topic(arn) != nil }
+    func hasTopic(_ arn: String, routes: Topics) -> Bool { topics[arn] != nil || routes.topic(arn) != nil }
 
     func subscriber(_ arn: String) -> (topic: String, index: Int)? {
         let topic = String(arn.prefix(upTo: arn.lastIndex(of: ":") ?? arn.endIndex))
@@ -56,9 +56,9 @@ extension DesiredState {
     }
 
     /// Queues a message for all of the topic's current receivers.
-    package mutating func publish(_ message: TopicMessage, in topic: String, led: Topics) {
+    package mutating func publish(_ message: TopicMessage, in topic: String, routes: Topics) {
         let confirmed = (topics[topic]?.subscribers ?? []).filter(\.isConfirmed).map(\.arn)
-        send(message, in: topic, to: confirmed + (led.topic(topic) == nil ? [] : [topic]))
+        send(message, in: topic, to: confirmed + (routes.topic(topic) == nil ? [] : [topic]))
     }
 
     mutating func send(_ message: TopicMessage, in topic: String, to receivers: [String]) {

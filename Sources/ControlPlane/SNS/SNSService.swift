@@ -17,7 +17,7 @@ struct SNSService: HandlerService {
     let keeper: StateKeeper
     let account: Account
     let box: SecretBox
-    let led: TopicFile
+    let routes: TopicFile
 
     private static let topicHandlers: [String: Handler] = [
         "CreateTopic": { try await $0.create($1) },
@@ -151,13 +151,13 @@ struct SNSService: HandlerService {
             try attribute(Input($0))
         }
         guard message.bytes <= Self.messageBytesMax else { throw invalid("Message too long") }
-        let (arn, led) = (try input.required("TopicArn"), led.current)
+        let (arn, routes) = (try input.required("TopicArn"), routes.current)
         try await keeper.update { [message] state in
-            if led.topic(arn) == nil { _ = try topic(input, in: state) }
+            if routes.topic(arn) == nil { _ = try topic(input, in: state) }
             guard state.waitingMessages.values.reduce(0, { $0 + $1.message.bytes }) < Self.waitingBytesMax else {
                 throw AWSError("Throttled", "The queue of undelivered messages is full. Retry later.", status: 429)
             }
-            state.publish(message, in: arn, led: led)
+            state.publish(message, in: arn, routes: routes)
         }
         return ["MessageId": .string(message.id)]
     }

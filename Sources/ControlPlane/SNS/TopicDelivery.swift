@@ -17,7 +17,7 @@ actor TopicDelivery {
     private static let deliveriesMax = 20
 
     private let keeper: StateKeeper
-    private let led: TopicFile
+    private let routes: TopicFile
     private let account: Account
     private let box: SecretBox
     private let endpoint: String
@@ -25,9 +25,9 @@ actor TopicDelivery {
     private var receivers = Receivers()
 
     /// - Parameter endpoint: the API's URL, as receivers reach it
-    init(keeper: StateKeeper, led: TopicFile, account: Account, box: SecretBox, endpoint: String, logger: Logger) {
+    init(keeper: StateKeeper, routes: TopicFile, account: Account, box: SecretBox, endpoint: String, logger: Logger) {
         self.keeper = keeper
-        self.led = led
+        self.routes = routes
         self.account = account
         self.box = box
         self.endpoint = endpoint
@@ -52,8 +52,8 @@ actor TopicDelivery {
     }
 
     private func feed() async {
-        let (led, account) = (led.current, account)
-        do { try await keeper.update { try $0.feedTopics(led: led, of: account, now: .now) } } catch {
+        let (routes, account) = (routes.current, account)
+        do { try await keeper.update { try $0.feedTopics(routes: routes, of: account, now: .now) } } catch {
             logger.warning("cannot publish events and alarms to topics; will retry", metadata: ["error": "\(error)"])
         }
     }
@@ -85,7 +85,7 @@ actor TopicDelivery {
     /// - Returns: the HTTP status if the receiver rejects the message permanently, otherwise nil
     private func deliver(_ waiting: WaitingMessageRecord, to receiver: String) async throws -> Int? {
         let subscriber = keeper.state.topics[waiting.topic]?.subscribers.first { $0.arn == receiver }
-        let route = led.current.topic(receiver)
+        let route = routes.current.topic(receiver)
         guard let url = try subscriber.map({ try box.open($0.address, context: $0.arn) }) ?? route?.url else {
             return nil
         }

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import AWSProtocol
+internal import Foundation
+
+/// Changing a cluster's master password, on request or on schedule.
+extension Reconciler {
+    func resetPassword(
+        of cluster: ClusterRecord, _ members: [InstanceRecord], _ found: ObservedCluster?
+    ) async throws {
+        // If no instance can come up, there is no engine to set the password in. The volume may be filled with the old
+        // password, so the new one stays in the record until there is a writer.
+        guard cluster.password != nil, members.contains(where: { $0.status != .incompatibleParameters }) else {
+            try await keeper.update { $0.publishPassword(of: cluster) }
+            return try await settle(cluster, .available, .credentialsReset) { _ in }
+        }
+        try await changePassword(of: cluster, members, found, .credentialsReset)
+    }
+
+    /// Starts a scheduled master password rotation. No request caused it, so the cluster stays available.
+    func rotatePassword(of cluster: ClusterRecord) async throws {
+        try await keeper.update { state in
+            // A concurrent API request takes precedence.
+            guard var record = state.clusters[cluster.id], state.isRotationDue(of: record) else { return }
+            try state.renewPassword(of: &record, secrets, account)
+            state.clusters[cluster.id] = record
+        }
+    }
+
+    /// Changes the password on a running writer. `bringUp` handles a writer that is still starting.
+    func changePassword(
+        of cluster: ClusterRecord, _ members: [InstanceRecord], _ found: ObservedCluster?, _ event: EventKind?
+    ) async throws {
+        guard let writer = members.first(where: { isWriter($0, cluster) }), !writer.status.isComingUp else { return }
+        guard let session = found?.writer.flatMap({ session(cluster, $0) }) else {
+            guard found?.writer?.isPaused == true else { return }
+            return try await plane.ensureInstance(spec(writer, cluster, isRunning: true))
+        }
+        try await givePassword(of: cluster, session)
+        try await settle(cluster, .available, event) { $0.password = nil }
+    }
+
+    /// Sets the pending master password on a running writer, then records it in the data plane.
+    func givePassword(of cluster: ClusterRecord, _ session: EngineSession) async throws {
+        guard let sealed = cluster.password else { return }
+        let password = try secrets.open(sealed, context: cluster.resourceID)
+        let user = cluster.masterUsername
+        try await Blocking.run {
+            if !session.accepts(password: password) { try session.setPassword(password, of: user) }
+        }
+        crash.pass("password-set")
+        try await plane.setPassword(password, of: cluster.planeID)
+        crash.pass("password-noted")
+    }
+}
