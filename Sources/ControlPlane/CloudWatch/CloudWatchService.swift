@@ -17,3 +17,17 @@ struct CloudWatchService: HandlerService {
         Page.Style(sizes: 1...100, usualSize: usualSize, marker: "NextToken", markerError: "InvalidNextToken")
     }
 }
+
+// MARK: - Authorization
+
+extension CloudWatchService {
+    /// The alarms that a call names. Metrics have no ARNs.
+    func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        let alarms = keeper.state.alarms
+        let prefix = AlarmRecord.arnPrefix(account)
+        let tagged = input.string("ResourceARN").map { String($0.trimmingPrefix(prefix)) }
+        let names = (input.strings("AlarmNames") ?? []) + [input.string("AlarmName"), tagged].compactMap(\.self)
+        // The lookup treats equivalent Unicode spellings as equal, and policies do not.
+        return names.map { CallResource(arn: prefix + (alarms[$0]?.id ?? $0), tags: alarms[$0]?.tags ?? []) }
+    }
+}

@@ -250,3 +250,17 @@ struct DataAPIService: AWSService {
         return found
     }
 }
+
+// MARK: - Authorization
+
+extension DataAPIService {
+    /// The cluster and the secret. The caller acts as the secret's database user, and so must be allowed to read it.
+    func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        let state = keeper.state
+        let arn = input.string("resourceArn") ?? ""
+        let cluster = state.clusters.values.first { account.arn(.cluster, $0.id) == arn }
+        var secret = CallResource(secret: input.string("secretArn") ?? "", in: state, of: account)
+        secret.action = "secretsmanager:GetSecretValue"
+        return [CallResource(arn: arn, tags: cluster?.tags ?? []), secret]
+    }
+}

@@ -19,7 +19,8 @@ package struct RDSService: HandlerService {
     let regions: RegionLink?
 
     static let handlers = joined(
-        clusterHandlers, snapshotHandlers, restoreHandlers, instanceHandlers, endpointHandlers, certificateHandlers,
+        clusterHandlers, clusterLifecycleHandlers, snapshotHandlers, restoreHandlers, instanceHandlers,
+        endpointHandlers, certificateHandlers,
         parameterHandlers, subnetHandlers, tagHandlers, eventHandlers, offerHandlers, absentHandlers,
         proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers, httpEndpointHandlers, backtrackHandlers,
         globalClusterHandlers, activityHandlers, logFileHandlers)

@@ -389,3 +389,12 @@ struct SecretsService: HandlerService {
         }
     }
 }
+
+// MARK: - Authorization
+
+extension SecretsService {
+    func resources(of operation: String, _ input: Input) async throws -> [CallResource] {
+        guard let name = input.string("SecretId") ?? input.string("Name") else { return [] }
+        return [CallResource(secret: name, in: keeper.state, of: account)]
+    }
+}

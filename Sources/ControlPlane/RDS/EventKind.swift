@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-internal import AWSProtocol
-
 /// What can happen to a resource, with AWS's number and category for it.
 struct EventKind: Sendable {
     let number: String
@@ -161,68 +159,4 @@ struct EventKind: Sendable {
         ("db-shard-group", ["configuration change", "creation", "deletion", "failure", "notification"]),
         ("zero-etl", ["creation", "deletion", "failure", "notification"]),
     ]
-}
-
-extension DesiredState {
-    /// Events are kept for this long.
-    static let eventSeconds: Int64 = 14 * 86400
-    /// Beyond this number, the oldest events are dropped.
-    private static let eventsMax = 5000
-    /// The minimum interval between events that report the same lasting problem of a cluster.
-    private static let troubleSeconds: Int64 = 600
-
-    mutating func note(_ kind: EventKind, cluster: ClusterRecord, account: Account) {
-        note(kind, sourceType: "db-cluster", source: cluster.id, arn: account.arn(.cluster, cluster.id))
-    }
-
-    /// Records a recurring event at most once every `troubleSeconds`.
-    mutating func noteTrouble(_ kind: EventKind, cluster: ClusterRecord, account: Account) {
-        let since = Timestamp.now.seconds - Self.troubleSeconds
-        let isKnown = events.values.contains {
-            $0.event == kind.id && $0.source == cluster.id && $0.date.seconds > since
-        }
-        if !isKnown { note(kind, cluster: cluster, account: account) }
-    }
-
-    mutating func note(_ kind: EventKind, snapshot: SnapshotRecord, account: Account) {
-        note(
-            kind, sourceType: "db-cluster-snapshot", source: snapshot.id,
-            arn: account.arn(.snapshot, snapshot.id))
-    }
-
-    mutating func note(_ kind: EventKind, instance: InstanceRecord, account: Account) {
-        note(kind, sourceType: "db-instance", source: instance.id, arn: account.arn(.instance, instance.id))
-    }
-
-    mutating func note(_ kind: EventKind, group: ParameterGroupRecord, account: Account) {
-        note(
-            kind, sourceType: "db-parameter-group", source: group.name,
-            arn: account.arn(group.level.resourceType, group.name))
-    }
-
-    mutating func note(_ kind: EventKind, proxy: ProxyRecord, account: Account) {
-        note(kind, sourceType: "db-proxy", source: proxy.id, arn: account.arn(.proxy, proxy.resourceID))
-    }
-
-    /// Records the event for every proxy that targets the cluster.
-    mutating func note(_ kind: EventKind, proxiesOf cluster: ClusterRecord?, account: Account) {
-        guard let cluster else { return }
-        for proxy in proxies.values.sorted(by: { $0.id < $1.id }) where proxy.target == .cluster(cluster.resourceID) {
-            note(kind, proxy: proxy, account: account)
-        }
-    }
-
-    private mutating func note(_ kind: EventKind, sourceType: String, source: String, arn: String) {
-        let now = Timestamp.now
-        let last = events.keys.max().flatMap { Int64($0) } ?? 0
-        let id = EventRecord.id(number: max(last + 1, now.milliseconds * 1000))
-        events[id] = EventRecord(
-            id: id, sourceType: sourceType, source: source, sourceARN: arn, event: kind.id,
-            categories: [kind.category], message: kind.message, date: now)
-        if events.count > Self.eventsMax, let oldest = events.keys.min() { events[oldest] = nil }
-    }
-
-    mutating func dropOldEvents(now: Timestamp) {
-        for event in events.values where event.date.seconds < now.seconds - Self.eventSeconds { events[event.id] = nil }
-    }
 }
