@@ -24,6 +24,9 @@ public struct Membership: Hashable, Sendable {
     /// Every node of any set, sorted.
     public var nodes: [NodeID] { sets.count == 1 ? sets[0] : Set(sets.joined()).sorted() }
 
+    /// How many of `count` nodes must answer to include one of every write quorum, and so every durable record.
+    public static func witnesses(among count: Int) -> Int { count - writeQuorum + 1 }
+
     /// Whether at least `needed` nodes of every set satisfy the predicate.
     public func hasQuorum(_ needed: Int, _ holds: (NodeID) -> Bool) -> Bool {
         sets.allSatisfy { set in set.reduce(0) { $0 + (holds($1) ? 1 : 0) } >= needed }

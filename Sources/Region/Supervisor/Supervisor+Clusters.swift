@@ -292,9 +292,7 @@ extension Supervisor {
         try setup.saveRoles()
         try release(id)
         CrashPoint.pass("instance-released")
-        guard !instances().contains(where: { $0.id == id }),
-            setup.layout == .compact || !keepers.contains(where: { $0.role == RoleKind.instance.role(id) })
-        else { return }
+        guard !instances().contains(where: { $0.id == id }), keeper(ofInstance: id) == nil else { return }
         let role = try? setup.instance(stopped)
         // The directory may hold the only record that the volume is filled. Without that record, the next instance
         // would get a fresh volume. On a clone it would simply continue.
@@ -341,7 +339,7 @@ extension Supervisor {
         guard setup.layout == .zones else { return tellStorageProcesses(Adoption(key: key, instance: settings)) }
         if !keyKnown { tellStorageProcesses(Adoption(key: key, instance: nil)) }
         let role = RoleKind.instance.role(record.id)
-        guard let keeper = keepers.first(where: { $0.role == role }) else {
+        guard let keeper = keeper(ofRole: role) else {
             guard let configuration = try setup.roles().first(where: { $0.role == role }) else { return }
             return try startProcess(configuration)
         }

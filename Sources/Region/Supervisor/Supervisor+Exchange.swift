@@ -172,8 +172,5 @@ extension Supervisor {
         }
     }
 
-    func hasEnded(_ instance: String) -> Bool {
-        heard(of: instance) == nil
-            && (setup.layout == .compact || !keepers.contains { $0.role == RoleKind.instance.role(instance) })
-    }
+    func hasEnded(_ instance: String) -> Bool { heard(of: instance) == nil && keeper(ofInstance: instance) == nil }
 }

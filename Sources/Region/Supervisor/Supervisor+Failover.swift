@@ -151,7 +151,7 @@ extension Supervisor {
 
     /// Makes an instance a reader of the current writer. A frozen process is killed, unless an injected fault froze it.
     func follow(_ record: InstanceRecord) {
-        let keeper = keepers.first { $0.role == process(of: record.id) }
+        let keeper = keeper(ofRole: process(of: record.id))
         if setup.layout == .zones, let keeper, keeper.heldBy == nil, !frozen.withLock({ $0.contains(record.id) }),
             let (_, ago) = heard(of: record.id), ago > .milliseconds(FailoverPolicy.silenceLimitMilliseconds)
         {

@@ -57,8 +57,7 @@ extension Supervisor {
         switch setup.layout {
         case .zones:
             let keeper = try keeper(ofZone: zone)
-            let lost =
-                [keeper] + keepers.filter { keeper in instances.contains { keeper.role == RoleKind.instance.role($0) } }
+            let lost = [keeper] + instances.compactMap(self.keeper(ofInstance:))
             let names = lost.map { "\($0.role) (\($0.pid.map { "process \($0)" } ?? "not running"))" }
             for keeper in lost { keeper.hold(by: fault.text) }
             return "SIGKILL sent to \(names.joined(separator: ", ")), down until `borealis fault heal`\(remark)"
@@ -168,7 +167,7 @@ extension Supervisor {
     private func freezeWriter(_ fault: FaultCommand) throws -> String {
         let id = try runningWriter(of: clusterID(fault.cluster))
         frozen.withLock { _ = $0.insert(id) }
-        let own = keepers.first { $0.role == RoleKind.instance.role(id) }
+        let own = keeper(ofInstance: id)
         let what = own?.pid.map { "the process of \(id), \($0), and " } ?? ""
         own?.signal(SIGSTOP)
         let count = try signalEngine(of: id, SIGSTOP)
@@ -186,7 +185,7 @@ extension Supervisor {
     func thaw() throws {
         for id in frozen.withLock({ $0 }) {
             _ = try signalEngine(of: id, SIGCONT)
-            keepers.first { $0.role == RoleKind.instance.role(id) }?.signal(SIGCONT)
+            keeper(ofInstance: id)?.signal(SIGCONT)
             frozen.withLock { _ = $0.remove(id) }
             // The instance may have missed a change of writer.
             guard !isEnding, let record = try setup.metadata.instance(id) else { continue }
@@ -224,7 +223,7 @@ extension Supervisor {
 
     private func keeper(ofZone zone: String) throws -> any RoleKeeper {
         let role = try setup.metadata.nodes().first { $0.id.zoneName == zone }?.role
-        guard let keeper = keepers.first(where: { $0.role == role }) else {
+        guard let role, let keeper = keeper(ofRole: role) else {
             throw RegionError("there is no zone \(zone)", remedy: "the zones are a, b and c")
         }
         return keeper
@@ -239,7 +238,7 @@ extension Supervisor {
 
     private func checked(node: String?) throws -> (String, any RoleKeeper) {
         guard let node, let record = try setup.metadata.nodes().first(where: { "\($0.id)" == node }),
-            let keeper = keepers.first(where: { $0.role == record.role })
+            let keeper = keeper(ofRole: record.role)
         else { throw RegionError("there is no node \(node ?? "")", remedy: "`borealis status` lists them") }
         return (node, keeper)
     }

@@ -19,7 +19,7 @@ extension Supervisor {
         let encoder = JSONEncoder()
         encoder.outputFormatting = .sortedKeys
         try ConfigurationFile.write(try encoder.encode(command.targets), to: targetsFile(role))
-        let (settings, keeper) = (try configuration(command, role), keepers.first { $0.role == role })
+        let (settings, keeper) = (try configuration(command, role), keeper(ofRole: role))
         do {
             if try ConfigurationFile.write(settings, to: directory.configuration(role)) { keeper?.signal(SIGHUP) }
         } catch {
@@ -36,7 +36,7 @@ extension Supervisor {
     /// The proxy's log and certificates stay until the next start, since it may only be without targets for a while.
     func removeProxy(_ name: String) {
         let role = RoleKind.proxy.role(name)
-        if let keeper = keepers.first(where: { $0.role == role }) {
+        if let keeper = keeper(ofRole: role) {
             keeper.stop(timeoutSeconds: Self.proxyStopSeconds)
             forget(keeper)
         }

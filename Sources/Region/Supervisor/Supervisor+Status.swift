@@ -158,7 +158,7 @@ extension Supervisor {
             }
             if heard(of: id) != nil { return "the process of \(id) does not answer" }
             // Only the writer's process: others may have exited long ago and be running again.
-            return keepers.first { $0.role == process(of: id) }?.reason
+            return keeper(ofRole: process(of: id))?.reason
         }
         // A driver that is waiting for nodes also explains why the engine does not start.
         let waiting = writer.phase == .failed ? nil : writer.driver?.waiting
@@ -169,7 +169,7 @@ extension Supervisor {
         guard let records = try? setup.metadata.nodes() else { return [] }
         let hasData = (try? setup.metadata.clusters().contains { $0.state == .available }) == true
         return records.map { record in
-            let keeper = keepers.first { $0.role == record.role }
+            let keeper = keeper(ofRole: record.role)
             let detail = answers[record.role]?.nodes.first { $0.node == record.id }
             let isEmpty =
                 hasData && record.state == .member && detail?.state == .up && detail?.segments.isEmpty == true

@@ -230,7 +230,7 @@ extension Supervisor {
             !faults.withLock({ $0.instancesDown.contains(record.id) }), (try? setup.mayRun(record)) == true
         else { return false }
         let role = process(of: record.id)
-        let hasNone = !keepers.contains { $0.role == role }
+        let hasNone = keeper(ofRole: role) == nil
         return memory.withLock { memory in
             guard hasNone || memory.heard[role] != nil,
                 memory.missed[record.id].map({ $0.duration(to: .now) >= Self.reminderInterval }) ?? true
@@ -309,6 +309,6 @@ extension Supervisor {
     func client(ofInstance id: String) -> AdminClient { client(ofRole: process(of: id)) }
 
     func client(ofRole role: String) -> AdminClient {
-        keepers.first { $0.role == role }?.client ?? AdminClient(path: directory.socket(role))
+        keeper(ofRole: role)?.client ?? AdminClient(path: directory.socket(role))
     }
 }

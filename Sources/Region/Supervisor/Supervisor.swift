@@ -24,6 +24,12 @@ package final class Supervisor: Sendable {
     /// The processes of the region; instances that are made later add theirs.
     private let children: Mutex<[any RoleKeeper]>
     var keepers: [any RoleKeeper] { children.withLock { $0 } }
+
+    func keeper(ofRole role: String) -> (any RoleKeeper)? { keepers.first { $0.role == role } }
+
+    /// The keeper of an instance's own process. Nil in `compact`, where instances run inside the storage process.
+    func keeper(ofInstance id: String) -> (any RoleKeeper)? { keeper(ofRole: RoleKind.instance.role(id)) }
+
     /// The processes that host storage nodes or instances and have an admin socket.
     var volumeKeepers: [any RoleKeeper] {
         keepers.filter { $0.hostsNodes || RoleKind.instance.includes($0.role) }
@@ -183,7 +189,7 @@ package final class Supervisor: Sendable {
 
     /// Stops an instance's process in the background. Its keeper remains until the process has exited.
     func endProcess(_ role: String) {
-        guard let keeper = keepers.first(where: { $0.role == role }), keeper.beginEnd() else { return }
+        guard let keeper = keeper(ofRole: role), keeper.beginEnd() else { return }
         Thread.detachNewThread { [self] in
             keeper.stop(timeoutSeconds: Self.instanceStopSeconds)
             forget(keeper)

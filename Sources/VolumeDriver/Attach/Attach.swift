@@ -128,13 +128,11 @@ extension VolumeDriver {
     /// LSN.
     private func survey(for lsn: LSN?) throws -> (vdl: LSN, end: LSN) {
         let started = bx_monotonic_ns()
-        // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
-        func witnesses(among count: Int) -> Int { count - Membership.writeQuorum + 1 }
         var known = transport.nodes.count
         while true {
-            let (vdl, end, answers, members) = surveyOnce(enough: witnesses(among: known))
+            let (vdl, end, answers, members) = surveyOnce(enough: Membership.witnesses(among: known))
             known = max(known, members)
-            let missing = witnesses(among: members) - answers
+            let missing = Membership.witnesses(among: members) - answers
             let elapsed = bx_monotonic_ns() - started
             if let failure = core.withLock({ $0.failure }) { throw DriverError(failure) }
             if missing <= 0 {

@@ -30,8 +30,7 @@ extension VolumeReader {
     /// A tail that covers everything known to be durable at the time of the call.
     package func tail() throws -> VolumeTail {
         let nodes = transport.nodes
-        // Durable records are on a write quorum, so any set of this many nodes includes one that has them.
-        let enough = nodes.count - Membership.writeQuorum + 1
+        let enough = Membership.witnesses(among: nodes.count)
         let found = transport.answers(
             from: nodes, enough: enough, atOnce: nodes.count, to: { .tail(volume: volume, node: $0) },
             read: VolumeTail.init)
