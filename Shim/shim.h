@@ -113,7 +113,7 @@ int bx_place_following(int dir, const char *path, struct bx_place *place);
 void bx_note_directory_change(void);
 int bx_path_of_descriptor(int fd, char *to, size_t room);
 
-// ---- Descriptors (descriptors.c).
+// ---- Descriptors (descriptors.c, open.c).
 
 enum bx_kind { BX_KIND_NONE = 0, BX_KIND_FILE = 1, BX_KIND_DIRECTORY = 2, BX_KIND_PRIVATE = 3, BX_KIND_CLIENT = 4 };
 enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4 };
@@ -171,6 +171,12 @@ static inline struct bx_fd *bx_volume_item_at(int fd) {
 static inline struct bx_client *bx_client_at(int fd) {
     return (unsigned)fd < BX_DESCRIPTORS && bx_fds[fd].kind == BX_KIND_CLIENT ? &bx_fds[fd].client : NULL;
 }
+// The BX_FD_ flags for those of an open.
+int bx_fd_flags(int flags);
+// Enters a descriptor in the table. -1 with errno if it is beyond the table.
+int bx_track(int fd, enum bx_kind kind, int flags, uint64_t inode, uint64_t id, uint32_t slot);
+// Tracks a descriptor of unknown origin if it is a file or directory of the volume. Nonzero if it cannot be tracked.
+int bx_track_if_in_volume(int fd);
 void bx_classify_inherited(void);
 // Stops tracking a descriptor that is being closed or reused.
 void bx_forget_descriptor(int fd);
@@ -178,8 +184,6 @@ void bx_forget_descriptor(int fd);
 void bx_replace_standard_stream(int fd);
 // A descriptor of the file that can write at any offset: `fd` itself, or its companion. -1 with errno.
 int bx_writing_descriptor(int fd, struct bx_fd *file);
-// The file's size, or -1 with errno.
-off_t bx_size(int fd);
 int bx_open_any(int dir, const char *path, int flags, mode_t mode);
 int bx_close_descriptor(int fd);
 // Tracks a client's connection. Takes ownership of `knock`, unless it is -1, and closes it with the connection.
@@ -286,6 +290,8 @@ size_t bx_diff(const char *new, const char *old, size_t from, size_t to, bx_rang
 
 ssize_t bx_write_plain(int fd, const void *from, size_t length);
 ssize_t bx_pwrite_plain(int fd, const void *from, size_t length, off_t offset);
+// The file's size, or -1 with errno.
+off_t bx_size(int fd);
 int bx_complete_block(int fd, struct bx_fd *file, off_t at);
 int bx_prepare_end(int fd, struct bx_fd *file, off_t old, off_t size);
 off_t bx_lock_range(struct bx_lock_set *set, int fd, const struct bx_fd *file, off_t from, off_t to);

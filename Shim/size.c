@@ -5,6 +5,14 @@
 
 #include <linux/falloc.h>
 
+// Avoids fstat, which also queries the timestamps. The kernel then gives the file's next write a fine-grained
+// timestamp, and later writes to any file get one at least as new. Every journal append therefore changed the journal's
+// timestamp and had to write the inode as well as the data.
+off_t bx_size(int fd) {
+    struct statx found;
+    return statx(fd, "", AT_EMPTY_PATH, STATX_SIZE, &found) == 0 ? (off_t)found.stx_size : -1;
+}
+
 // Makes the block present that `at` cuts in two, if any. The caller holds its range lock.
 int bx_complete_block(int fd, struct bx_fd *file, off_t at) {
     return bx_make_present(fd, file, at - at % BX_BLOCK, (uint64_t)at % BX_BLOCK, true);
