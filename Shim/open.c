@@ -135,6 +135,13 @@ static bool asks_for_sectors(const char *path) {
     return BX_UNLIKELY(strncmp(path, disks, sizeof disks - 1) == 0) && strstr(path, "block_size");
 }
 
+// Takes the result of opening a vital file for writing.
+static void guard_vital(int fd) {
+    struct bx_fd *file = bx_file_at(fd);
+    if (file) file->flags |= BX_FD_VITAL;
+    else if (fd < 0 && errno != ENOENT && errno != EEXIST) bx_lose_vital("open");
+}
+
 int bx_open_any(int dir, const char *path, int flags, mode_t mode) {
     int saved = errno, fd;
     struct bx_place place;
@@ -153,6 +160,7 @@ int bx_open_any(int dir, const char *path, int flags, mode_t mode) {
             if (place.where == BX_VOLUME) fd = open_volume(AT_FDCWD, place.path, place.relative, flags, mode);
         }
         if (place.where == BX_VOLUME) {
+            if ((flags & O_ACCMODE) != O_RDONLY && bx_is_vital(place.relative)) guard_vital(fd);
             if (fd >= 0) errno = saved;
             return fd;
         }

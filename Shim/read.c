@@ -104,7 +104,11 @@ ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset,
 // Reports absent blocks as data. Programs that the engine runs, such as `cp` in an archive_command, would skip a hole.
 static off_t seek(int fd, off_t offset, int whence) {
     struct bx_fd *file = whence == SEEK_DATA || whence == SEEK_HOLE ? bx_file_at(fd) : NULL;
-    if (BX_LIKELY(!file)) return bx_real.lseek(fd, offset, whence);
+    if (BX_LIKELY(!file)) {
+        const off_t at = bx_real.lseek(fd, offset, whence);
+        if (BX_UNLIKELY(at < 0) && (file = bx_file_at(fd)) && (file->flags & BX_FD_VITAL)) bx_lose_vital("seek in");
+        return at;
+    }
     const off_t size = bx_size(fd);
     if (size < 0) return -1;
     if (offset < 0 || offset >= size) {

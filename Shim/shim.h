@@ -76,6 +76,7 @@ struct bx_state {
     const char *patterns[BX_PATTERNS];
     int pattern_count;
     char synced_name[256]; // files of this name are opened as if with O_SYNC, because the engine does not sync them
+    char vital_pattern[256]; // paths in the volume: see vital.c
 };
 extern struct bx_state bx;
 
@@ -116,7 +117,7 @@ int bx_path_of_descriptor(int fd, char *to, size_t room);
 // ---- Descriptors (descriptors.c, open.c).
 
 enum bx_kind { BX_KIND_NONE = 0, BX_KIND_FILE = 1, BX_KIND_DIRECTORY = 2, BX_KIND_PRIVATE = 3, BX_KIND_CLIENT = 4 };
-enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4 };
+enum { BX_FD_APPEND = 1, BX_FD_SYNC = 2, BX_FD_WRITABLE = 4, BX_FD_VITAL = 8 };
 
 #define BX_DESCRIPTORS 65536
 
@@ -188,6 +189,12 @@ int bx_open_any(int dir, const char *path, int flags, mode_t mode);
 int bx_close_descriptor(int fd);
 // Tracks a client's connection. Takes ownership of `knock`, unless it is -1, and closes it with the connection.
 void bx_track_client(int client, int knock);
+
+// ---- Files that the engine must not go on without (vital.c).
+
+bool bx_is_vital(const char *relative);
+// Reports errno and ends the process.
+_Noreturn void bx_lose_vital(const char *action);
 
 // ---- The shared file table (table.c).
 

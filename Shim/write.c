@@ -248,6 +248,12 @@ static void yield_to_eviction(void) {
     }
 }
 
+// A full disk is no exception for a vital file: MariaDB waits for room, but gives up if the statement is killed.
+static ssize_t failure(const struct bx_fd *file) {
+    if (file->flags & BX_FD_VITAL) bx_lose_vital("write");
+    return -1;
+}
+
 static ssize_t write_file(int fd, struct bx_fd *file, const struct iovec *parts, int count, off_t offset, bool positioned) {
     uint64_t total = 0;
     for (int i = 0; i < count; i++) total += parts[i].iov_len;
@@ -260,7 +266,7 @@ valid:;
     struct buffers *buffers = borrow_buffers();
     if (!buffers) {
         errno = ENOMEM;
-        return -1;
+        return failure(file);
     }
     const bool append = file->flags & BX_FD_APPEND;
     uint64_t done = 0;
@@ -305,7 +311,7 @@ valid:;
     if (append) bx_unlock_names();
     return_buffers(buffers);
     errno = error;
-    if (done == 0) return -1;
+    if (done == 0) return failure(file);
     bx_count(writes, 1);
     bx_count(write_bytes, done);
     if ((file->flags & BX_FD_SYNC) && bx_wait_durable() != 0) return -1;

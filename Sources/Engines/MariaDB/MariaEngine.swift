@@ -231,6 +231,8 @@ package struct MariaEngine: EngineAdapter {
         environment["TMPDIR"] = temporaryDirectory
         // Without the binlog, CREATE DATABASE and ALTER DATABASE only write this file, and sync nothing.
         environment["BOREALIS_SYNCED"] = "db.opt"
+        // MariaDB would go on without a binlog that it cannot write: see Shim/vital.c.
+        environment["BOREALIS_VITAL"] = "\(dataDirectory)/binlog.*"
         if let account = settings.account { environment["USER"] = account.name }
         if let verifier = settings.verifier { environment["BOREALIS_LOGINS"] = "\(verifier.port)" }
         if let zone = getenv("TZ") { environment["TZ"] = String(cString: zone) }

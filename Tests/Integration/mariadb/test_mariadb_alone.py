@@ -5,9 +5,12 @@ Under load, other clients' syncs would make most unsynced writes durable. Here o
 Background writes are lost with the driver, because the cache is discarded.
 """
 
+import contextlib
+
 import pytest
 
 from harness.region import kill
+from maria_wire import Lost, ServerError
 
 SETUP = [
     "CREATE DATABASE t", "CREATE TABLE t.x (i INT PRIMARY KEY, v INT) ENGINE=InnoDB", "CREATE TABLE t.changed (i INT) ENGINE=InnoDB",
@@ -94,3 +97,18 @@ def test_an_acknowledged_statement_survives_the_driver(region, name):
         assert connection.execute(query) == answer
         if name == "xa prepare":
             connection.execute("XA ROLLBACK 'three'")
+
+
+def test_a_server_that_cannot_rotate_its_binlog_does_not_go_on_without_it(region):
+    if region.mode == "without binlog":
+        pytest.skip("there is no binlog")
+    obstacle = region.directory / "instances/demo-1/volume/mydata/binlog.~rec~"
+    obstacle.mkdir()
+    with region.connect() as connection, pytest.raises((Lost, ServerError, OSError)):
+        connection.execute("FLUSH BINARY LOGS")
+    with contextlib.suppress(FileNotFoundError):  # the cache may have been rebuilt
+        obstacle.rmdir()
+    with region.connect() as connection:
+        before = connection.value("SELECT @@gtid_binlog_pos")
+        connection.execute("INSERT INTO t.x VALUES (6, 1)")
+        assert connection.value("SELECT @@gtid_binlog_pos") != before
