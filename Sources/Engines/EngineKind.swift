@@ -64,6 +64,18 @@ package enum EngineKind: String, Codable, Hashable, Sendable, CaseIterable {
         return ["1", "on", "true"].contains(word) || (self == .postgres && word == "yes")
     }
 
+    /// Splits `name=value`, if it makes one line of a configuration file. The name is canonical.
+    func splitSetting(_ text: String) throws -> (name: String, value: String) {
+        let malformed = EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
+        guard let equals = text.firstIndex(of: "=") else { throw malformed }
+        let name = settingName(String(text[..<equals].trimmingPrefix(while: \.isWhitespace)))
+        let value = String(text[equals...].dropFirst())
+        guard !name.isEmpty, name.utf8.allSatisfy("abcdefghijklmnopqrstuvwxyz0123456789_.".utf8.contains),
+            !value.contains(where: { $0.isNewline || $0 == "\0" || (self == .mariadb && $0 == "#") })
+        else { throw malformed }
+        return (name, value)
+    }
+
     /// Reads `name=value`. Throws, with the reason, for a name that durability rests on.
     package func parseSetting(_ text: String) throws -> (name: String, value: String) {
         switch self {

@@ -14,10 +14,16 @@ import Testing
         "a b=1",
         "port=3306", "max_connections=1\nsync_binlog=0", "binlog_do_db=shop", "innodb_force_recovery=6",
         "innodb_flush_log_at_trx=0", "data=/tmp", "skip_ssl=1",
-        "tx_read_only=1", "transaction-read-only=ON",
+        "tx_read_only=1", "transaction-read-only=ON", "loose_loose_innodb_force_recovery=6",
+        "skip_rpl_semi_sync_slave_enabled=0", "skip_grant=1", "plugin_innodb_force_recovery=6",
     ])
     func `settings that durability or the instance depends on cannot be overridden`(text: String) {
         #expect(throws: EngineError.self) { try MariaConfiguration.parse(text) }
+    }
+
+    @Test(arguments: ["plugin_dir", "plugin_load", "plugin_load_add", "plugin_maturity", "skip_show_database"])
+    func `other names that begin with an option prefix can be set`(name: String) throws {
+        #expect(try MariaConfiguration.parse("\(name)=1").name == name)
     }
 
     @Test(arguments: [

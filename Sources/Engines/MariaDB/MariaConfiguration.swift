@@ -345,21 +345,11 @@ package struct MariaConfiguration: Sendable {
     /// Throws, with the reason, for a name that durability depends on. MariaDB itself validates other values at its
     /// start.
     package static func parse(_ text: String) throws -> (name: String, value: String) {
-        guard let equals = text.firstIndex(of: "=") else {
-            throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
-        }
-        let written = text[..<equals].trimmingPrefix(while: \.isWhitespace).lowercased().replacing("-", with: "_")
-        let value = String(text[text.index(after: equals)...])
-        let letters = written.utf8.allSatisfy {
-            (97...122).contains($0) || (48...57).contains($0) || $0 == 95 || $0 == 46
-        }
-        guard letters, !written.isEmpty, !value.contains(where: { $0.isNewline || $0 == "\0" || $0 == "#" }) else {
-            throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
-        }
+        let (written, value) = try EngineKind.mariadb.splitSetting(text)
+        // The server takes these prefixes in any number and order. `skip_NAME=0` turns NAME on.
+        let prefixes = ["loose_", "maximum_", "enable_", "disable_", "skip_", "autoset_", "plugin_"]
         var name = written
-        for prefix in ["loose_", "maximum_", "enable_", "disable_"] where name.hasPrefix(prefix) {
-            name.removeFirst(prefix.count)
-        }
+        while let prefix = prefixes.first(where: name.hasPrefix) { name.removeFirst(prefix.count) }
         if name == "log_bin" {
             guard written == name, ["on", "off"].contains(value.lowercased()) else {
                 throw EngineError("log_bin must be on or off", remedy: "use log_bin=on; the instance names the files")
@@ -383,7 +373,8 @@ package struct MariaConfiguration: Sendable {
         }
         // The server accepts any unambiguous prefix of a name.
         let guarded = (Array(managed.keys) + Array(harmless.keys)).sorted()
-        if !logSwitches.contains(name), let whole = guarded.first(where: { $0.hasPrefix(name) }) {
+        let whole = guarded.first { $0.trimmingPrefix("skip_").hasPrefix(name) }
+        if let whole, !logSwitches.contains(name) {
             throw EngineError("\(name) is short for \(whole)", remedy: "use the setting's full name")
         }
         return (written, value)

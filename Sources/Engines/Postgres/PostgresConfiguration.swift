@@ -168,15 +168,7 @@ package struct PostgresConfiguration: Sendable {
     /// Throws, with the reason, for a name that durability depends on. PostgreSQL itself validates the value at its
     /// start.
     package static func parse(_ text: String) throws -> (name: String, value: String) {
-        guard let equals = text.firstIndex(of: "=") else {
-            throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
-        }
-        let name = text[..<equals].trimmingPrefix(while: \.isWhitespace).lowercased()
-        let value = String(text[text.index(after: equals)...])
-        let letters = name.utf8.allSatisfy { (97...122).contains($0) || (48...57).contains($0) || $0 == 95 || $0 == 46 }
-        guard letters, !name.isEmpty, !value.contains(where: { $0.isNewline || $0 == "\0" }) else {
-            throw EngineError("`\(text)` is not a setting", remedy: "write it as name=value")
-        }
+        let (name, value) = try EngineKind.postgres.splitSetting(text)
         if let pinned = pinnedSettings.first(where: { $0.name == name }), value.lowercased() != pinned.value {
             throw EngineError("\(name) must stay \(pinned.value): \(pinned.reason)", remedy: "remove --set \(name)")
         }
