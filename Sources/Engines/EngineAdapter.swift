@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Glibc
+
 /// An attached volume as an engine sees it.
 package struct EngineMount: Sendable {
     /// The directory that is the volume's root.
@@ -109,6 +111,24 @@ extension EngineAdapter {
 
     /// An empty file that shows that a volume has been converted to this version.
     package func upgradeMark(in root: String) -> String { "\(root)/upgraded-to-\(settings.majorVersion ?? 0)" }
+
+    /// Runs one of the engine's programs under its account, with the shim.
+    ///
+    /// - Parameters:
+    ///   - variables: added to the environment, unless nil
+    ///   - output: the file that gets what it prints
+    func launch(
+        _ path: String, _ arguments: [String], on mount: EngineMount, variables: [String: String?], output: String
+    ) -> Launch {
+        let common = ["LANG": "C.UTF-8", "HOME": settings.directory, "TZ": getenv("TZ").map { String(cString: $0) }]
+        let added = common.merging(variables) { $1 }.compactMapValues(\.self)
+        var launch = Launch(path: path, arguments: arguments, environment: mount.environment.merging(added) { $1 })
+        launch.directory = settings.directory
+        launch.account = settings.account
+        launch.isBatch = true
+        launch.outputFile = output
+        return launch
+    }
 
     package func readerObstacle(after exit: ChildProcess.Exit) -> String? { nil }
     package func recovery(_ mount: EngineMount) throws -> Launch { throw noUpgrade }

@@ -224,24 +224,16 @@ package struct MariaEngine: EngineAdapter {
         """
 
     func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
-        var environment = mount.environment
-        environment["PATH"] = "\(settings.binaries):/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-        environment["LANG"] = "C.UTF-8"
-        environment["HOME"] = settings.directory
-        environment["TMPDIR"] = temporaryDirectory
-        // Without the binlog, CREATE DATABASE and ALTER DATABASE only write this file, and sync nothing.
-        environment["BOREALIS_SYNCED"] = "db.opt"
-        // MariaDB would go on without a binlog that it cannot write: see Shim/vital.c.
-        environment["BOREALIS_VITAL"] = "\(dataDirectory)/binlog.*"
-        if let account = settings.account { environment["USER"] = account.name }
-        if let verifier = settings.verifier { environment["BOREALIS_LOGINS"] = "\(verifier.port)" }
-        if let zone = getenv("TZ") { environment["TZ"] = String(cString: zone) }
-        var launch = Launch(path: program, arguments: arguments, environment: environment)
-        launch.directory = settings.directory
-        launch.account = settings.account
-        launch.isBatch = true
-        launch.outputFile = output
-        return launch
+        let variables = [
+            "PATH": "\(settings.binaries):/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+            "TMPDIR": temporaryDirectory, "USER": settings.account?.name,
+            "BOREALIS_LOGINS": settings.verifier.map { "\($0.port)" },
+            // Without the binlog, CREATE DATABASE and ALTER DATABASE only write this file, and sync nothing.
+            "BOREALIS_SYNCED": "db.opt",
+            // MariaDB would go on without a binlog that it cannot write: see Shim/vital.c.
+            "BOREALIS_VITAL": "\(dataDirectory)/binlog.*",
+        ]
+        return launch(program, arguments, on: mount, variables: variables, output: output)
     }
 
     /// Programs that are not where Debian puts them bring their own messages and plugins.

@@ -18,9 +18,9 @@ extension PostgresEngine {
             upgradeMark(in: mount.root),
         ]
         let initdb = try initdbArguments(creating: "\(work)/new")
-        var launch = base("/bin/sh", mount, arguments: ["-c", Self.upgradeScript] + arguments + initdb)
+        var launch = base(
+            "/bin/sh", mount, arguments: ["-c", Self.upgradeScript] + arguments + initdb, output: creationLogFile)
         launch.environment["BOREALIS_CLIENTS"] = nil
-        launch.outputFile = creationLogFile
         return launch
     }
 

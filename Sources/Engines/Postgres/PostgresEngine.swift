@@ -147,14 +147,12 @@ package struct PostgresEngine: EngineAdapter {
         try writeOwn("*:*:*:*:\(replication.account.password)\n", to: secret)
         let place = configuration.connection(
             to: source, replication.account, authority: sourceAuthority, ("passfile", secret))
-        var launch = base(
+        return base(
             "\(settings.binaries)/pg_basebackup", mount,
             arguments: [
                 "--pgdata", "\(mount.root)/\(dataDirectory)", "--dbname", place, "--no-password",
                 "--checkpoint", "fast", "--wal-method", "stream", "--no-manifest",
-            ])
-        launch.outputFile = creationLogFile
-        return launch
+            ], output: creationLogFile)
     }
 
     package func creation(_ mount: EngineMount) throws -> Launch {
@@ -162,9 +160,7 @@ package struct PostgresEngine: EngineAdapter {
             return try copying(replication, mount)
         }
         let arguments = try initdbArguments(creating: "\(mount.root)/\(dataDirectory)")
-        var launch = base("\(settings.binaries)/initdb", mount, arguments: arguments)
-        launch.outputFile = creationLogFile
-        return launch
+        return base("\(settings.binaries)/initdb", mount, arguments: arguments, output: creationLogFile)
     }
 
     /// Writes the password file that they name.
@@ -259,7 +255,7 @@ package struct PostgresEngine: EngineAdapter {
         ]
         arguments += mode + ["-D", data]
         for (name, value) in pinned.sorted(by: { $0.key < $1.key }) { arguments += ["-c", "\(name)=\(value)"] }
-        return base("/bin/sh", mount, arguments: arguments)
+        return base("/bin/sh", mount, arguments: arguments, output: logFile)
     }
 
     /// `$0` is the data directory, `$1` the binary directory, `$2` the requested limits, `$3` a file of statements for
@@ -319,22 +315,15 @@ package struct PostgresEngine: EngineAdapter {
         exec "$@"
         """
 
-    func base(_ path: String, _ mount: EngineMount, arguments: [String]) -> Launch {
-        var environment = mount.environment
-        environment["PATH"] = "\(settings.binaries):/usr/local/bin:/usr/bin:/bin"
-        environment["LANG"] = "C.UTF-8"
-        environment["HOME"] = settings.directory
-        // The files that `archive_command` may read, relative to the data directory: see Shim/archive.c.
-        environment["BOREALIS_ARCHIVED"] = "pg_wal/[0-9]*"
-        // Ignore the machine's ldap.conf.
-        environment["LDAPNOINIT"] = "1"
-        if let zone = getenv("TZ") { environment["TZ"] = String(cString: zone) }
-        var launch = Launch(path: path, arguments: arguments, environment: environment)
-        launch.directory = settings.directory
-        launch.account = settings.account
-        launch.isBatch = true
-        launch.outputFile = logFile
-        return launch
+    func base(_ program: String, _ mount: EngineMount, arguments: [String], output: String) -> Launch {
+        let variables = [
+            "PATH": "\(settings.binaries):/usr/local/bin:/usr/bin:/bin",
+            // The files that `archive_command` may read, relative to the data directory: see Shim/archive.c.
+            "BOREALIS_ARCHIVED": "pg_wal/[0-9]*",
+            // Ignore the machine's ldap.conf.
+            "LDAPNOINIT": "1",
+        ]
+        return launch(program, arguments, on: mount, variables: variables, output: output)
     }
 
     /// postmaster.pid and the socket's lock are local files. They may name a process that is dead but not reaped, or a
