@@ -143,7 +143,7 @@ let package = Package(
         .target(
             name: "Engines",
             dependencies: [
-                "MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", "Files", "ClientText", crypto, logging,
+                "MySQLWire", "PostgresWire", "CBorealis", "COpenSSL", "Files", "ClientText", nioCore, crypto, logging,
             ],
             swiftSettings: management),
         .target(
@@ -222,7 +222,7 @@ let package = Package(
                 "CBorealis", "Keyring", "LayerCore", "LayerStore", "LogWire", "NamespaceCore", "VolumeModel", crypto,
                 nioCore,
             ]),
-        .testTarget(name: "EnginesTests", dependencies: ["Engines"]),
+        .testTarget(name: "EnginesTests", dependencies: ["Engines", "MySQLWire"]),
         .testTarget(
             name: "RegionTests",
             dependencies: [

@@ -207,24 +207,6 @@ import Testing
         #expect(progress("No", "Yes", ["Last_IO_Errno": "1236"]).divergence != nil)
     }
 
-    @Test(
-        arguments: [
-            ([0xfa], 250), ([0xfb], 0), ([0xfc, 1, 2], 513), ([0xfd, 1, 0, 1], 65537), ([0xfc, 1], nil), ([], nil),
-            ([0xfe, 1, 0, 0, 0, 0, 0, 0, 0], 1), ([0xfe, 255, 255, 255, 255, 255, 255, 255, 255], nil),
-        ] as [([UInt8], Int?)])
-    func `length-encoded integers in a response are decoded`(bytes: [UInt8], value: Int?) {
-        var fields = MariaFields(bytes)
-        #expect(fields.integer() == value)
-    }
-
-    @Test func `a string longer than its packet is rejected`() {
-        var fields = MariaFields([2, 0x61, 0x62, 0xfb, 0, 9, 0x61])
-        #expect(fields.text() == "ab")
-        #expect(fields.text() == "")
-        #expect(fields.text() == "")
-        #expect(fields.text() == nil)
-    }
-
     @Test(arguments: [
         (["0", "1", "1"], nil), (["0", "3", "0"], nil), (["1", "2", "1"], nil), (["1", "1", "1"], nil),
         (["0", "2", "1"], "innodb_flush_log_at_trx_commit is 2"),

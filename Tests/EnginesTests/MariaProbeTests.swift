@@ -1,39 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Engines
+import Foundation
+import Glibc
+import MySQLWire
 import Testing
 
 @Suite struct MariaProbeTests {
-    /// Recorded from MariaDB 10.11.
-    private static let greeting: [UInt8] =
-        [10] + Array("5.5.5-10.11.19-MariaDB-0+deb12u1".utf8) + [0, 4, 0, 0, 0] + Array("+O/;wj.E".utf8)
-        + [0, 0xfe, 0xf7, 0x08, 0x02, 0x00, 0xff, 0x81, 0x15, 0, 0, 0, 0, 0, 0, 0x1d, 0, 0, 0]
-        + Array("N;{{u\\J?<NVB".utf8) + [0] + Array("mysql_native_password".utf8) + [0]
-
-    @Test func `the challenge is assembled from its two parts in the greeting`() {
-        #expect(MariaProbe.challenge(in: Self.greeting) == Array("+O/;wj.EN;{{u\\J?<NVB".utf8))
-    }
-
-    @Test func `a truncated greeting or one of another protocol yields no challenge`() {
-        let shortest = Self.greeting.count - 23  // the name of the method is not needed
-        for count in 0..<shortest { #expect(MariaProbe.challenge(in: Array(Self.greeting[..<count])) == nil) }
-        #expect(MariaProbe.challenge(in: [9] + Self.greeting.dropFirst()) == nil)
-    }
-
-    @Test func `MySQL asks for its own plugin with a new challenge`() {
-        let challenge = Array("abcdefghijklmnopqrst".utf8)
-        let request = [0xfe] + Array("caching_sha2_password".utf8) + [0] + challenge + [0]
-        #expect(MariaProbe.challenge(inSwitch: request) == challenge)
-        for count in 0..<request.count - 1 {
-            #expect(MariaProbe.challenge(inSwitch: Array(request[..<count])) == nil)
+    /// The server greets, asks for the plugin, and then accepts whatever comes.
+    @Test(arguments: [("caching_sha2_password", true), ("sha256_password", false), ("mysql_clear_password", false)])
+    func `a login switches only to MySQL's own plugin`(plugin: String, switches: Bool) throws {
+        let path = FileManager.default.temporaryDirectory.path + "/probe-\(UUID())"
+        defer { unlink(path) }
+        let listener = try #require(LocalSocket.listen(path))
+        defer { close(listener) }
+        Thread.detachNewThread {
+            let client = accept(listener, nil, nil)
+            defer { close(client) }
+            let greeting = [10, 0] + [UInt8](repeating: 7, count: 44)
+            let request = [0xfe] + Array("\(plugin)\0abcdefghijklmnopqrst\0".utf8)
+            for (sequence, payload) in [(UInt8(0), greeting), (2, request), (4, [0, 0, 0, 2, 0, 0, 0])] {
+                let packet = [UInt8(payload.count), 0, 0, sequence] + payload
+                var answer = [UInt8](repeating: 0, count: 256)
+                send(client, packet, packet.count, Int32(MSG_NOSIGNAL))
+                recv(client, &answer, answer.count, 0)
+            }
         }
-        let other = [0xfe] + Array("sha256_password".utf8) + [0] + challenge + [0]
-        #expect(MariaProbe.challenge(inSwitch: other) == nil)
+        let found = MariaProbe.knock(socket: path, user: "u", password: "p", timeoutMilliseconds: 10_000)
+        #expect(found == (switches ? .ready : .silent("no answer to the login")))
     }
 
     @Test func `an error response counts as ready unless the server is shutting down`() {
-        #expect(MariaProbe.judge(error: [0xff, 0x1d, 0x04]) == .notYet("the engine is shutting down"))  // 1053
-        #expect(MariaProbe.judge(error: [0xff, 0x10, 0x04]) == .ready)  // 1040, too many connections
-        #expect(MariaProbe.judge(error: [0xff]) == .silent("invalid MariaDB response"))
+        func judge(_ code: UInt16) -> EngineReadiness {
+            MariaProbe.judge(MySQLServerError(code: code, state: "HY000", message: ""))
+        }
+        #expect(judge(1053) == .notYet("the engine is shutting down"))
+        // Too many connections.
+        #expect(judge(1040) == .ready)
     }
 }

@@ -30,6 +30,28 @@ import Testing
         #expect(login.contains("default_transaction_read_only\0off\0"))
     }
 
+    @Test func `an error in another language does not end the session`() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
+        defer { unlink(path) }
+        let listener = try #require(LocalSocket.listen(path))
+        defer { close(listener) }
+        Thread.detachNewThread {
+            let client = accept(listener, nil, nil)
+            defer { close(client) }
+            let ready: [UInt8] = [90, 0, 0, 0, 5, 73]
+            let fields = Array("SFEHLER\0VERROR\0C42601\0MSyntaxfehler\0\0".utf8)
+            let row: [UInt8] = [68, 0, 0, 0, 11, 0, 1, 0, 0, 0, 1, 49]
+            for answer in [ready, [69, 0, 0, 0, UInt8(4 + fields.count)] + fields + ready, row + ready] {
+                var request = [UInt8](repeating: 0, count: 1024)
+                recv(client, &request, request.count, 0)
+                send(client, answer, answer.count, Int32(MSG_NOSIGNAL))
+            }
+        }
+        let link = try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
+        #expect(throws: EngineError.self) { try link.query("SELEKT") }
+        #expect(try link.query("SELECT 1") == ["1"])
+    }
+
     @Test func `an endless response is an error`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
         defer { unlink(path) }

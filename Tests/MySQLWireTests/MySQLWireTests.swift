@@ -41,6 +41,34 @@ import Testing
         #expect(throws: MySQLWireError.tooLong(1000)) { try reader.read(from: &wire) }
     }
 
+    /// Recorded from MariaDB 10.11.
+    private static let greeting: [UInt8] =
+        [10] + Array("5.5.5-10.11.19-MariaDB-0+deb12u1".utf8) + [0, 4, 0, 0, 0] + Array("+O/;wj.E".utf8)
+        + [0, 0xfe, 0xf7, 0x08, 0x02, 0x00, 0xff, 0x81, 0x15, 0, 0, 0, 0, 0, 0, 0x1d, 0, 0, 0]
+        + Array("N;{{u\\J?<NVB".utf8) + [0] + Array("mysql_native_password".utf8) + [0]
+
+    @Test func `the challenge is assembled from its two parts in a whole greeting of protocol 10`() {
+        func challenge(_ bytes: some Sequence<UInt8>) -> [UInt8]? {
+            try? MySQLHandshake(reading: ByteBuffer(bytes: bytes)).challenge
+        }
+        #expect(challenge(Self.greeting) == Array("+O/;wj.EN;{{u\\J?<NVB".utf8))
+        // The name of the method is not needed.
+        for count in 0..<Self.greeting.count - 22 { #expect(challenge(Self.greeting[..<count]) == nil) }
+        #expect(challenge([9] + Self.greeting.dropFirst()) == nil)
+    }
+
+    @Test func `MySQL asks for its own plugin with a new challenge`() throws {
+        let challenge = Array("abcdefghijklmnopqrst".utf8)
+        let request = ByteBuffer(bytes: [0xfe] + Array("caching_sha2_password".utf8) + [0] + challenge + [0])
+        let expected = MySQLAuthSwitch(plugin: MySQLScrambles.cachingSHA2, challenge: challenge)
+        #expect(try MySQLAuthSwitch(reading: request) == expected)
+    }
+
+    @Test func `a string longer than its packet is rejected`() {
+        var fields = ByteBuffer(bytes: [2, 0x61, 0x62, 0, 9, 0x61])
+        #expect((0..<3).map { _ in fields.readLengthEncodedString() } == ["ab", "", nil])
+    }
+
     @Test func `handshake packets read back`() throws {
         let handshake = MySQLHandshake(
             serverVersion: "8.0.36", connectionID: 77, challenge: Array(1...20), capabilities: .offered,

@@ -64,7 +64,7 @@ import Testing
     private static func serve(_ listener: Listener, _ identity: LocalAuthority.Identity, _ heard: Heard) {
         let client = accept(listener.descriptor, nil, nil)
         defer { close(client) }
-        let greeting = [45, 0, 0, 0, 10, 0] + [UInt8](repeating: 7, count: 43)
+        let greeting = [46, 0, 0, 0, 10, 0] + [UInt8](repeating: 7, count: 44)
         var request = [UInt8](repeating: 0, count: 36)
         guard send(client, greeting, greeting.count, 0) == greeting.count,
             recv(client, &request, request.count, Int32(MSG_WAITALL)) == request.count

@@ -2,6 +2,8 @@
 
 internal import ClientText
 internal import Glibc
+internal import NIOCore
+internal import PostgresWire
 
 /// A session with a PostgreSQL server over its Unix socket: simple queries, one at a time, text results.
 ///
@@ -24,17 +26,12 @@ package final class PostgresLink: EngineLink {
         "lock_timeout": "1s",
     ]
 
-    private let fd: Int32
-    private var isOpen = true
+    /// Nil once closed.
+    private var stream: BlockingStream?
+    private var received = ByteBuffer()
     private var admitted: (account: ReplicationAccount, verifier: String)?
     /// How far the engine had replayed when `checkpoint` was first called.
     private var recovered: UInt64?
-
-    /// The startup parameters that keep a user's login trigger from refusing or recording our sessions. Versions without
-    /// such triggers reject the setting.
-    private static func withoutTriggers(_ majorVersion: Int?) -> [String] {
-        majorVersion ?? 0 >= 17 ? ["event_triggers", "off"] : []
-    }
 
     /// The timeout applies to each call on the socket.
     package init(
@@ -43,24 +40,17 @@ package final class PostgresLink: EngineLink {
         guard let fd = EngineFile.connect(path, timeoutMilliseconds: timeoutMilliseconds) else {
             throw EngineSilence("PostgreSQL is not listening: \(String(cString: strerror(errno)))")
         }
-        self.fd = fd
-        do {
-            try transmit(Self.startupMessage(user: user, database: database, majorVersion: majorVersion))
-            _ = try answer()
-        } catch {
-            Glibc.close(fd)
-            isOpen = false
-            throw error
-        }
+        stream = BlockingStream(owning: fd)
+        try transmit(Self.startupMessage(user: user, database: database, majorVersion: majorVersion))
+        _ = try answer()
     }
 
     deinit { close() }
 
     package func close() {
-        guard isOpen else { return }
-        isOpen = false
-        try? transmit(UInt8(ascii: "X"), [])
-        Glibc.close(fd)
+        var message = ByteBuffer()
+        message.writePostgresEmpty(FrontendMessage.terminate)
+        _ = stream.take()?.write(message)
     }
 
     /// The first row of a statement's result, NULL as nil; empty if there is no row.
@@ -69,7 +59,9 @@ package final class PostgresLink: EngineLink {
 
     /// All rows of a statement's result.
     package func rows(_ text: String) throws -> [[String?]] {
-        try transmit(UInt8(ascii: "Q"), Array(text.utf8) + [0])
+        var message = ByteBuffer()
+        message.writePostgresQuery(text)
+        try transmit(message)
         return try answer()
     }
 
@@ -194,56 +186,66 @@ package final class PostgresLink: EngineLink {
     static func literal(_ text: String) -> String { text.quoted(by: "'") }
     static func identifier(_ text: String) -> String { text.quoted(by: "\"") }
 
-    static func startupMessage(user: String, database: String = "postgres", majorVersion: Int?) -> [UInt8] {
-        let parameters =
-            ["user", user, "database", database] + settings.flatMap { [$0.key, $0.value] }
-            + withoutTriggers(majorVersion)
-        return withLength([0, 3, 0, 0] + parameters.flatMap { Array($0.utf8) + [0] } + [0])
+    static func startupMessage(user: String, database: String = "postgres", majorVersion: Int?) -> ByteBuffer {
+        var pairs = [("user", user), ("database", database)] + settings.map { ($0.key, $0.value) }
+        // A user's login trigger must not refuse or record our sessions. Versions without such triggers reject this.
+        if majorVersion ?? 0 >= 17 { pairs.append(("event_triggers", "off")) }
+        var message = ByteBuffer()
+        StartupParameters(pairs: pairs).write(to: &message)
+        return message
     }
 
-    private static func withLength(_ body: [UInt8]) -> [UInt8] {
-        withUnsafeBytes(of: UInt32(body.count + 4).bigEndian) { Array($0) } + body
-    }
-
-    private func transmit(_ type: UInt8, _ body: [UInt8]) throws { try transmit([type] + Self.withLength(body)) }
-
-    private func transmit(_ packet: [UInt8]) throws {
-        guard send(fd, packet, packet.count, Int32(MSG_NOSIGNAL)) == packet.count else {
-            throw EngineSilence("cannot send to PostgreSQL: \(String(cString: strerror(errno)))")
-        }
+    private func transmit(_ message: ByteBuffer) throws {
+        guard stream?.write(message) == true else { throw Self.lost }
     }
 
     /// Reads up to ReadyForQuery. Throws the first error that the server reports.
     private func answer() throws -> [[String?]] {
         var rows: [[String?]] = []
-        var failure: String?
+        var failure: ServerError?
         var bytes = 0
         while true {
-            let (type, body) = try receive()
-            bytes += 5 + body.count
+            let (kind, message) = try receive()
+            let end = message.writerIndex
+            bytes += end
             guard bytes <= Self.answerBytesMax else { throw EngineSilence("PostgreSQL's response is too long") }
-            switch type {
-            case UInt8(ascii: "Z"):
-                if let failure { throw EngineError("PostgreSQL reported: \(failure)", remedy: "see its log") }
+            switch kind {
+            case BackendMessage.ready:
+                if let failure { throw EngineError("PostgreSQL reported: \(failure.message)", remedy: "see its log") }
                 return rows
-            case UInt8(ascii: "D"): rows.append(Self.values(in: body))
-            case UInt8(ascii: "E"):
-                failure = failure ?? Self.message(in: body)
+            case BackendMessage.dataRow:
+                guard let row = message.postgresTextRow(at: 0, limit: end) else { throw Self.malformed }
+                rows.append(row)
+            case BackendMessage.error:
+                guard let error = try? ServerError(body: message, from: 5, limit: end) else { throw Self.malformed }
                 // A fatal error ends the session without ReadyForQuery; so does one during the login.
-                if Self.field(UInt8(ascii: "S"), in: body) != "ERROR" {
-                    throw Self.fatal(failure ?? "", sqlState: Self.field(UInt8(ascii: "C"), in: body))
-                }
-            case UInt8(ascii: "R") where body.prefix(4) != [0, 0, 0, 0]:
+                guard error.severity == "ERROR" else { throw Self.fatal(error) }
+                failure = failure ?? error
+            case BackendMessage.authentication where message.getInteger(at: 5, as: UInt32.self) != 0:
                 throw EngineError("PostgreSQL asks for a password", remedy: "restart the instance")
             default: break
             }
         }
     }
 
+    /// The next message, with its type and its length in front.
+    private func receive() throws -> (kind: UInt8, message: ByteBuffer) {
+        while true {
+            let header: MessageHeader?
+            do { header = try received.postgresHeader(at: received.readerIndex) } catch { throw Self.malformed }
+            guard header?.total ?? 0 <= Self.messageBytesMax else { throw Self.malformed }
+            if let header, let message = received.readSlice(length: header.total) { return (header.kind, message) }
+            guard stream?.read(into: &received) == true else { throw Self.lost }
+        }
+    }
+
+    private static let lost = EngineSilence("PostgreSQL disconnected or timed out")
+    private static let malformed = EngineSilence("invalid PostgreSQL response")
+
     /// postgresql.org/docs/15/errcodes-appendix.html
-    private static func fatal(_ message: String, sqlState: String?) -> EngineError {
-        let problem = "PostgreSQL reported: \(message)"
-        return switch sqlState {
+    private static func fatal(_ error: ServerError) -> EngineError {
+        let problem = "PostgreSQL reported: \(error.message)"
+        return switch error.code {
         case "28000":
             EngineError(problem, remedy: "restore the master user's name and LOGIN attribute", cause: .loginRefused)
         case "55000": EngineError(problem, remedy: "allow connections to it on the writer", cause: .loginRefused)
@@ -251,48 +253,5 @@ package final class PostgresLink: EngineLink {
         case "3D000": EngineError(problem, remedy: "create it on the writer", cause: .databaseMissing)
         default: EngineError(problem, remedy: "see its log")
         }
-    }
-
-    private func receive() throws -> (type: UInt8, body: [UInt8]) {
-        let head = try receive(exactly: 5)
-        let length = head[1...].reduce(0) { $0 << 8 | Int($1) }
-        guard (4...Self.messageBytesMax).contains(length) else { throw EngineSilence("invalid PostgreSQL response") }
-        return (head[0], try receive(exactly: length - 4))
-    }
-
-    private func receive(exactly count: Int) throws -> [UInt8] {
-        var bytes = [UInt8](repeating: 0, count: count)
-        var done = 0
-        while done < count {
-            let got = bytes.withUnsafeMutableBytes { recv(fd, $0.baseAddress! + done, count - done, 0) }
-            if got < 0 && errno == EINTR { continue }
-            guard got > 0 else { throw EngineSilence(got == 0 ? "PostgreSQL disconnected" : "PostgreSQL timed out") }
-            done += got
-        }
-        return bytes
-    }
-
-    /// DataRow: a count of 2 bytes, then each value after its length of 4 bytes, -1 for NULL.
-    static func values(in row: [UInt8]) -> [String?] {
-        var values: [String?] = []
-        var rest = row.dropFirst(2)
-        while rest.count >= 4 {
-            let length = Int32(bitPattern: rest.prefix(4).reduce(UInt32(0)) { $0 << 8 | UInt32($1) })
-            rest = rest.dropFirst(4)
-            guard length >= 0 else {
-                values.append(nil)
-                continue
-            }
-            values.append(String(decoding: rest.prefix(Int(length)), as: UTF8.self))
-            rest = rest.dropFirst(Int(length))
-        }
-        return values
-    }
-
-    private static func message(in body: [UInt8]) -> String { field(UInt8(ascii: "M"), in: body) ?? "an error" }
-
-    /// A field of an ErrorResponse.
-    static func field(_ type: UInt8, in body: [UInt8]) -> String? {
-        body.split(separator: 0).first { $0.first == type }.map { String(decoding: $0.dropFirst(), as: UTF8.self) }
     }
 }

@@ -5,7 +5,7 @@ internal import Glibc
 
 /// A TLS client that verifies the server's certificate against a CA and an address. For one thread, over a blocking
 /// socket.
-package final class TLSClient {
+final class TLSClient {
     private let connection: OpaquePointer
 
     /// Performs the handshake; nil if verification fails or the socket times out.
@@ -14,7 +14,7 @@ package final class TLSClient {
     ///   - socket: remains owned by the caller
     ///   - host: the name or the address that was connected to
     ///   - authority: the path of the CA certificate
-    package init?(over socket: Int32, host: String, authority: String) {
+    init?(over socket: Int32, host: String, authority: String) {
         bx_openssl_begin()
         // libssl's socket writes can raise SIGPIPE.
         signal(SIGPIPE, SIG_IGN)
@@ -32,15 +32,17 @@ package final class TLSClient {
 
     deinit { SSL_free(connection) }
 
-    /// Returns the number of bytes read; 0 if the connection is no longer usable.
+    /// Like recv(2).
     ///
     /// - Parameter room: not empty
-    package func read(into room: UnsafeMutableRawBufferPointer) -> Int {
-        max(0, Int(SSL_read(connection, room.baseAddress, Int32(clamping: room.count))))
+    func read(into room: UnsafeMutableRawBufferPointer) -> Int {
+        Int(SSL_read(connection, room.baseAddress, Int32(clamping: room.count)))
     }
 
-    /// Returns whether all bytes were written.
-    package func write(_ bytes: [UInt8]) -> Bool {
-        Int(SSL_write(connection, bytes, Int32(clamping: bytes.count))) == bytes.count
+    /// Like send(2).
+    ///
+    /// - Parameter bytes: not empty
+    func write(_ bytes: UnsafeRawBufferPointer) -> Int {
+        Int(SSL_write(connection, bytes.baseAddress, Int32(clamping: bytes.count)))
     }
 }
