@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Foundation
+
 /// A policy string in which `*` matches any text, `?` one character, and `${KEY}` a condition key's value.
 ///
 /// <https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_variables.html>
@@ -45,10 +47,12 @@ package struct IAMPattern: Sendable {
         ignoresCase = reading.ignoresCase
     }
 
-    /// Name lookups use Swift's string equality, which treats the Kelvin sign as K. Patterns must do the same, or that
-    /// sign could bypass a `Deny`.
+    /// Name lookups use Swift's string equality, for which equivalent spellings are the same, such as K and the Kelvin
+    /// sign. Patterns must agree, or such a spelling could bypass a `Deny`.
     private static func scalars(_ text: String, ignoringCase: Bool) -> [Unicode.Scalar] {
-        (ignoringCase ? text.lowercased() : text).unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }
+        let text = ignoringCase ? text.lowercased() : text
+        let isASCII = text.utf8.allSatisfy { $0 < 128 }
+        return Array((isASCII ? text : text.precomposedStringWithCanonicalMapping).unicodeScalars)
     }
 
     /// - Parameter content: what is between the braces

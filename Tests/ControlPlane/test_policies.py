@@ -14,6 +14,7 @@ from test_audit import found
 from test_protocol import code
 
 SUBNETS = ["subnet-1", "subnet-2"]
+LOCKED = {"StringEquals": {"aws:ResourceTag/locked": "yes"}}
 
 
 def statement(effect, action, resource="*", condition=None):
@@ -316,10 +317,10 @@ def test_bad_policies_are_refused(user):
 def test_the_tags_of_a_target_group_count_in_conditions(api, user):
     name = api.rds.create_db_proxy(**proxy(api.name("proxy")))["DBProxy"]["DBProxyName"]
     arn = api.rds.describe_db_proxy_target_groups(DBProxyName=name)["TargetGroups"][0]["TargetGroupArn"]
-    locked = {**statement("Deny", "rds:*"), "Condition": {"StringEquals": {"aws:ResourceTag/locked": "yes"}}}
-    one = user(statement("Allow", "rds:*"), locked)
+    one = user(statement("Allow", "rds:*"), statement("Deny", "rds:*", condition=LOCKED))
     one.client("rds").add_tags_to_resource(ResourceName=arn, Tags=[{"Key": "locked", "Value": "yes"}])
     one.refusal(one.client("rds").remove_tags_from_resource, ResourceName=arn, TagKeys=["locked"])
+    one.refusal(one.client("rds").modify_db_proxy_target_group, DBProxyName=name, TargetGroupName="default")
     api.rds.delete_db_proxy(DBProxyName=name)
 
 
@@ -330,6 +331,31 @@ def test_a_longer_arn_does_not_reach_a_denied_global_cluster(api, user):
     with pytest.raises(ClientError, match="GlobalClusterNotFound"):
         one.client("rds").add_tags_to_resource(ResourceName=arn.replace(name, f"x:{name}"), Tags=[{"Key": "a", "Value": "1"}])
     api.rds.delete_global_cluster(GlobalClusterIdentifier=name)
+
+
+def test_a_deny_by_tag_covers_an_arn_in_upper_case(api, user):
+    name = api.name()
+    arn = api.rds.create_db_cluster(
+        DBClusterIdentifier=name, Engine="aurora-postgresql", MasterUsername="app", MasterUserPassword=PASSWORD,
+        Tags=[{"Key": "locked", "Value": "yes"}])["DBCluster"]["DBClusterArn"]
+    one = user(statement("Allow", "rds:*"), statement("Deny", "rds:*", condition=LOCKED))
+    one.refusal(one.client("rds").describe_db_cluster_snapshots, DBClusterIdentifier=arn.upper())
+    api.delete(name)
+
+
+def test_a_deny_by_tag_covers_the_simulation_of_a_user(api, user):
+    iam, name = api.client("iam"), api.name("admin")
+    arn = iam.create_user(UserName=name, Tags=[{"Key": "locked", "Value": "yes"}])["User"]["Arn"]
+    one = user(statement("Allow", "iam:*"), statement("Deny", "iam:*", condition=LOCKED))
+    one.refusal(one.client("iam").simulate_principal_policy, PolicySourceArn=arn, ActionNames=["rds:DeleteDBCluster"])
+    iam.delete_user(UserName=name)
+
+
+def test_a_protected_tag_key_has_no_other_spelling(api, user):
+    protected = {"ForAnyValue:StringEquals": {"aws:TagKeys": "\u00e9quipe"}}
+    one = user(statement("Allow", "rds:*"), statement("Deny", "rds:*", condition=protected))
+    arn = api.cluster("demo")["DBClusterArn"]
+    one.refusal(one.client("rds").remove_tags_from_resource, ResourceName=arn, TagKeys=["e\u0301quipe"])
 
 
 def test_a_deny_covers_equivalent_spellings(api, user):

@@ -378,6 +378,9 @@ import Testing
         #expect(latest >= end)
         let found = try await fixture.perform("DescribeDBClusterAutomatedBackups", ["DbClusterResourceId": .string(id)])
         #expect(found["DBClusterAutomatedBackups"]?.list?.compactMap { $0["Status"]?.string } == ["retained"])
+        // Authorization takes that member for a name.
+        let misnamed = await refusal("DescribeDBClusterAutomatedBackups", ["DBClusterIdentifier": .string(id)])
+        #expect(misnamed == "DBClusterAutomatedBackupNotFoundFault")
         _ = try await fixture.perform(
             "RestoreDBClusterToPointInTime",
             ["DBClusterIdentifier": "d", "SourceDbClusterResourceId": .string(id), "UseLatestRestorableTime": true])

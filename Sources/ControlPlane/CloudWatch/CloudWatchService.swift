@@ -27,7 +27,6 @@ extension CloudWatchService {
         let prefix = AlarmRecord.arnPrefix(account)
         let tagged = input.string("ResourceARN").map { String($0.trimmingPrefix(prefix)) }
         let names = (input.strings("AlarmNames") ?? []) + [input.string("AlarmName"), tagged].compactMap(\.self)
-        // The lookup treats equivalent Unicode spellings as equal, and policies do not.
-        return names.map { CallResource(arn: prefix + (alarms[$0]?.id ?? $0), tags: alarms[$0]?.tags ?? []) }
+        return names.map { CallResource(arn: prefix + $0, tags: alarms[$0]?.tags ?? []) }
     }
 }

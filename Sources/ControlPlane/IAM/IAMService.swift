@@ -59,7 +59,10 @@ package struct IAMService: HandlerService {
             return [CallResource(arn: arn, tags: state.managedPolicy(arn, account)?.tags ?? [])]
         }
         if operation == "CreatePolicy" { return [CallResource(arn: newARN("policy", input, "PolicyName"))] }
-        if let arn = input.string("PolicySourceArn") { return [CallResource(arn: arn)] }
+        if let arn = input.string("PolicySourceArn") {
+            let identity = state.identities.values.first { $0.arn(account) == arn }
+            return [CallResource(arn: arn, tags: identity?.tags ?? [])]
+        }
         // As on AWS, membership changes are authorized against the group only.
         let isMembership = ["AddUserToGroup", "RemoveUserFromGroup"].contains(operation)
         var found: [CallResource] = []

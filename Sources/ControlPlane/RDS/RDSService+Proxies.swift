@@ -204,7 +204,7 @@ extension RDSService {
         let named = state.proxies[bare]
         let identified = state.proxies.values.first { $0.resourceID == bare }
         // Earlier versions let one proxy's name be another's resource ID.
-        let found = name.hasPrefix("arn:") ? identified ?? named : named ?? identified
+        let found = name.contains(":") ? identified ?? named : named ?? identified
         guard let found else { throw fault("DBProxyNotFoundFault", "DB Proxy \(name.prefix(100)) not found.") }
         return found
     }

@@ -120,7 +120,7 @@ extension RDSService {
 
     private func describeDefaultEndpoint(of proxy: ProxyRecord) -> AWSValue {
         var record = ProxyEndpointRecord(
-            id: Self.defaultProxyEndpoint, resourceID: "\(proxy.resourceID)-default", proxy: proxy.id,
+            id: Self.defaultProxyEndpoint, resourceID: proxy.defaultID, proxy: proxy.id,
             isReadOnly: false, created: proxy.created, subnets: proxy.subnets, securityGroups: proxy.securityGroups,
             tags: [])
         (record.status, record.host, record.networkHost) = (proxy.status, proxy.host, proxy.networkHost)

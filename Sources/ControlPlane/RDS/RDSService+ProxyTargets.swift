@@ -149,7 +149,7 @@ extension RDSService {
         if let query = proxy.pool.initQuery { pool["InitQuery"] = .string(query) }
         return [
             "DBProxyName": .string(proxy.id), "TargetGroupName": "default", "IsDefault": true,
-            "TargetGroupArn": .string(account.arn(.targetGroup, "\(proxy.resourceID)-default")),
+            "TargetGroupArn": .string(account.arn(.targetGroup, proxy.defaultID)),
             "Status": .string(proxy.status.rawValue), "ConnectionPoolConfig": .structure(pool),
             "CreatedDate": .timestamp(proxy.created), "UpdatedDate": .timestamp(proxy.pool.updated),
         ]

@@ -74,6 +74,14 @@ extension RDSService {
             let owner = clusters.first { $0.resourceID.lowercased() == id }
             found.append(CallResource(arn: account.arn(.cluster, owner?.id ?? id), tags: owner?.tags ?? []))
         }
+        if operation == "DescribeDBClusterAutomatedBackups", let name = input.string("DBClusterIdentifier") {
+            let former = state.retainedBackups.values.map(\.cluster).filter { $0.id == name.lowercased() }
+            found += former.map { CallResource(arn: account.arn(.cluster, $0.id), tags: $0.tags) }
+        }
+        let isAboutTargets = Self.proxyTargetHandlers[operation] != nil
+        if isAboutTargets, let proxy = try? proxy(input.required("DBProxyName"), in: state) {
+            found.append(resource(.targetGroup, proxy.defaultID, in: state))
+        }
         if let arn = input.string("ResourceName") { found.append(resource(tagged: arn, in: state)) }
         if found.isEmpty { found = [CallResource(arn: Self.lists[operation].map { account.arn($0, "*") } ?? "*")] }
         return try await found + proxyCredentials(of: operation, input, in: state) + keyResources(of: operation, input)

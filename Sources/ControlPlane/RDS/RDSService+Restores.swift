@@ -191,9 +191,9 @@ extension RDSService {
         var backups = sources(in: state).filter { $0.window != nil }
         for member in ["DbClusterResourceId", "DBClusterIdentifier"] {
             guard let name = input.nonEmpty(member)?.lowercased() else { continue }
-            // As in the authorization, a name does not stand for a resource ID.
+            // Each member means only what it means to the authorization.
             backups = backups.filter {
-                $0.cluster.resourceID.lowercased() == name || member == "DBClusterIdentifier" && $0.cluster.id == name
+                name == (member == "DBClusterIdentifier" ? $0.cluster.id : $0.cluster.resourceID.lowercased())
             }
             guard !backups.isEmpty else { throw noBackup(of: name) }
         }

@@ -79,11 +79,11 @@ extension RDSService {
         }
     }
 
-    /// The proxy that owns a default target group or endpoint, whose id is the proxy's resource ID plus `-default`.
+    /// The proxy that owns a default target group or endpoint.
     private func taggedProxy(
         _ name: String, in state: DesiredState, fault shape: String
     ) throws(AWSError) -> ProxyRecord {
-        guard let found = state.proxies.values.first(where: { "\($0.resourceID)-default" == name.lowercased() }) else {
+        guard let found = state.proxies.values.first(where: { $0.defaultID == name.lowercased() }) else {
             throw fault(shape, "\(name.prefix(100)) not found.")
         }
         return found

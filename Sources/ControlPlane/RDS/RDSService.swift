@@ -108,7 +108,8 @@ package struct RDSService: HandlerService {
 
     /// The lower-case resource name from a name or an ARN of the given type.
     func bareName(_ text: String, _ type: RDSResourceType) -> String {
-        (account.name(of: type, inARN: text) ?? text).lowercased()
+        let text = text.lowercased()
+        return account.name(of: type, inARN: text) ?? text
     }
 
     /// The programs that a cluster, or a copy of its data, needs.

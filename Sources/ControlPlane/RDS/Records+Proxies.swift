@@ -99,6 +99,9 @@ package struct ProxyEndpointRecord: StateRecord {
 }
 
 extension ProxyRecord {
+    /// The name of its target group and of its default endpoint in their ARNs.
+    var defaultID: String { "\(resourceID)-default" }
+
     /// The permitted logins. Without `Auth`, only the target's master user may log in.
     var allowedLogins: [Login] { logins.isEmpty ? [Login()] : logins }
 
