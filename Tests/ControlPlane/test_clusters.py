@@ -289,6 +289,34 @@ def test_parameters_that_the_engine_rejects(api):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("remedy", ["reboot", "replace"])
+def test_a_clone_whose_engine_rejects_its_parameters(api, postgres, remedy):
+    rds, name, group = api.rds, api.name(), api.name("pg")
+    rds.create_db_parameter_group(DBParameterGroupName=group, DBParameterGroupFamily="aurora-postgresql15", Description="d")
+    rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
+        {"ParameterName": "timezone", "ParameterValue": "Europe/Berln", "ApplyMethod": "pending-reboot"}])
+    rds.restore_db_cluster_to_point_in_time(
+        DBClusterIdentifier=name, SourceDBClusterIdentifier=postgres, RestoreType="copy-on-write", UseLatestRestorableTime=True)
+    api.wait("db_cluster_available", DBClusterIdentifier=name)
+    member = {"DBClusterIdentifier": name, "Engine": "aurora-postgresql", "DBInstanceClass": "db.t3.medium"}
+    instance = f"{name}-1"
+    rds.create_db_instance(DBInstanceIdentifier=instance, DBParameterGroupName=group, **member)
+    until("the instance fails", lambda: api.instance(instance)["DBInstanceStatus"] == "incompatible-parameters", 90)
+    if remedy == "reboot":
+        rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
+        rds.reboot_db_instance(DBInstanceIdentifier=instance)
+    else:
+        instance = f"{name}-2"
+        rds.create_db_instance(DBInstanceIdentifier=instance, **member)
+        rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
+        api.wait("db_instance_deleted", DBInstanceIdentifier=f"{name}-1")
+    until("an instance serves", lambda: api.instance(instance)["DBInstanceStatus"] == "available", 90)
+    assert ask(api, name, "SELECT 1", dbname="postgres") == 1
+    api.delete(name)
+    rds.delete_db_parameter_group(DBParameterGroupName=group)
+
+
+@pytest.mark.long
 def test_a_bad_parameter_exposed_by_a_failover_can_be_reverted(api):
     """A running engine ignores an invalid value, but its successor fails to start with it."""
     rds, group = api.rds, api.name("pg")

@@ -88,3 +88,24 @@ def test_a_failed_upgrade_is_reported_by_an_event(api, older, newer):
     check_version(api, name, older)
     assert any("cannot be upgraded" in text and "reg*" in text for text in api.messages(name, "db-cluster"))
     api.delete(name)
+
+
+def test_a_reboot_ends_an_upgrade_whose_engine_rejects_its_parameters(api, older, newer):
+    """The running engine has ignored the invalid value, and even the rollback cannot start with it."""
+    rds, group = api.rds, api.name("pg")
+    rds.create_db_parameter_group(DBParameterGroupName=group, DBParameterGroupFamily=f"{ENGINE}{older.major}", Description="d")
+    name = api.create()
+    instance = f"{name}-1"
+    rds.modify_db_instance(DBInstanceIdentifier=instance, DBParameterGroupName=group, ApplyImmediately=True)
+    rds.reboot_db_instance(DBInstanceIdentifier=instance)
+    wait_available(api, name)
+    rds.modify_db_parameter_group(DBParameterGroupName=group, Parameters=[
+        {"ParameterName": "timezone", "ParameterValue": "Europe/Berln", "ApplyMethod": "immediate"}])
+    until("it is applied", lambda: api.instance(instance)["DBParameterGroups"][0]["ParameterApplyStatus"] == "in-sync")
+    upgrade(api, name, newer, DBInstanceParameterGroupName=f"default.{ENGINE}{newer.major}")
+    until("the recovery fails", lambda: "recovery of the data ended" in str(api.region.status()), 90)
+    rds.reset_db_parameter_group(DBParameterGroupName=group, ResetAllParameters=True)
+    rds.reboot_db_instance(DBInstanceIdentifier=instance)
+    until("the cluster serves", lambda: api.cluster(name)["Status"] == api.instance(instance)["DBInstanceStatus"] == "available", 120)
+    check_version(api, name, older)
+    api.delete(name)

@@ -57,6 +57,16 @@ import Testing
         #expect(targets == [["17.6"], []])
     }
 
+    @Test(.mustEnd, arguments: [false, true])
+    func `a reboot waits for an upgrade unless the engine fails to start`(fails: Bool) async throws {
+        await plane.obstruct(fails ? "the engine's recovery of the data ended with status 1" : "converting")
+        try await modify(Self.to17)
+        _ = try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "i"])
+        try await fixture.reconcile(plane, for: .milliseconds(300))
+        #expect(cluster?.status == .upgrading)
+        #expect(try await (plane.observe().first?.writer?.generation == instance?.generation) == fails)
+    }
+
     @Test(.mustEnd) func `an upgrade changes the version and the default groups, and needs no reboot`() async throws {
         let generation = instance?.generation
         let answer = try await modify(Self.to17)["DBCluster"]

@@ -19,11 +19,14 @@ extension Reconciler {
         let found = observed.first { $0.id == cluster.planeID }
         switch instance.status {
         case .creating, .rebooting, .modifying, .starting, .incompatibleParameters:
-            if cluster.status == .failingOver, instance.status == .rebooting, isWriter(instance, cluster) {
+            if cluster.status == .failingOver, instance.status.isComingUp, isWriter(instance, cluster) {
                 return try await judgeFailure(of: instance, found?.instance(instance.planeID))
             }
             // Leave the instances alone while the data plane moves the writer.
-            guard ![.creating, .failingOver, .backtracking, .upgrading].contains(cluster.status) else { return }
+            guard ![.creating, .failingOver].contains(cluster.status) else { return }
+            // A reboot waits for a backtrack or an upgrade, unless these need it to get other parameters.
+            let isFailing = found?.instance(instance.planeID)?.isFailing == true
+            guard ![.backtracking, .upgrading].contains(cluster.status) || isFailing else { return }
             // An instance with incompatible parameters is left alone, unless it has come up after all.
             guard instance.status != .incompatibleParameters || serving(instance, found) != nil else { return }
             try await bringUp(instance, cluster, found)
@@ -77,7 +80,9 @@ extension Reconciler {
         _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
     ) async throws {
         // An instance created after the writer was stopped has nobody to follow. The data plane promotes it.
-        if isWriter(instance, cluster), found?.isStopped != true {
+        // The same goes for a writer that fails to fill the volume.
+        let failsToFill = found?.isFilled == false && found?.writer?.isFailing == true
+        if isWriter(instance, cluster), found?.isStopped != true, !failsToFill {
             let others = others(of: instance)
             let heirs = others.filter { $0.status != .deleting }
             if !heirs.isEmpty, heirs.allSatisfy({ $0.status == .incompatibleParameters }) {
@@ -194,9 +199,7 @@ extension Reconciler {
 
     /// Marks an instance `incompatibleParameters` if its engine has kept exiting since it got new settings.
     private func judgeFailure(of instance: InstanceRecord, _ found: ObservedCluster.Instance?) async throws {
-        guard let found, found.generation == instance.generation, let reason = found.reason,
-            ExitReason.isReported(in: reason)
-        else {
+        guard let found, found.generation == instance.generation, found.isFailing, let reason = found.reason else {
             failingSince[instance.id] = nil
             return
         }
@@ -265,4 +268,9 @@ extension InstanceRecord {
     /// Whether the data plane has had the instance, and the API is not the one creating it. If such an instance is
     /// missing, `borealis instance remove` has removed it.
     var mustExist: Bool { generation == 0 || status == .available || (status != .creating && host != nil) }
+}
+
+extension ObservedCluster.Instance {
+    /// Whether its engine has exited in a way that its settings may have caused.
+    fileprivate var isFailing: Bool { reason.map(ExitReason.isReported) == true }
 }

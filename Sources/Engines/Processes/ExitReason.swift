@@ -5,6 +5,9 @@
 package enum ExitReason {
     package static let engine = "the engine ended"
     package static let filling = "filling the volume ended"
+    package static let recovery = "the engine's recovery of the data ended"
 
-    package static func isReported(in reason: String) -> Bool { reason.contains(engine) || reason.contains(filling) }
+    package static func isReported(in reason: String) -> Bool {
+        [engine, filling, recovery].contains { reason.contains($0) }
+    }
 }

@@ -70,7 +70,7 @@ extension InstanceRunner {
         try killLeftovers()
         guard exit == .code(0) else {
             throw RegionError(
-                "the engine's recovery of the data ended with \(exit): \(lastLine(of: engine.logFile))",
+                "\(ExitReason.recovery) with \(exit): \(lastLine(of: engine.logFile))",
                 remedy: "read \(engine.logFile)" + (alternative.map { "; \($0)" } ?? ""))
         }
     }

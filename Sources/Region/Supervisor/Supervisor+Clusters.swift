@@ -272,8 +272,10 @@ extension Supervisor {
     }
 
     /// The cluster that must fail over before an instance is removed: the one it writes, if that has a running reader.
+    /// No reader runs before the volume is filled.
     func clusterToFailOver(from id: String) throws -> String? {
-        guard let cluster = try setup.metadata.clusters().first(where: { $0.writer == id }) else { return nil }
+        guard let cluster = try setup.metadata.clusters().first(where: { $0.writer == id }), cluster.state == .available
+        else { return nil }
         let running = try setup.metadata.instances(of: cluster.id).filter(\.isRunning).map(\.id)
         return running.contains(id) && running.count > 1 ? cluster.id : nil
     }
