@@ -41,9 +41,7 @@ extension Backups {
         let newest = points.last?.time ?? 0
         // If the clock was set back, some times occur twice: use the last occurrence.
         if let live, newest < time ?? .max || newest > Self.now {
-            guard live.state == .available else {
-                throw RegionError("\(live.id) is still being created", remedy: "wait until it is available")
-            }
+            try live.checkIsFilled()
             let made = try backUp(live, atLeast: end(live))
             if time.map(made.holds(time:)) ?? true { return origin(volume, made.lsn, time, note) }
             points.append(made)

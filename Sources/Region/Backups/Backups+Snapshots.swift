@@ -53,9 +53,7 @@ extension Backups {
                 "invalid snapshot name `\(name)`",
                 remedy: "use lower-case letters, digits and single hyphens, starting with a letter")
         }
-        guard cluster.state == .available else {
-            throw RegionError("\(cluster.id) is still being created", remedy: "wait until it is available")
-        }
+        try cluster.checkIsFilled()
         guard try knownSnapshots()[name] == nil else { return }
         let new: Request? = state.withLock { state in
             let known = state.requests[name]

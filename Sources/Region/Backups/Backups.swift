@@ -286,9 +286,7 @@ final class Backups: Sendable {
     }
 
     func note(of cluster: ClusterRecord) throws -> ClusterNote {
-        guard let volume = try setup.metadata.volumes().first(where: { $0.id == cluster.volume }) else {
-            throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
-        }
+        let volume = try setup.metadata.volume(of: cluster)
         var note = ClusterNote(
             region: region, cluster: cluster.id, engine: cluster.engine.rawValue, port: cluster.port,
             superuser: cluster.superuser, password: cluster.password, dataKey: volume.dataKey,

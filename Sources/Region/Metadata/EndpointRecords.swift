@@ -28,12 +28,6 @@ extension EndpointRecord {
 }
 
 extension MetadataStore {
-    static let endpointSchema = """
-        CREATE TABLE endpoint (
-            id TEXT PRIMARY KEY, cluster TEXT NOT NULL REFERENCES cluster (id) ON DELETE CASCADE, kind TEXT NOT NULL,
-            host TEXT NOT NULL, members TEXT, excluded TEXT NOT NULL DEFAULT '[]') STRICT;
-        """
-
     package func endpoints() throws -> [EndpointRecord] {
         try remembered(\.endpoints) { db in
             try Row.fetchAll(db, sql: "SELECT * FROM endpoint ORDER BY id").map { row in
@@ -49,16 +43,14 @@ extension MetadataStore {
     }
 
     package func save(_ endpoint: EndpointRecord) throws {
-        try database.write {
-            try $0.execute(
-                sql: """
-                    INSERT OR REPLACE INTO endpoint (id, cluster, kind, host, members, excluded) VALUES (?, ?, ?, ?, ?, ?)
-                    """,
-                arguments: [
-                    endpoint.id, endpoint.cluster, endpoint.kind.rawValue, endpoint.host,
-                    try endpoint.members.map { try Self.text($0) }, try Self.text(endpoint.excluded),
-                ])
-        }
+        try execute(
+            """
+            INSERT OR REPLACE INTO endpoint (id, cluster, kind, host, members, excluded) VALUES (?, ?, ?, ?, ?, ?)
+            """,
+            [
+                endpoint.id, endpoint.cluster, endpoint.kind.rawValue, endpoint.host,
+                try endpoint.members.map { try Self.text($0) }, try Self.text(endpoint.excluded),
+            ])
     }
 
     package func removeEndpoint(_ id: String) throws {

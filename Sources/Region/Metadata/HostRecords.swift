@@ -29,11 +29,6 @@ package struct HostRecord: Sendable, Equatable, CustomStringConvertible {
 }
 
 extension MetadataStore {
-    static let hostSchema = """
-        CREATE TABLE host (zone TEXT PRIMARY KEY, address TEXT) STRICT;
-        ALTER TABLE instance ADD COLUMN port INTEGER;
-        """
-
     package func hosts() throws -> [HostRecord] {
         try database.read { db in
             try Row.fetchAll(db, sql: "SELECT zone, address FROM host ORDER BY zone").map { row in

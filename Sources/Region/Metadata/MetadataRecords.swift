@@ -211,3 +211,11 @@ package struct GroupRecord: Sendable, Equatable {
         self.membership = membership
     }
 }
+
+extension ClusterRecord {
+    func checkIsFilled() throws {
+        guard state == .available else {
+            throw RegionError("\(id) is still being created", remedy: "wait until it is available")
+        }
+    }
+}

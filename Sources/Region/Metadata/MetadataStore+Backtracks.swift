@@ -7,15 +7,6 @@ internal import VolumeModel
 
 /// The volumes that clusters used before backtracks. Times are microseconds since 1970.
 extension MetadataStore {
-    static let backtrackSchema = """
-        CREATE TABLE backtrack (
-            id TEXT PRIMARY KEY, cluster TEXT NOT NULL, volume TEXT NOT NULL, since INTEGER NOT NULL,
-            until INTEGER NOT NULL, moment INTEGER NOT NULL, earliest INTEGER NOT NULL) STRICT;
-        ALTER TABLE cluster ADD COLUMN since INTEGER NOT NULL DEFAULT 0;
-        ALTER TABLE cluster ADD COLUMN start INTEGER NOT NULL DEFAULT 0;
-        ALTER TABLE cluster ADD COLUMN backtrackSeconds INTEGER NOT NULL DEFAULT 0;
-        UPDATE cluster SET since = CAST(strftime('%s', 'now') AS INTEGER) * 1000000;
-        """
     /// The minimum time for which storage nodes keep a cluster's pre-backtrack volume.
     private static let keptSeconds = 86_400
     /// Backups are kept for 35 days, and the volume history that identifies them must last as long.
@@ -23,10 +14,7 @@ extension MetadataStore {
 
     /// - Parameter seconds: the backtrack window, which backups cover where necessary
     package func setBacktrack(seconds: Int, cluster: String) throws {
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE cluster SET backtrackSeconds = ? WHERE id = ?", arguments: [seconds, cluster])
-        }
+        try execute("UPDATE cluster SET backtrackSeconds = ? WHERE id = ?", [seconds, cluster])
     }
 
     /// A cluster's backtracks, oldest first even if the clock was set back between them.

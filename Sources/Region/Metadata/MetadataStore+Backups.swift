@@ -17,14 +17,8 @@ package struct FormerVolume: Sendable, Equatable {
 /// Records which backups may be deleted. An explicit record is required, because the metadata may be an older copy that
 /// lacks a cluster whose backups are still needed.
 extension MetadataStore {
-    static let formerVolumeSchema = """
-        CREATE TABLE formerVolume (id TEXT PRIMARY KEY, backupDays INTEGER NOT NULL, keptUntil INTEGER NOT NULL) STRICT;
-        """
-
     package func setBackupDays(_ days: Int, cluster: String) throws {
-        try database.write {
-            try $0.execute(sql: "UPDATE cluster SET backupDays = ? WHERE id = ?", arguments: [days, cluster])
-        }
+        try execute("UPDATE cluster SET backupDays = ? WHERE id = ?", [days, cluster])
     }
 
     /// Runs in the transaction that deletes the cluster. A cluster that was never filled has no backups.
@@ -49,16 +43,11 @@ extension MetadataStore {
 
     /// Expires all backups except snapshots of a deleted cluster's last volume, and of those it had before.
     package func endRetention(of volume: String) throws {
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE formerVolume SET keptUntil = 0 WHERE ? IN (id, lastVolume)", arguments: [volume])
-        }
+        try execute("UPDATE formerVolume SET keptUntil = 0 WHERE ? IN (id, lastVolume)", [volume])
     }
 
     /// Deletes the record once the object store holds nothing of the volume.
     package func forget(_ former: FormerVolume) throws {
-        try database.write {
-            try $0.execute(sql: "DELETE FROM formerVolume WHERE id = ?", arguments: ["\(former.id)"])
-        }
+        try execute("DELETE FROM formerVolume WHERE id = ?", ["\(former.id)"])
     }
 }

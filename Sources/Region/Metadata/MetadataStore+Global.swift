@@ -6,13 +6,9 @@ internal import Keyring
 
 /// Clusters' roles in global clusters. They are sealed because they contain other regions' passwords.
 extension MetadataStore {
-    static let globalSchema = "ALTER TABLE cluster ADD COLUMN global BLOB"
-
     func setGlobalPart(_ part: WrappedKey, cluster: String) throws {
         let data = try JSONEncoder().encode(part)
-        try database.write {
-            try $0.execute(sql: "UPDATE cluster SET global = ? WHERE id = ?", arguments: [data, cluster])
-        }
+        try execute("UPDATE cluster SET global = ? WHERE id = ?", [data, cluster])
     }
 
     /// Resets a filled cluster so that it is refilled on a new volume. Its backups are kept as if it had been removed,

@@ -15,7 +15,7 @@ package import VolumeModel
 /// groups.
 ///
 /// Only the supervisor writes it. It holds no secret in the clear: data keys and passwords are sealed by the key
-/// provider. The schema only grows, by migrations that are never changed once released.
+/// provider.
 package final class MetadataStore: Sendable {
     let database: DatabaseQueue
     /// Held while writing files derived from the metadata, so that the newest state is written last.
@@ -60,117 +60,6 @@ package final class MetadataStore: Sendable {
         }
     }
 
-    private static var migrator: DatabaseMigrator {
-        var migrator = DatabaseMigrator()
-        migrator.registerMigration("1") { db in
-            try db.execute(
-                sql: """
-                    CREATE TABLE setting (name TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
-                    CREATE TABLE volume (
-                        id TEXT PRIMARY KEY, groupBytes INTEGER NOT NULL, chunkBytes INTEGER NOT NULL,
-                        dataKey BLOB NOT NULL, created TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP) STRICT;
-                    CREATE TABLE cluster (
-                        id TEXT PRIMARY KEY, engine TEXT NOT NULL, volume TEXT NOT NULL REFERENCES volume (id),
-                        state TEXT NOT NULL, host TEXT NOT NULL, port INTEGER NOT NULL, superuser TEXT NOT NULL,
-                        password BLOB NOT NULL, created TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP) STRICT;
-                    CREATE TABLE engineSetting (
-                        cluster TEXT NOT NULL REFERENCES cluster (id), name TEXT NOT NULL, value TEXT NOT NULL,
-                        PRIMARY KEY (cluster, name)) STRICT;
-                    CREATE TABLE instance (id TEXT PRIMARY KEY, cluster TEXT NOT NULL REFERENCES cluster (id)) STRICT;
-                    CREATE TABLE node (
-                        id TEXT PRIMARY KEY, role TEXT NOT NULL, host TEXT NOT NULL, port INTEGER NOT NULL) STRICT;
-                    CREATE TABLE protectionGroup (
-                        volume TEXT NOT NULL REFERENCES volume (id), number INTEGER NOT NULL,
-                        membershipEpoch INTEGER NOT NULL, sets TEXT NOT NULL, PRIMARY KEY (volume, number)) STRICT;
-                    """)
-        }
-        migrator.registerMigration("2") { db in
-            try db.execute(
-                sql: """
-                    ALTER TABLE node ADD COLUMN state TEXT NOT NULL DEFAULT 'member';
-                    ALTER TABLE node ADD COLUMN replaces TEXT;
-                    ALTER TABLE node ADD COLUMN directory TEXT;
-                    """)
-        }
-        migrator.registerMigration("control plane") { db in
-            try db.execute(
-                sql: """
-                    ALTER TABLE cluster ADD COLUMN isManaged INTEGER NOT NULL DEFAULT 0;
-                    ALTER TABLE instance ADD COLUMN isRunning INTEGER NOT NULL DEFAULT 1;
-                    ALTER TABLE instance ADD COLUMN generation INTEGER NOT NULL DEFAULT 0;
-                    ALTER TABLE instance ADD COLUMN settings TEXT NOT NULL DEFAULT '{}';
-                    """)
-        }
-        migrator.registerMigration("readers") { db in
-            try db.execute(
-                sql: """
-                    ALTER TABLE cluster ADD COLUMN writer TEXT;
-                    ALTER TABLE cluster ADD COLUMN failover TEXT;
-                    ALTER TABLE instance ADD COLUMN host TEXT NOT NULL DEFAULT '';
-                    ALTER TABLE instance ADD COLUMN zone TEXT NOT NULL DEFAULT '';
-                    ALTER TABLE instance ADD COLUMN tier INTEGER NOT NULL DEFAULT 1;
-                    ALTER TABLE instance ADD COLUMN memoryBytes INTEGER NOT NULL DEFAULT 0;
-                    ALTER TABLE instance ADD COLUMN number INTEGER NOT NULL DEFAULT 1;
-                    UPDATE cluster SET writer = (SELECT min(id) FROM instance WHERE instance.cluster = cluster.id);
-                    """)
-        }
-        migrator.registerMigration("endpoints") { db in try db.execute(sql: Self.endpointSchema) }
-        migrator.registerMigration("classes") { db in
-            try db.execute(sql: "ALTER TABLE instance ADD COLUMN class TEXT NOT NULL DEFAULT ''")
-        }
-        migrator.registerMigration("removed volumes") { db in
-            // Before this migration, a volume's row remained after its cluster was deleted.
-            try db.execute(
-                sql: """
-                    ALTER TABLE volume ADD COLUMN isRemoved INTEGER NOT NULL DEFAULT 0;
-                    UPDATE volume SET isRemoved = 1 WHERE id NOT IN (SELECT volume FROM cluster);
-                    """)
-        }
-        migrator.registerMigration("backups") { db in
-            try db.execute(
-                sql: """
-                    ALTER TABLE cluster ADD COLUMN origin TEXT;
-                    ALTER TABLE cluster ADD COLUMN backupDays INTEGER NOT NULL DEFAULT 1;
-                    """)
-        }
-        migrator.registerMigration("former volumes") { db in try db.execute(sql: Self.formerVolumeSchema) }
-        migrator.registerMigration("network") { db in try db.execute(sql: Self.networkSchema) }
-        migrator.registerMigration("security groups") { db in
-            try db.execute(sql: "ALTER TABLE cluster ADD COLUMN allowed TEXT")
-        }
-        migrator.registerMigration("pausing") { db in try db.execute(sql: Self.pausingSchema) }
-        migrator.registerMigration("clones") { db in
-            try db.execute(sql: "ALTER TABLE volume ADD COLUMN isUnfinished INTEGER NOT NULL DEFAULT 0")
-        }
-        migrator.registerMigration("hosts") { db in try db.execute(sql: Self.hostSchema) }
-        migrator.registerMigration("backtrack") { db in try db.execute(sql: Self.backtrackSchema) }
-        migrator.registerMigration("global clusters") { db in try db.execute(sql: Self.globalSchema) }
-        migrator.registerMigration("token logins") { db in
-            try db.execute(sql: "ALTER TABLE cluster ADD COLUMN logins BLOB")
-        }
-        migrator.registerMigration("accounts") { db in
-            let numbers = EngineAccounts.numbers
-            try db.execute(
-                sql: """
-                    ALTER TABLE cluster ADD COLUMN account INTEGER NOT NULL DEFAULT 0;
-                    UPDATE cluster SET account = \(numbers.lowerBound) + abs(random() % \(numbers.count));
-                    CREATE UNIQUE INDEX cluster_account ON cluster (account);
-                    """)
-        }
-        migrator.registerMigration("major versions") { db in
-            try db.execute(
-                sql: """
-                    ALTER TABLE cluster ADD COLUMN majorVersion INTEGER;
-                    ALTER TABLE cluster ADD COLUMN upgrade TEXT;
-                    ALTER TABLE backtrack ADD COLUMN majorVersion INTEGER;
-                    """)
-        }
-        migrator.registerMigration("last volumes") { db in
-            try db.execute(sql: "ALTER TABLE formerVolume ADD COLUMN lastVolume TEXT")
-        }
-        return migrator
-    }
-
     /// Returns a cached list, rereading it only after a write. Relies on this connection being the only writer.
     func remembered<Record: Sendable>(
         _ list: WritableKeyPath<Lists, [Record]?>, _ read: (Database) throws -> [Record]
@@ -187,6 +76,17 @@ package final class MetadataStore: Sendable {
         }
     }
 
+    /// Runs one statement in a transaction of its own.
+    ///
+    /// - Returns: whether a row has changed
+    @discardableResult
+    func execute(_ sql: String, _ arguments: StatementArguments) throws -> Bool {
+        try database.write { db in
+            try db.execute(sql: sql, arguments: arguments)
+            return db.changesCount > 0
+        }
+    }
+
     // MARK: - Settings
 
     package func setting(_ name: String) throws -> String? {
@@ -196,9 +96,7 @@ package final class MetadataStore: Sendable {
     }
 
     package func set(_ name: String, to value: String) throws {
-        try database.write {
-            try $0.execute(sql: "INSERT OR REPLACE INTO setting (name, value) VALUES (?, ?)", arguments: [name, value])
-        }
+        try execute("INSERT OR REPLACE INTO setting (name, value) VALUES (?, ?)", [name, value])
     }
 
     // MARK: - Volumes
@@ -212,6 +110,13 @@ package final class MetadataStore: Sendable {
                 )
             }
         }
+    }
+
+    func volume(of cluster: ClusterRecord) throws -> VolumeRecord {
+        guard let found = try volumes().first(where: { $0.id == cluster.volume }) else {
+            throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
+        }
+        return found
     }
 
     /// Volumes that no cluster has any more; storage nodes may still hold them.
@@ -258,20 +163,14 @@ package final class MetadataStore: Sendable {
     ///
     /// - Parameter volume: nil selects all unfinished volumes
     package func giveUp(_ volume: VolumeID?) throws {
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE volume SET isRemoved = 1, isUnfinished = 0 WHERE isUnfinished AND id = ifnull(?, id)",
-                arguments: [volume.map { "\($0)" }])
-        }
+        try execute(
+            "UPDATE volume SET isRemoved = 1, isUnfinished = 0 WHERE isUnfinished AND id = ifnull(?, id)",
+            [volume.map { "\($0)" }])
     }
 
     /// Stores a rewrapped data key.
     package func update(dataKey: WrappedKey, of volume: VolumeID) throws {
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE volume SET dataKey = ? WHERE id = ?",
-                arguments: [try JSONEncoder().encode(dataKey), "\(volume)"])
-        }
+        try execute("UPDATE volume SET dataKey = ? WHERE id = ?", [try JSONEncoder().encode(dataKey), "\(volume)"])
     }
 
     // MARK: - Clusters
@@ -332,11 +231,9 @@ package final class MetadataStore: Sendable {
     }
 
     package func setState(_ state: ClusterRecord.State, cluster: String) throws {
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
-                arguments: [state.rawValue, Int64(Date().microseconds), cluster])
-        }
+        try execute(
+            "UPDATE cluster SET state = ?, since = ? WHERE id = ?",
+            [state.rawValue, Int64(Date().microseconds), cluster])
     }
 
     /// Records the major version of a cluster, and of its former volumes, if that is not known yet.
@@ -351,24 +248,18 @@ package final class MetadataStore: Sendable {
     }
 
     package func setPort(_ port: Int, cluster: String) throws {
-        try database.write {
-            try $0.execute(sql: "UPDATE cluster SET port = ? WHERE id = ?", arguments: [port, cluster])
-        }
+        try execute("UPDATE cluster SET port = ? WHERE id = ?", [port, cluster])
     }
 
     /// - Parameter allowed: as in `ClusterRecord`
     package func setAllowed(_ allowed: [AddressRange]?, cluster: String) throws {
         let text = try allowed.map { try Self.text($0) }
-        try database.write {
-            try $0.execute(sql: "UPDATE cluster SET allowed = ? WHERE id = ?", arguments: [text, cluster])
-        }
+        try execute("UPDATE cluster SET allowed = ? WHERE id = ?", [text, cluster])
     }
 
     package func set(logins: WrappedKey?, of cluster: String) throws {
         let sealed = try logins.map { try JSONEncoder().encode($0) }
-        try database.write {
-            try $0.execute(sql: "UPDATE cluster SET logins = ? WHERE id = ?", arguments: [sealed, cluster])
-        }
+        try execute("UPDATE cluster SET logins = ? WHERE id = ?", [sealed, cluster])
     }
 
     /// Points a cluster that was never completely created at a fresh volume. The old one is removed.
@@ -390,11 +281,7 @@ package final class MetadataStore: Sendable {
 
     /// Stores a rewrapped password.
     package func update(password: WrappedKey, of cluster: String) throws {
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE cluster SET password = ? WHERE id = ?",
-                arguments: [try JSONEncoder().encode(password), cluster])
-        }
+        try execute("UPDATE cluster SET password = ? WHERE id = ?", [try JSONEncoder().encode(password), cluster])
     }
 
     package func engineSettings(cluster: String) throws -> [String: String] {
@@ -522,16 +409,12 @@ package final class MetadataStore: Sendable {
     package func save(_ group: GroupRecord) throws -> Bool {
         let names = group.membership.sets.map { $0.map { "\($0)" } }
         let sets = try Self.text(names)
-        return try database.write {
-            try $0.execute(
-                sql: """
-                    INSERT INTO protectionGroup (volume, number, membershipEpoch, sets) VALUES (?, ?, ?, ?)
-                    ON CONFLICT (volume, number) DO UPDATE SET membershipEpoch = excluded.membershipEpoch, sets = excluded.sets
-                    WHERE excluded.membershipEpoch > membershipEpoch
-                    """,
-                arguments: ["\(group.volume)", group.group.value, group.membership.epoch.value, sets])
-            return $0.changesCount > 0
-        }
+        return try execute(
+            """
+            INSERT INTO protectionGroup (volume, number, membershipEpoch, sets) VALUES (?, ?, ?, ?)
+            ON CONFLICT (volume, number) DO UPDATE SET membershipEpoch = excluded.membershipEpoch, sets = excluded.sets
+            WHERE excluded.membershipEpoch > membershipEpoch
+            """, ["\(group.volume)", group.group.value, group.membership.epoch.value, sets])
     }
 
     // MARK: - Control plane commands
@@ -604,25 +487,19 @@ package final class MetadataStore: Sendable {
     ///   stopped or removed
     package func decide(_ failover: FailoverRecord, cluster: String) throws -> Bool {
         let text = try Self.text(failover)
-        return try database.write {
-            try $0.execute(
-                sql: """
-                    UPDATE cluster SET writer = ?1, failover = ?2 WHERE id = ?3 AND writer = ?4 AND NOT isPaused
-                    AND EXISTS (SELECT 1 FROM instance WHERE instance.id = ?1 AND isRunning)
-                    """,
-                arguments: [failover.to, text, cluster, failover.from])
-            return $0.changesCount > 0
-        }
+        return try execute(
+            """
+            UPDATE cluster SET writer = ?1, failover = ?2 WHERE id = ?3 AND writer = ?4 AND NOT isPaused
+            AND EXISTS (SELECT 1 FROM instance WHERE instance.id = ?1 AND isRunning)
+            """, [failover.to, text, cluster, failover.from])
     }
 
     /// Records the outcome of the latest failover.
     package func complete(_ failover: FailoverRecord, cluster: String) throws {
         let text = try Self.text(failover)
-        try database.write {
-            try $0.execute(
-                sql: "UPDATE cluster SET failover = ? WHERE id = ? AND json_extract(failover, '$.number') = ?",
-                arguments: [text, cluster, failover.number])
-        }
+        try execute(
+            "UPDATE cluster SET failover = ? WHERE id = ? AND json_extract(failover, '$.number') = ?",
+            [text, cluster, failover.number])
     }
 
     // MARK: - Values

@@ -24,10 +24,6 @@ extension NetworkAddressRecord {
 }
 
 extension MetadataStore {
-    static let networkSchema = """
-        CREATE TABLE networkAddress (owner TEXT PRIMARY KEY, host TEXT, port INTEGER NOT NULL) STRICT;
-        """
-
     package func networkAddresses() throws -> [NetworkAddressRecord] {
         try remembered(\.networkAddresses) { db in
             try Row.fetchAll(db, sql: "SELECT * FROM networkAddress ORDER BY owner").map { row in
@@ -47,16 +43,12 @@ extension MetadataStore {
     }
 
     package func save(_ address: NetworkAddressRecord) throws {
-        try database.write {
-            try $0.execute(
-                sql: "INSERT OR REPLACE INTO networkAddress (owner, host, port) VALUES (?, ?, ?)",
-                arguments: [address.owner, address.host, address.port])
-        }
+        try execute(
+            "INSERT OR REPLACE INTO networkAddress (owner, host, port) VALUES (?, ?, ?)",
+            [address.owner, address.host, address.port])
     }
 
     package func removeNetworkAddress(of owner: String) throws {
-        try database.write {
-            try $0.execute(sql: "DELETE FROM networkAddress WHERE owner = ?", arguments: [owner])
-        }
+        try execute("DELETE FROM networkAddress WHERE owner = ?", [owner])
     }
 }

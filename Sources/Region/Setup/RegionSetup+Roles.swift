@@ -206,9 +206,7 @@ extension RegionSetup {
     /// The password is derived from the volume's data key, so it needs no storage and is stable for the volume's life.
     /// The volume id is mixed in because a clone has the same key but other administrators, who can read its password.
     private func replicationAccount(of cluster: ClusterRecord) throws -> ReplicationAccount {
-        guard let volume = try metadata.volumes().first(where: { $0.id == cluster.volume }) else {
-            throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
-        }
+        let volume = try metadata.volume(of: cluster)
         let key = try keyring.unwrap(volume.dataKey, context: VolumeKeys.context(volume.id))
         let secret = HKDF<SHA256>.deriveKey(
             inputKeyMaterial: key, info: Data("replication account \(volume.id)".utf8), outputByteCount: 24)

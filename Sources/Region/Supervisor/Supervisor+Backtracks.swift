@@ -99,7 +99,7 @@ extension Supervisor {
     private func content(
         of cluster: ClusterRecord, at moment: UInt64, _ span: VolumeSpan, emit: (AdminReply) -> Bool
     ) throws -> Content {
-        let (volumes, current) = (try setup.metadata.volumes(), try volume(of: cluster))
+        let (volumes, current) = (try setup.metadata.volumes(), try setup.metadata.volume(of: cluster))
         let masterKey = current.dataKey.masterKey
         try checkKeys([masterKey])
         if let source = volumes.first(where: { $0.id == span.volume }), try isOnCurrentNodes(span) {

@@ -60,9 +60,7 @@ extension Supervisor {
         try awaken(name)
         // The clone's engine recovers from the latest checkpoint.
         if let writer = source.writer { settle(writer) }
-        guard source.state == .available else {
-            throw RegionError("\(name) is still being created", remedy: "wait until it is available")
-        }
+        try source.checkIsFilled()
         let end = try backups.durableEnd(of: volume.id, told: durableEnd(of: source))
         let note = try backups.note(of: source)
         let (clone, nodes) = try share(volume, of: name, under: masterKey, emit: emit) { reader, _ in

@@ -51,13 +51,6 @@ extension Supervisor {
         return found
     }
 
-    func volume(of cluster: ClusterRecord) throws -> VolumeRecord {
-        guard let found = try setup.metadata.volumes().first(where: { $0.id == cluster.volume }) else {
-            throw RegionError("the metadata is incomplete", remedy: "restore it from a backup")
-        }
-        return found
-    }
-
     /// - Parameter changed: what is about to happen to the cluster, such as `backtracked`
     func checkStandsAlone(_ cluster: ClusterRecord, toBe changed: String) throws {
         guard let part = try setup.globalPart(of: cluster), !part.isPrimary || part.isShared else { return }

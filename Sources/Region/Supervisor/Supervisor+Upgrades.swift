@@ -33,7 +33,7 @@ extension Supervisor {
         cluster.majorVersion = from
         try checkStandsAlone(cluster, toBe: "upgraded")
         try checkHasWriter(cluster)
-        let source = try volume(of: cluster)
+        let source = try setup.metadata.volume(of: cluster)
         try checkKeys([source.dataKey.masterKey])
         let nodes = try checkNodes(of: cluster)
 
@@ -67,9 +67,7 @@ extension Supervisor {
         guard let to = wanted, to > from else {
             throw RegionError("\(cluster.id) already has version \(from)", remedy: "choose a newer major version")
         }
-        guard cluster.state == .available else {
-            throw RegionError("\(cluster.id) is still being created", remedy: "wait until it is available")
-        }
+        try cluster.checkIsFilled()
         let binaries = try setup.installed(cluster.engine, to).binaries
         try checkSettings(of: cluster, suit: to)
         // The conversion would succeed, but the engine would not start.
