@@ -9,7 +9,7 @@ internal import VolumeModel
 /// Removing backups that are no longer needed.
 ///
 /// A restore point must not be removed just as a snapshot or a new cluster is about to refer to it. Removals are
-/// therefore decided under the same lock that `promise` takes to pin one.
+/// therefore decided under the same lock that `pin` takes.
 extension Backups {
     /// The pause after backups were removed for lack of space, so that they do not refill the disk over and over.
     private static let pauseWithoutRoom: Duration = .seconds(3600)
@@ -19,11 +19,11 @@ extension Backups {
     static var expiryTime: UInt64 { expiryClock.withLock { $0.read(now) } }
 
     /// Pins a restore point that the caller is about to refer to. Returns false if it is gone or being removed.
-    func promise(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
+    func pin(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
         let isDoomed = state.withLock { state in
             var known = state.volumes[volume] ?? Volume()
             guard !known.doomed.contains(lsn) else { return true }
-            known.promise(lsn)
+            known.pin(lsn)
             state.volumes[volume] = known
             return false
         }
@@ -31,10 +31,10 @@ extension Backups {
     }
 
     /// Unpins a restore point once the reference to it is saved or abandoned.
-    func endPromise(_ lsn: UInt64, of volume: VolumeID) {
+    func unpin(_ lsn: UInt64, of volume: VolumeID) {
         state.withLock { state in
-            guard let index = state.volumes[volume]?.promised.firstIndex(where: { $0.lsn == lsn }) else { return }
-            state.volumes[volume]?.promised.remove(at: index)
+            guard let index = state.volumes[volume]?.pins.firstIndex(where: { $0.lsn == lsn }) else { return }
+            state.volumes[volume]?.pins.remove(at: index)
         }
     }
 
@@ -131,10 +131,10 @@ extension Backups {
                     origins.filter { $0.volume == "\(volume)" }.map(\.point)
                     + snapshots.filter { $0.volume == "\(volume)" }.map(\.lsn)
                 var known = state.volumes[volume] ?? Volume()
-                known.promised.removeAll { $0.until < .now }
+                known.pins.removeAll { $0.until < .now }
                 let all = Set(points.map(\.lsn))
                 // A restore point that a running backup has just created is not pinned yet.
-                let kept = known.running > 0 ? all : all.intersection(needed + named + known.promised.map(\.lsn))
+                let kept = known.running > 0 ? all : all.intersection(needed + named + known.pins.map(\.lsn))
                 known.doomed = all.subtracting(kept)
                 state.volumes[volume] = known
                 // A lost restore point keeps all objects, which must not defeat a cleanup for lack of space.

@@ -79,7 +79,7 @@ extension BackupReport.Snapshot {
             masterKey: snapshot.cluster.dataKey.customerKey, majorVersion: snapshot.cluster.majorVersion)
     }
 
-    fileprivate init(_ name: String, _ request: Backups.Request) {
+    fileprivate init(_ name: String, _ request: Backups.SnapshotRequest) {
         self.init(
             name: name, cluster: request.cluster.id, volume: "\(request.cluster.volume)",
             engine: request.cluster.engine.rawValue, port: request.cluster.port, superuser: request.cluster.superuser,

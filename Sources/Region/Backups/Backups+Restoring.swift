@@ -20,7 +20,7 @@ extension Backups {
     func origin(of request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
         if let name = request.snapshot {
             guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume),
-                try promise(snapshot.lsn, of: volume)
+                try pin(snapshot.lsn, of: volume)
             else { throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`") }
             return origin(volume, snapshot.lsn, snapshot.moment, snapshot.cluster)
         }
@@ -44,10 +44,11 @@ extension Backups {
             try live.checkIsFilled()
             let made = try backUp(live, atLeast: end(live))
             if time.map(made.holds(time:)) ?? true { return origin(volume, made.lsn, time, note) }
+            unpin(made.lsn, of: volume)
             points.append(made)
         }
         let fitting = time.map { time in points.filter { $0.holds(time: time) } } ?? Array(points.suffix(1))
-        guard let found = try fitting.last(where: { try promise($0.lsn, of: volume) }) else {
+        guard let found = try fitting.last(where: { try pin($0.lsn, of: volume) }) else {
             let spans = points.isEmpty ? "none" : Self.text(RestorePoint.earliest(points), points.last?.time)
             throw RegionError("that time cannot be restored", remedy: "restorable times: \(spans)")
         }

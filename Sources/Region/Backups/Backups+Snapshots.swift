@@ -9,7 +9,7 @@ internal import VolumeModel
 /// Snapshots: restore points that are kept because they are named.
 extension Backups {
     /// A pending snapshot request.
-    struct Request {
+    struct SnapshotRequest {
         var cluster: ClusterRecord
         var asked = Date()
         var trouble: String?
@@ -55,11 +55,11 @@ extension Backups {
         }
         try cluster.checkIsFilled()
         guard try knownSnapshots()[name] == nil else { return }
-        let new: Request? = state.withLock { state in
+        let new: SnapshotRequest? = state.withLock { state in
             let known = state.requests[name]
             // A failed snapshot is retried when it is requested again.
             if let known, known.trouble == nil { return nil }
-            let request = Request(cluster: cluster, asked: known?.asked ?? Date())
+            let request = SnapshotRequest(cluster: cluster, asked: known?.asked ?? Date())
             state.requests[name] = request
             return request
         }
@@ -73,10 +73,10 @@ extension Backups {
         }
     }
 
-    private func makeSnapshot(_ name: String, _ request: Request, atLeast lsn: LSN) throws {
+    private func makeSnapshot(_ name: String, _ request: SnapshotRequest, atLeast lsn: LSN) throws {
         let (cluster, volume) = (request.cluster, request.cluster.volume)
         let point = try backUp(cluster, atLeast: lsn)
-        defer { endPromise(point.lsn, of: volume) }
+        defer { unpin(point.lsn, of: volume) }
         let snapshot = Snapshot(name: name, volume: volume, point: point, cluster: try note(of: cluster))
         try listing.withLock { _ in
             // The snapshot may have been deleted by now.
@@ -113,7 +113,7 @@ extension Backups {
         guard let volume = VolumeID(text: source.volume), let point = try catalog.point(source.point, of: volume) else {
             throw RegionError("the source's restore point no longer exists", remedy: "try again")
         }
-        defer { endPromise(source.point, of: volume) }
+        defer { unpin(source.point, of: volume) }
         var copy =
             try request.snapshot.flatMap(catalog.snapshot)
             ?? Snapshot(name: name, volume: volume, point: point, moment: source.time, cluster: origin.note)

@@ -27,7 +27,7 @@ final class Backups: Sendable {
     private static let firstAfter: Duration = .seconds(60)
     private static let pauseAfterFailure: Duration = .seconds(20)
     /// How long a pin lasts. By then the restore point is either referenced or abandoned.
-    private static let promiseTime: Duration = .seconds(3600)
+    private static let pinTime: Duration = .seconds(3600)
 
     /// What is known of a volume's backups.
     struct Volume {
@@ -53,12 +53,12 @@ final class Backups: Sendable {
         /// Bytes uploaded since the last `tidy`.
         var untidyBytes: UInt64 = 0
         /// Pins: restore points that a snapshot or a new cluster is about to refer to, and when each pin expires.
-        var promised: [(lsn: UInt64, until: ContinuousClock.Instant)] = []
+        var pins: [(lsn: UInt64, until: ContinuousClock.Instant)] = []
         /// Restore points that are being removed right now.
         var doomed: Set<UInt64> = []
 
         /// Pins a restore point until the caller has saved a reference to it.
-        mutating func promise(_ lsn: UInt64) { promised.append((lsn, .now + Backups.promiseTime)) }
+        mutating func pin(_ lsn: UInt64) { pins.append((lsn, .now + Backups.pinTime)) }
 
         /// Records a successful backup.
         /// - Returns: whether much of what the object store has may be superfluous by now
@@ -86,7 +86,7 @@ final class Backups: Sendable {
         /// Nil until they have been read.
         var snapshots: [String: Snapshot]?
         /// Snapshots that are in progress or have failed.
-        var requests: [String: Request] = [:]
+        var requests: [String: SnapshotRequest] = [:]
         /// Why the last `tidy` failed.
         var untidiness: String?
     }
@@ -146,7 +146,7 @@ final class Backups: Sendable {
             guard isDue else { continue }
             Thread.detachNewThread { [self] in
                 bx_thread_is_background()
-                _ = try? makePoint(of: cluster, atLeast: end ?? .zero, isPromised: false)
+                _ = try? makePoint(of: cluster, atLeast: end ?? .zero, isPinned: false)
             }
         }
     }
@@ -156,24 +156,24 @@ final class Backups: Sendable {
     /// - Parameter lsn: the volume's known durable LSN
     func backUp(_ cluster: ClusterRecord, atLeast lsn: LSN) throws -> RestorePoint {
         state.withLock { $0.volumes[cluster.volume, default: Volume()].running += 1 }
-        return try makePoint(of: cluster, atLeast: lsn, isPromised: true)
+        return try makePoint(of: cluster, atLeast: lsn, isPinned: true)
     }
 
     /// The caller has already counted this backup in `running`.
-    private func makePoint(of cluster: ClusterRecord, atLeast lsn: LSN, isPromised: Bool) throws -> RestorePoint {
+    private func makePoint(of cluster: ClusterRecord, atLeast lsn: LSN, isPinned: Bool) throws -> RestorePoint {
         let id = cluster.volume
         let began = ContinuousClock.now
         defer { state.withLock { $0.volumes[id]?.running -= 1 } }
         do {
             // Snapshots and final backups cannot count on a later backup to replace lost objects.
             let known = state.withLock { $0.volumes[id] } ?? Volume()
-            let isChecked = isPromised || known.lastWrite != nil || !known.lost.isEmpty
+            let isChecked = isPinned || known.lastWrite != nil || !known.lost.isEmpty
             let points = try send(id, atLeast: lsn, checkingIdleGroups: isChecked)
             guard let newest = points.last else {
                 throw RegionError("there is no restore point of \(cluster.id)", remedy: "try again")
             }
             let isUntidy = state.withLock { state in
-                if isPromised { state.volumes[id]?.promise(newest.lsn) }
+                if isPinned { state.volumes[id]?.pin(newest.lsn) }
                 return state.volumes[id]?.complete(points, began: began) == true
             }
             if isUntidy { leftovers.signal() }
