@@ -285,6 +285,9 @@ package struct MariaEngine: EngineAdapter {
         let names = MariaConfiguration.durabilityVariables
         let question = "SELECT " + names.map { "@@GLOBAL.\($0) AS \($0)" }.joined(separator: ", ")
         guard let row = try session.run(question).first else { return nil }
+        if row["log_bin"] == "1", settings.replication != nil, try !session.isBinlogOpen() {
+            return "the binlog is closed"
+        }
         return MariaConfiguration.weakness(names.compactMap { row[$0] })
     }
 
@@ -324,5 +327,14 @@ package struct MariaEngine: EngineAdapter {
         // Use the original CA certificate: the engine's copy is not made until it starts.
         return try MariaHold(source: source, account: replication.account, authority: settings.identity?.authority)
             .run(find)
+    }
+}
+
+extension MariaSession {
+    /// Asks for a file that no binlog has, which is an error only while the binlog is open. Unlike SHOW MASTER STATUS,
+    /// this does not queue behind a commit that waits for the quorum.
+    fileprivate func isBinlogOpen() throws -> Bool {
+        do { try run("SHOW BINLOG EVENTS IN '-'") } catch is EngineError { return true }
+        return false
     }
 }

@@ -57,6 +57,7 @@ package struct MariaReplication: Sendable {
         """
         CREATE OR REPLACE USER \(link) IDENTIFIED VIA mysql_native_password USING '\(hash)' PASSWORD EXPIRE NEVER;
         GRANT SUPER, BINLOG ADMIN, CONNECTION ADMIN, REPLICATION MASTER ADMIN, PROCESS ON *.* TO \(link);
+        GRANT BINLOG MONITOR ON *.* TO \(link);
         """
     }
 

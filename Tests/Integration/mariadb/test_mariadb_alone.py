@@ -9,7 +9,7 @@ import contextlib
 
 import pytest
 
-from harness.region import kill
+from harness.region import kill, until
 from maria_wire import Lost, ServerError
 
 SETUP = [
@@ -112,3 +112,15 @@ def test_a_server_that_cannot_rotate_its_binlog_does_not_go_on_without_it(region
         before = connection.value("SELECT @@gtid_binlog_pos")
         connection.execute("INSERT INTO t.x VALUES (6, 1)")
         assert connection.value("SELECT @@gtid_binlog_pos") != before
+
+
+@pytest.mark.long
+def test_a_server_whose_binlog_was_closed_by_a_statement_is_restarted(region):
+    if region.mode == "without binlog":
+        pytest.skip("there is no binlog")
+    with region.connect() as connection, pytest.raises(ServerError):
+        pid = region.cluster()["writer"]["pid"]
+        connection.execute("RESET MASTER TO 2147483648")
+    until("the engine is replaced", lambda: region.cluster()["writer"].get("pid") not in (None, pid), 60)
+    with region.connect() as connection:
+        assert connection.execute("SHOW MASTER STATUS")
