@@ -5,6 +5,9 @@ internal import Glibc
 
 /// Files that are replaced atomically and that, by default, only their owner can read.
 package enum PrivateFile {
+    /// The threads of a process share a path's temporary name, so they take turns.
+    private static let writing = Claims()
+
     /// Writes a new file beside `path`, makes it durable, renames it over `path` and makes that durable.
     ///
     /// - Parameter mode: permission bits; the umask does not apply
@@ -16,6 +19,8 @@ package enum PrivateFile {
         guard directory >= 0 else { throw FileError("write", path) }
         defer { close(directory) }
         let temporary = "\(path).\(getpid()).new"
+        writing.claim(path)
+        defer { writing.release(path) }
         unlink(temporary)
         let fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard fd >= 0 else { throw FileError("create", temporary) }
@@ -70,5 +75,20 @@ package enum PrivateFile {
             guard count > 0 else { throw FileError("write", path) }
             rest = UnsafeRawBufferPointer(rebasing: rest[count...])
         }
+    }
+}
+
+/// A lock for each name.
+private final class Claims: @unchecked Sendable {  // The condition guards the names.
+    private let condition = NSCondition()
+    private var names: Set<String> = []
+
+    func claim(_ name: String) {
+        condition.withLock { while !names.insert(name).inserted { condition.wait() } }
+    }
+
+    func release(_ name: String) {
+        condition.withLock { _ = names.remove(name) }
+        condition.broadcast()
     }
 }
