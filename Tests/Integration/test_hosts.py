@@ -165,10 +165,11 @@ def test_faults_and_replacements_reach_a_host(machines, committer):
 
 
 @pytest.mark.long
-def test_a_backtrack_serves_only_when_a_host_knows_of_it(machines):
+@pytest.mark.parametrize("stale", ["bc", "ac"])
+def test_a_backtrack_serves_only_when_a_majority_knows_of_it(machines, stale):
     region = machines.region
     before = wait_all(region, 3)
-    copies = [machines.by_zone[zone].directory / f"storage/storage-{zone}/metadata.sqlite" for zone in "bc"]
+    copies = [machines.by_zone[zone].directory / f"storage/storage-{zone}/metadata.sqlite" for zone in stale]
     for copy in copies:
         copy.unlink()
         copy.mkdir()
@@ -274,6 +275,42 @@ def test_a_host_takes_over_from_a_supervisor_that_has_left(make_region):
     assert "last" in until("the API answers", lambda: parameter_groups(new))
     with new.connect() as connection:
         connection.execute(TABLE)
+
+
+def logged(region, text):
+    return any(text in log.read_text() for log in (region.directory / "logs").glob("*.log"))
+
+
+def wait_until_serving(machines, zones):
+    """Waits until one of these zones' machines runs the region."""
+    def serves(region):
+        status = region.status() or {"host": True}
+        return status.get("host") is None and region.cluster(status)["status"] == "available"
+    until("the region is back", lambda: any(serves(machines.by_zone[zone]) for zone in zones), 150)
+
+
+@pytest.mark.long
+def test_the_old_supervisor_takes_back_a_region_that_no_host_can_run(make_region):
+    machines = Machines(make_region, "--take-over-after", "8s")
+    wait_all(machines.region, 1)
+    hosts = [machines.by_zone[zone] for zone in "bc"]
+    for host in hosts:
+        (host.directory / "hosts").touch()  # where a supervisor writes its invitations
+    machines.kill("a")
+    until("a host has failed", lambda: any(logged(host, "cannot run the region") for host in hosts), 90)
+    machines.by_zone["a"].command("up", "--detach", "--timeout", 5, check=False)
+    wait_until_serving(machines, "a")
+
+
+@pytest.mark.long
+def test_a_winner_that_cannot_install_its_copy_lets_the_other_host_try(make_region):
+    machines = Machines(make_region, "--readers", 2, "--take-over-after", "8s")
+    wait_all(machines.region, 3)
+    machines.kill("a")
+    first, second = json.loads((machines.by_zone["b"].directory / "supervisor.json").read_text())["successors"]
+    (machines.by_zone[first].directory / f"storage/storage-{first}/control.sqlite").write_text("damaged" * 1000)
+    wait_until_serving(machines, second)
+    assert logged(machines.by_zone[first], "cannot take over the region")
 
 
 @pytest.mark.long

@@ -116,6 +116,14 @@ extension HostAgent {
         SignalWaiter.requestStop()
     }
 
+    /// After a victory that could not be completed, lets the other hosts try before this one tries again.
+    func giveUpTurn() {
+        var heartbeat = standing.withLock { $0.succession.heartbeat }
+        // The others keep their places, so this one goes behind every place that they may have.
+        heartbeat.successors = RegionDefaults.zones.filter { $0 != invitation.zone } + [invitation.zone]
+        try? ConfigurationFile.save(heartbeat, to: directory.heartbeat)
+    }
+
     // MARK: - Endpoints
 
     /// The topology for the local endpoint process, which hands clients directly to engines on this machine.

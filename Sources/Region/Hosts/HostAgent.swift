@@ -74,6 +74,7 @@ package final class HostAgent: Sendable {
         agent.stop(isHurried: victory != nil)
         do { try victory?.complete(logger: logger) } catch {
             logger.error("cannot take over the region", metadata: ["error": "\(error)"])
+            agent.giveUpTurn()
         }
         withExtendedLifetime(lock) {}
         return victory != nil

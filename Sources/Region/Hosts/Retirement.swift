@@ -19,6 +19,12 @@ enum Retirement {
             let authority = try LocalAuthority(existingIn: directory.tls)
             try ConfigurationFile.save(
                 try Invitation(zone: zone, address: address, authority), to: directory.ownInvitation)
+            if term != nil {
+                // The successors may all fail to run the region, and then no heartbeat ever gives this machine a turn.
+                var heartbeat = Heartbeat()
+                (heartbeat.patienceSeconds, heartbeat.successors) = (try RegionSetup.patienceSeconds(metadata), [zone])
+                try ConfigurationFile.save(heartbeat, to: directory.heartbeat)
+            }
         }
         let termStore = TermStore(directory)
         if let term, try term.number > termStore.load()?.number ?? 0 { try termStore.save(term) }

@@ -50,6 +50,15 @@ package final class MetadataCopies: Sendable {
         return changed.withLock { changed in roles.count { changed[$0] == nil } }
     }
 
+    /// Whether a majority of machines have the newest copy, so that no takeover can miss it.
+    ///
+    /// This machine counts only with its own copy, which is all that it votes with once it is a host.
+    var isOnMajority: Bool {
+        let own = storageRoles()
+        let isHere = changed.withLock { changed in own.contains { changed[$0] == nil } }
+        return Succession.isEnough(isHere ? carried : carried - 1)
+    }
+
     /// Retries failed copies now.
     func retry() { news.signal() }
 

@@ -77,8 +77,8 @@ extension RegionSetup {
     }
 
     /// How long the supervisor may be silent before a host replaces it; 0 means forever.
-    func patienceSeconds() throws -> Int {
-        try metadata.setting(Self.patienceSetting).flatMap { Int($0) } ?? RegionDefaults.patienceSeconds
+    static func patienceSeconds(_ metadata: MetadataStore) throws -> Int {
+        try metadata.setting(patienceSetting).flatMap { Int($0) } ?? RegionDefaults.patienceSeconds
     }
 
     /// The first zone on the supervisor's machine, given the region's hosts.

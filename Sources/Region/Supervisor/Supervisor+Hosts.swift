@@ -66,7 +66,7 @@ extension Supervisor {
         heartbeat.isLast = isSayingGoodbye.load(ordering: .acquiring)
         guard !heartbeat.isLast, let address = host.line.host.address else { return heartbeat }
         heartbeat.topology = try topology().limited { $0.host == address.host }
-        heartbeat.patienceSeconds = try setup.patienceSeconds()
+        heartbeat.patienceSeconds = try RegionSetup.patienceSeconds(setup.metadata)
         heartbeat.successors = try successors()
         return heartbeat
     }

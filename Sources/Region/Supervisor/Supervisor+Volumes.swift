@@ -45,7 +45,7 @@ extension Supervisor {
     private func isForgotten(_ volume: VolumeID, _ announced: inout Set<VolumeID>) -> Bool {
         guard !hosts.isEmpty else { return true }
         if !announced.contains(volume), (try? setup.saveCopies()) != nil { announced.insert(volume) }
-        return announced.contains(volume) && Succession.isEnough(setup.copies.carried)
+        return announced.contains(volume) && setup.copies.isOnMajority
     }
 
     /// Returns whether every storage process has confirmed the volume's removal.

@@ -255,7 +255,7 @@ package final class Supervisor: Sendable {
 
     /// After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
     func awaitMetadataCopy() {
-        waitUntil { isEnding || !Succession.isEnough(hosts.count - 1) || Succession.isEnough(setup.copies.carried) }
+        waitUntil { isEnding || !Succession.isEnough(hosts.count - 1) || setup.copies.isOnMajority }
     }
 
     /// Stops the instances, then the storage processes, gives the network's addresses back, and closes the socket.
