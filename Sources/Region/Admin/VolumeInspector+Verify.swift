@@ -47,6 +47,12 @@ extension VolumeInspector {
         /// Every call to a node that hangs takes the full timeout.
         func isWorthAsking(_ node: NodeID) -> Bool { failures[node, default: 0] < 3 }
 
+        /// The copies of a group that can be compared.
+        func readable(_ group: GroupID) -> [NodeID] {
+            view.members(of: group).filter { $0.scl >= first.complete(group) }.map(\.node)
+                .filter { !damaged.contains($0) && isWorthAsking($0) }
+        }
+
         /// Reports progress at most once a second. Returns false if the client has disconnected.
         mutating func tell(_ text: @autoclosure () -> String) -> Bool {
             guard Date().timeIntervalSince(told) >= 1 else { return true }
@@ -137,12 +143,28 @@ extension VolumeInspector {
         _ = work.emit("\(node): \(what): \(error)")
     }
 
-    /// Checks that the copies agree on every block.
+    /// The first readable copy's namespace, with which the other copies' are compared.
+    private func comparedNamespace(_ work: inout Verification) throws -> Namespace {
+        let (reader, vdl, complete) = (work.view.reader, work.first.vdl, work.first.complete(.namespace))
+        var first: (node: NodeID, namespace: Namespace)?
+        for node in work.readable(.namespace) {
+            do {
+                let found = try reader.namespace(at: vdl, from: [node], complete: complete)
+                if let first, first.namespace != found {
+                    work.result.disagreements += 1
+                    _ = work.emit("the names, sizes or modes of the files: \(first.node) and \(node) differ")
+                }
+                first = first ?? (node, found)
+            } catch { fail(&work, node, "its namespace", error) }
+        }
+        return try first?.namespace
+            ?? reader.namespace(at: vdl, from: work.view.members(of: .namespace).map(\.node), complete: complete)
+    }
+
+    /// Checks that the copies agree on the namespace and on every block.
     /// - Returns: false if the client has disconnected
     private func compare(_ work: inout Verification) throws -> Bool {
-        let namespace = try work.view.reader.namespace(
-            at: work.first.vdl, from: work.view.members(of: .namespace).map(\.node),
-            complete: work.first.complete(.namespace))
+        let namespace = try comparedNamespace(&work)
         let files = namespace.fileIDs
         for (index, file) in files.enumerated() {
             for run in namespace.runs(of: file, chunkBytes: chunkBytes) {
@@ -169,8 +191,7 @@ extension VolumeInspector {
         var seen: [(node: NodeID, digests: [UInt32])] = []
         let complete = work.first.complete(group)
         work.result.blocks += count
-        for (node, scl) in work.view.members(of: group)
-        where scl >= complete && !work.damaged.contains(node) && work.isWorthAsking(node) {
+        for node in work.readable(group) {
             do {
                 let digests = try work.view.reader.digests(
                     group: group, node: node, file: file, first: block, count: count, at: work.first.vdl,
@@ -198,7 +219,7 @@ extension VolumeInspector {
         guard result.isSound else {
             throw RegionError(
                 "\(result.damagedLayers) damaged layers, \(result.damagedLogParts) damaged parts of the log, "
-                    + "\(result.disagreements) blocks that differ between copies, \(result.unreadable) failed reads",
+                    + "\(result.disagreements) differences between copies, \(result.unreadable) failed reads",
                 remedy: result.disagreements > 0
                     ? "replace the node that differs from the others, with `borealis volume replace`"
                     : "damaged copies are being repaired from peers: run verify again")
