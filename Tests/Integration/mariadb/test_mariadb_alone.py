@@ -18,6 +18,8 @@ SETUP = [
     "CREATE TABLE t.cleared (i INT PRIMARY KEY) ENGINE=InnoDB", "INSERT INTO t.cleared VALUES (1), (2)",
     "CREATE TABLE t.rebuilt (i INT PRIMARY KEY, v INT) ENGINE=InnoDB", "INSERT INTO t.rebuilt VALUES (1, 1)",
     "CREATE DATABASE altered", "CREATE DATABASE gone",
+    "CREATE TABLE t.versioned (i INT PRIMARY KEY, s BIGINT UNSIGNED AS ROW START INVISIBLE, e BIGINT UNSIGNED AS ROW END INVISIBLE, "
+    "PERIOD FOR SYSTEM_TIME (s, e)) ENGINE=InnoDB WITH SYSTEM VERSIONING",
 ]
 
 # name -> the action, and a query with its expected result after the crash.
@@ -32,6 +34,10 @@ ACTS = {
     "xa commit": (
         ["XA START 'two'", "INSERT INTO t.x VALUES (4, 1)", "XA END 'two'", "XA PREPARE 'two'", "XA COMMIT 'two'"],
         "SELECT v FROM t.x WHERE i = 4", [("1",)]),
+    "reading aria": (
+        ["BEGIN", "SELECT COUNT(*) FROM mysql.time_zone_name", "INSERT INTO t.x VALUES (7, 1)", "COMMIT"],
+        "SELECT v FROM t.x WHERE i = 7", [("1",)]),
+    "versioned": (["INSERT INTO t.versioned (i) SELECT 1 UNION SELECT 2"], "SELECT COUNT(*) FROM t.versioned", [("2",)]),
     "create": (["CREATE TABLE t.made (i INT) ENGINE=InnoDB"], "SHOW TABLES FROM t LIKE 'made'", [("made",)]),
     "instant alter": (["ALTER TABLE t.changed ADD COLUMN j INT DEFAULT 7, ALGORITHM=INSTANT"], "SELECT COUNT(j) FROM t.changed", [("0",)]),
     "rebuild": (["ALTER TABLE t.rebuilt ADD COLUMN j INT DEFAULT 7, FORCE"], "SELECT j FROM t.rebuilt", [("7",)]),
@@ -80,8 +86,8 @@ def region(request, make_maria):
 def test_an_acknowledged_statement_survives_the_driver(region, name):
     statements, query, answer = ACTS[name]
     is_weak = region.mode == "with binlog" and name.startswith("xa ")
-    if is_weak and name == "xa prepare":
-        pytest.skip("InnoDB writes this prepare after the binlog is synced (see docs/internals/mariadb.md)")
+    if region.mode == "with binlog" and name in ("xa prepare", "reading aria", "versioned"):
+        pytest.skip("no binlog sync follows InnoDB's write (see docs/internals/mariadb.md)")
     driver = region.process(region.driver_role)
     with region.connect() as connection:
         for statement in statements:
