@@ -296,6 +296,8 @@ import Testing
             "DBClusterIdentifier": "d", "SourceDBClusterIdentifier": "c", "RestoreToTime": .timestamp(now),
         ]
         #expect(await refusal("RestoreDBClusterToPointInTime", input) == "InvalidRestoreFault")
+        let found = try await fixture.perform("DescribeDBClusters", ["DBClusterIdentifier": "c"])
+        #expect(try #require(found["DBClusters"]?.list?.first)["EarliestRestorableTime"] == nil)
         await plane.backUp("c", from: .now - 30, to: .now)
         try await fixture.reconcile(plane) { $0.clusters["c"]?.restorable?.volume != "vol-c" }
         _ = try await fixture.perform("RestoreDBClusterToPointInTime", input)

@@ -341,7 +341,7 @@ extension RDSService {
         if let name = cluster.databaseName { fields["DatabaseName"] = .string(name) }
         if let group = cluster.cloneGroup { fields["CloneGroupId"] = .string(group) }
         if let lifecycle = cluster.engineLifecycleSupport { fields["EngineLifecycleSupport"] = .string(lifecycle) }
-        if let window = cluster.restorable {
+        if let window = cluster.restoreWindow {
             fields["EarliestRestorableTime"] = .timestamp(Timestamp(window.earliest))
             fields["LatestRestorableTime"] = .timestamp(Timestamp(window.latest))
         }

@@ -123,7 +123,7 @@ extension RDSService {
 
     private func sources(in state: DesiredState) -> [Source] {
         let live = state.clusters.values.map {
-            Source(cluster: $0, name: $0.planeID, window: $0.restorable, isRetained: false)
+            Source(cluster: $0, name: $0.planeID, window: $0.restoreWindow, isRetained: false)
         }
         let retained = state.retainedBackups.values.filter { $0.isDeleted != true }.compactMap { backup in
             backup.window.map { Source(cluster: backup.cluster, name: $0.volume, window: $0, isRetained: true) }
@@ -170,7 +170,7 @@ extension RDSService {
             throw .invalidCombination(
                 "RestoreToTime cannot be specified with UseLatestRestorableTime or with RestoreType \(Self.clone).")
         }
-        guard let window = source.window, source.isRetained || window.isSuperseded != true else {
+        guard let window = source.window else {
             throw fault(
                 "InvalidRestoreFault", "\(source.cluster.id) has no backup yet: specify UseLatestRestorableTime.")
         }

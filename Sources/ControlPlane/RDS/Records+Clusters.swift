@@ -123,6 +123,11 @@ package struct ClusterRecord: StateRecord {
     package var tags: [Tag]
 }
 
+extension ClusterRecord {
+    /// The times that clients can restore. A backtrack or an upgrade resets them.
+    var restoreWindow: RestoreWindow? { restorable?.isSuperseded == true ? nil : restorable }
+}
+
 /// The desired state of a DB instance.
 package struct InstanceRecord: StateRecord {
     package static let kind = "instance"

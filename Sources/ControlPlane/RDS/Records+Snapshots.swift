@@ -101,7 +101,7 @@ extension DesiredState {
     /// One snapshot per cluster and day, at the start of the backup window, for as long as that time is restorable.
     var automatedSnapshots: [SnapshotRecord] {
         clusters.values.flatMap { cluster -> [SnapshotRecord] in
-            guard cluster.status != .deleting, let restorable = cluster.restorable,
+            guard cluster.status != .deleting, let restorable = cluster.restoreWindow,
                 let window = TimeWindow(cluster.backupWindow)
             else { return [] }
             return window.beginnings(from: Timestamp(restorable.earliest), to: Timestamp(restorable.latest))

@@ -6,14 +6,14 @@ internal import Foundation
 /// Backtracks. The data plane call can be slow, so it runs concurrently with the reconciler's passes.
 extension Reconciler {
     /// Advances a backtracking cluster by one step.
-    func goBack(_ cluster: ClusterRecord) async throws {
+    func goBack(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
         guard let backtrack = keeper.state.backtrack(of: cluster) else {
             return try await settle(cluster, .available, nil) { _ in }
         }
         guard backtrack.from != nil else { return goBackAside(cluster, backtrack) }
-        // The pass may have observed the cluster before it was rewound.
-        let found = try await plane.observe().first { $0.id == cluster.planeID }
-        guard let found, found.isFilled, found.writer?.isAvailable == true else { return }
+        func serves(_ found: ObservedCluster?) -> Bool { found?.isFilled == true && found?.writer?.isAvailable == true }
+        // Look again, because the pass may have observed the cluster before it was rewound.
+        guard serves(found), serves(try await plane.observe().first { $0.id == cluster.planeID }) else { return }
         try await end(backtrack, of: cluster, .completed)
     }
 

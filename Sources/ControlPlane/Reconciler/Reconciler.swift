@@ -263,7 +263,7 @@ package actor Reconciler {
         case .failingOver where members.contains { isWriter($0, cluster) && $0.status == .incompatibleParameters }:
             try await settle(cluster, .available, .failoverFailed) { $0.failoverWish = nil }
         case .failingOver: try await failOver(cluster, found)
-        case .backtracking: try await goBack(cluster)
+        case .backtracking: try await goBack(cluster, found)
         case .upgrading: try await upgrade(cluster, found)
         case .available, .stopped, .stopping, .starting, .rebooting, .incompatibleParameters: break
         }
