@@ -109,8 +109,7 @@ actor ActivityDelivery {
         try await keeper.update { state in
             guard state.clusters[cluster.id]?.activity != nil else { return }
             state.clusters[cluster.id]?.activity?.obstacle = obstacle
-            state.note(
-                obstacle.map { .activityWaits($0) } ?? .activityStarted, cluster: cluster, account: account)
+            state.note(obstacle.map { .activityWaits($0) } ?? .activityStarted, cluster: cluster, account: account)
         }
     }
 }

@@ -35,8 +35,8 @@ extension CloudWatchService {
             let dimensions = metric.dimensions.map { "\($0.name)=\($0.value)" }.joined(separator: ",")
             return (key: "\(metric.name) \(dimensions)", value: Self.describe(metric))
         }
-        return try Page(input, Self.pages(usualSize: Self.metricsPerPage)).answer(
-            items, as: "Metrics", key: \.key, \.value)
+        let page = try Page(input, Self.pages(usualSize: Self.metricsPerPage))
+        return page.answer(items, as: "Metrics", key: \.key, \.value)
     }
 
     private static func describe(_ metric: MetricName) -> AWSValue {

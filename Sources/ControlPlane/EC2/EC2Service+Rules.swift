@@ -138,9 +138,8 @@ extension EC2Service {
         let wanted = try named("SecurityGroupRuleIds", input, among: all, id: \.rule.id, else: Self.notFound)
         let filters = try EC2Filters<Found>(
             input, ["group-id": { [$0.group.id] }, "security-group-rule-id": { [$0.rule.id] }], tags: \.rule.tags)
-        return try page(
-            wanted.filter(filters.admits), as: "SecurityGroupRules", input,
-            id: \.rule.id
-        ) { describe($0.rule, of: $0.group) }
+        return try page(wanted.filter(filters.admits), as: "SecurityGroupRules", input, id: \.rule.id) {
+            describe($0.rule, of: $0.group)
+        }
     }
 }

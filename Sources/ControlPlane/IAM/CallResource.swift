@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
-internal import Foundation
 internal import Keyring
 
 /// A resource that a call acts on, named as in policies regardless of how the request names it.

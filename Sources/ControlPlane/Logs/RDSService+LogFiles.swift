@@ -14,7 +14,7 @@ extension RDSService {
 
     private func describeLogFiles(_ input: Input) async throws -> AWSValue {
         let record = try instance(input.required("DBInstanceIdentifier"), in: state)
-        _ = try Filters<InstanceFacts.File>(input, [:])
+        try input.refuseFilters()
         var files = try await ask(.files, of: record).files ?? []
         if let part = input.string("FilenameContains") { files = files.filter { $0.log.fileName.contains(part) } }
         if let size = input.integer("FileSize") { files = files.filter { $0.bytes >= size } }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
-internal import Foundation
 
 /// Deleting, stopping, starting and failing over a cluster.
 extension RDSService {

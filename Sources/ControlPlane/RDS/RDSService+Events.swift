@@ -187,8 +187,7 @@ extension RDSService {
         try input.refuseFilters()
         var found = Array(state.subscriptions.values)
         if let name = input.nonEmpty("SubscriptionName") { found = [try subscription(name, in: state)] }
-        return try Page(input).answer(
-            found, as: "EventSubscriptionsList", key: \.id, describe)
+        return try Page(input).answer(found, as: "EventSubscriptionsList", key: \.id, describe)
     }
 
     private func describe(_ record: EventSubscriptionRecord) -> AWSValue {

@@ -143,8 +143,7 @@ extension RDSService {
                 try check(try Self.sample(of: value, parameter), of: parameter, catalog)
                 group.values[name] = .init(value: value, waitsForReboot: method == "pending-reboot")
                 state.setPendingReset(false, of: name, in: group)
-                state.note(
-                    .parameterUpdated(name, to: value, method: method), group: group, account: account)
+                state.note(.parameterUpdated(name, to: value, method: method), group: group, account: account)
             }
         }
     }

@@ -20,10 +20,9 @@ package struct RDSService: HandlerService {
 
     static let handlers = joined(
         clusterHandlers, clusterLifecycleHandlers, snapshotHandlers, restoreHandlers, instanceHandlers,
-        endpointHandlers, certificateHandlers,
-        parameterHandlers, subnetHandlers, tagHandlers, eventHandlers, offerHandlers, absentHandlers,
-        proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers, httpEndpointHandlers, backtrackHandlers,
-        globalClusterHandlers, activityHandlers, logFileHandlers)
+        endpointHandlers, certificateHandlers, parameterHandlers, subnetHandlers, tagHandlers, eventHandlers,
+        offerHandlers, absentHandlers, proxyHandlers, proxyTargetHandlers, proxyEndpointHandlers, httpEndpointHandlers,
+        backtrackHandlers, globalClusterHandlers, activityHandlers, logFileHandlers)
 
     package init(
         keeper: StateKeeper, offers: [EngineOffer], account: Account, secrets: SecretBox, logs: InstanceLogs,

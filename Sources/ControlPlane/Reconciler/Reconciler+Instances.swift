@@ -79,8 +79,8 @@ extension Reconciler {
     private func remove(
         _ instance: InstanceRecord, _ cluster: ClusterRecord, _ found: ObservedCluster?
     ) async throws {
-        // An instance created after the writer was stopped has nobody to follow. The data plane promotes it.
-        // The same goes for a writer that fails to fill the volume.
+        // Other instances have nobody to follow if the writer is stopped or fails to fill the volume. The data plane
+        // promotes one of them.
         let failsToFill = found?.isFilled == false && found?.writer?.isFailing == true
         if isWriter(instance, cluster), found?.isStopped != true, !failsToFill {
             let others = others(of: instance)
@@ -100,8 +100,7 @@ extension Reconciler {
             guard state.instances.removeValue(forKey: instance.id) != nil else { return }
             state.tellEndpoints(of: instance.id)
             state.note(.instanceDeleted, instance: instance, account: account)
-            state.note(
-                .targetRemoved(instance.id), proxiesOf: state.clusters[instance.cluster], account: account)
+            state.note(.targetRemoved(instance.id), proxiesOf: state.clusters[instance.cluster], account: account)
         }
     }
 
@@ -258,8 +257,7 @@ extension Reconciler {
             guard let event else { return }
             state.note(event, instance: record, account: account)
             guard instance.status == .creating else { return }
-            state.note(
-                .targetAdded(record.id), proxiesOf: state.clusters[record.cluster], account: account)
+            state.note(.targetAdded(record.id), proxiesOf: state.clusters[record.cluster], account: account)
         }
     }
 }

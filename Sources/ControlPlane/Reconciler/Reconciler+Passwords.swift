@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import AWSProtocol
-internal import Foundation
 
 /// Changing a cluster's master password, on request or on schedule.
 extension Reconciler {
