@@ -31,6 +31,7 @@ static ssize_t pread_file(int fd, struct bx_fd *file, void *to, size_t length, o
     ssize_t n;
     if (offset < 0) return bx_real.pread(fd, to, length, offset);
     BX_GUARDED_READ(fd, file, offset, length, n, bx_real.pread(fd, to, length, offset));
+    if (BX_UNLIKELY(n < 0)) bx_check_failed_read(fd);
     return n;
 }
 
@@ -38,6 +39,7 @@ static ssize_t preadv_file(int fd, struct bx_fd *file, const struct iovec *parts
     ssize_t n;
     if (offset < 0 || count <= 0 || count > 1024) return bx_real.preadv2(fd, parts, count, offset, flags);
     BX_GUARDED_READ(fd, file, offset, total_of(parts, count), n, bx_real.preadv2(fd, parts, count, offset, flags));
+    if (BX_UNLIKELY(n < 0)) bx_check_failed_read(fd);
     return n;
 }
 

@@ -60,6 +60,7 @@ struct bx_state {
     bool active; // BOREALIS_RING was set
     bool no_openat2;
     bool is_engine; // this process, or one that it was forked from, has listened for clients
+    bool has_received; // atomic: this process has read from a socket, as it does to serve a client
     uint32_t pid;
     bx_ring *ring;
     uint8_t *usage;
@@ -190,11 +191,13 @@ int bx_close_descriptor(int fd);
 // Tracks a client's connection. Takes ownership of `knock`, unless it is -1, and closes it with the connection.
 void bx_track_client(int client, int knock);
 
-// ---- Files that the engine must not go on without (vital.c).
+// ---- Failures that an engine must not survive (vital.c).
 
 bool bx_is_vital(const char *relative);
 // Reports errno and ends the process.
 _Noreturn void bx_lose_vital(const char *action);
+// Call when a read of a volume file has failed. Ends the process if it may be replaying that file.
+void bx_check_failed_read(int fd);
 
 // ---- The shared file table (table.c).
 

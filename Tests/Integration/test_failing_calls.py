@@ -12,8 +12,8 @@ import pytest
 
 from harness.bank import SETTINGS
 from harness.chaos import Torture
-from harness.failing_calls import FailingCalls, failing, needs_tracing
-from harness.region import free_port, until
+from harness.failing_calls import FailingCalls, failing, failing_fetches, needs_tracing
+from harness.region import free_port, kill, until
 
 
 class TortureByErrors(Torture):
@@ -101,3 +101,20 @@ def test_a_cache_with_lost_writes_is_not_reused(make_region):
         region.fault("crash-writer")
         region.wait_logged("storage", "cannot reuse the local cache")
     region.wait_available()
+
+
+@needs_tracing
+def test_a_failed_fetch_of_the_wal_does_not_end_recovery(make_region):
+    """PostgreSQL takes a failed read for the end of the WAL."""
+    region = make_region()
+    region.up("--prefetch-bytes", 0, "--set", "checkpoint_timeout=1h")
+    with region.connect() as connection:
+        connection.execute("CREATE TABLE t (p text); SELECT pg_switch_wal(); CHECKPOINT")
+        [name] = connection.execute("SELECT pg_walfile_name(pg_current_wal_lsn())").fetchone()
+        connection.execute("INSERT INTO t SELECT repeat('x', 1000) FROM generate_series(1, 4000)")
+    instance = region.directory / "instances/demo-1"
+    with failing_fetches(region, instance / "volume/pgdata/pg_wal" / name):
+        kill(region.process("storage"))
+        until("a fetch fails", lambda: "cannot store a fetched block" in (instance / "engine/postgres.log").read_text())
+    with region.connect() as connection:
+        assert connection.execute("SELECT count(*) FROM t").fetchone() == (4000,)

@@ -230,8 +230,8 @@ package struct MariaEngine: EngineAdapter {
             "BOREALIS_LOGINS": settings.verifier.map { "\($0.port)" },
             // Without the binlog, CREATE DATABASE and ALTER DATABASE only write this file, and sync nothing.
             "BOREALIS_SYNCED": "db.opt",
-            // MariaDB would go on without a binlog that it cannot write: see Shim/vital.c.
-            "BOREALIS_VITAL": "\(dataDirectory)/binlog.*",
+            // See Shim/vital.c. Recovery replays the binlog, the redo log, Aria's log and that of DDL.
+            "BOREALIS_VITAL": "\(dataDirectory)/binlog.*", "BOREALIS_REPLAYED": "*",
         ]
         return launch(program, arguments, on: mount, variables: variables, output: output)
     }

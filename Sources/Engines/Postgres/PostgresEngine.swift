@@ -320,6 +320,8 @@ package struct PostgresEngine: EngineAdapter {
             "PATH": "\(settings.binaries):/usr/local/bin:/usr/bin:/bin",
             // The files that `archive_command` may read, relative to the data directory: see Shim/archive.c.
             "BOREALIS_ARCHIVED": "pg_wal/[0-9]*",
+            // The files that recovery must not take for shorter than they are: see Shim/vital.c.
+            "BOREALIS_REPLAYED": "*/pg_wal/*",
             // Ignore the machine's ldap.conf.
             "LDAPNOINIT": "1",
         ]

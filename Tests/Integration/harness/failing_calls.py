@@ -29,10 +29,19 @@ FAILURES = [
 ]
 
 
-@contextlib.contextmanager
 def failing(pid, call, paths):
     """Makes one kind of call fail with EIO whenever a process applies it to one of the files."""
-    line = ["strace", "-f", "--detach-on=execve", "-o", "/dev/null", f"--trace={call}", f"--inject={call}:error=EIO"]
+    return _tracing(pid, call, "error=EIO", paths, "--detach-on=execve")
+
+
+def failing_fetches(region, path):
+    """Fills the disk for each process that a region starts from now on, once it has stored four fetches in the file."""
+    return _tracing(region.supervisor(), "pwrite64", "error=ENOSPC:when=5+", [path])
+
+
+@contextlib.contextmanager
+def _tracing(pid, call, injection, paths, *options):
+    line = ["strace", "-f", *options, "-o", "/dev/null", f"--trace={call}", f"--inject={call}:{injection}"]
     with subprocess.Popen([*line, f"-p{pid}", *(f"-P{path}" for path in paths)], stderr=subprocess.PIPE, text=True) as tracer:
         try:
             assert "attached" in tracer.stderr.readline()

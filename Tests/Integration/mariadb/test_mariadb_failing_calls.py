@@ -6,8 +6,8 @@ import time
 import pytest
 
 from harness.cluster import wait_all
-from harness.failing_calls import FailingCalls, needs_tracing
-from harness.region import kill
+from harness.failing_calls import FailingCalls, failing_fetches, needs_tracing
+from harness.region import kill, until
 from maria_bank import Bank, create
 from maria_compare import compare
 
@@ -63,3 +63,22 @@ def test_failing_calls_during_failovers(make_maria, layout, seed, rng, is_long):
         assert calls.injected > 0
     finally:
         bank.stop()
+
+
+@pytest.mark.long
+@needs_tracing
+def test_a_failed_fetch_of_the_binlog_does_not_end_recovery(make_maria):
+    """Recovery would roll back the prepared transactions whose events it has not read."""
+    region = make_maria()
+    region.up("--prefetch-bytes", 0, "--set", "log_bin=on", "--set", "binlog_format=ROW")
+    instance = region.directory / "instances/demo-1"
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE t")
+        connection.execute("CREATE TABLE t.x (p TEXT)")
+        name = connection.execute("SHOW MASTER STATUS")[0][0]
+        connection.execute("INSERT INTO t.x SELECT REPEAT('x', 1000) FROM t.seq_1_to_4000")
+    with failing_fetches(region, instance / "volume/mydata" / name):
+        kill(region.process("storage"))
+        until("the engine is stopped", lambda: "stopping the engine" in (instance / "engine/mariadb.log").read_text())
+    with region.connect() as connection:
+        assert connection.value("SELECT COUNT(*) FROM t.x") == "4000"
