@@ -277,14 +277,15 @@ package struct PostgresEngine: EngineAdapter {
     /// there and dead rows on the writer. That must happen through the shim, or the file table would keep their inodes.
     ///
     /// Until a promoted writer's first checkpoint, pg_control calls the files consistent as of the promotion. A reader
-    /// would believe that, and serve newer pages under older snapshots.
+    /// would believe that, and serve newer pages under older snapshots. Neither a reader nor a former secondary
+    /// therefore starts if pg_control cannot be read. Any other server reports that itself.
     ///
     /// A standby's source is the region's choice, whatever ALTER SYSTEM says.
     private static let startScript = """
-        facts=$("$1/pg_controldata" "$0")
+        facts=$("$1/pg_controldata" "$0") || { [ ! -s "$0/standby.signal" ] && [ -z "$5" ]; } || exit
         limits=$2 statements=$3 reset=$4 global=$5
         shift 5
-        [ ! -s "$0/standby.signal" ] || [ -z "$facts" ] ||
+        [ ! -s "$0/standby.signal" ] ||
             printf '%s\\n' "$facts" | grep -Eq 'in archive recovery|down in recovery|ending location: *0/0+$' ||
             exit \(awaitsCheckpoint)
         if [ -s "$statements" ] || [ -s "$0/standby.signal" ]; then rm -rf "$0"/pg_replslot/*; fi
