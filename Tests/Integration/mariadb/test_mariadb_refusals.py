@@ -85,7 +85,7 @@ def test_files_of_another_engine_are_refused(make_maria):
     region.down()
     with sqlite3.connect(region.directory / "metadata.sqlite") as metadata:
         [(table,)] = metadata.execute("SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE 'cluster%'").fetchall()
-        metadata.execute(f"UPDATE {table} SET engine = 'mariadb'")
+        metadata.execute(f"UPDATE {table} SET engine = 'mariadb', majorVersion = NULL")
     metadata.close()
     result = region.command("up", "--detach", "--timeout", "10", check=False)
     assert result.returncode != 0
