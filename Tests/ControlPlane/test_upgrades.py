@@ -86,7 +86,8 @@ def test_a_failed_upgrade_is_reported_by_an_event(api, older, newer):
     upgrade(api, name, newer)
     wait_available(api, name)
     check_version(api, name, older)
-    assert any("cannot be upgraded" in text and "reg*" in text for text in api.messages(name, "db-cluster"))
+    messages = api.messages(name, "db-cluster")
+    assert any("cannot be upgraded" in text and "reg*" in text for text in messages), messages
     api.delete(name)
 
 
