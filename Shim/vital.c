@@ -5,8 +5,8 @@
 //
 // - If MariaDB cannot rotate its binlog, it turns logging off and keeps committing. Those commits wait for no sync, and
 //   no reader ever gets them. MySQL stops by itself (binlog_error_action).
-// - Crash recovery takes a failed read of its log for the log's end. A read that needs a fetch can fail for a while, for
-//   example on a full disk.
+// - Crash recovery takes a failed read of its log for the log's end. A read that needs a fetch can fail for a while,
+//   for example on a full disk.
 #include "shim.h"
 
 #include <stdlib.h>
