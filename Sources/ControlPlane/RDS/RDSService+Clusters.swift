@@ -294,7 +294,7 @@ extension RDSService {
         let filters = try Filters<ClusterRecord>(
             input,
             [
-                "db-cluster-id": { [$0.id, account.arn(.cluster, $0.id)] },
+                "db-cluster-id": { names(of: $0) },
                 "db-cluster-resource-id": { [$0.resourceID] },
                 "engine": { [$0.engine.awsName] },
                 "clone-group-id": { $0.cloneGroup.map { [$0] } ?? [] },

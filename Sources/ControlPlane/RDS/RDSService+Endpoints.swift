@@ -148,7 +148,7 @@ extension RDSService {
         let filters = try Filters<Listed>(
             input,
             [
-                "db-cluster-id": { [$0.cluster.id, account.arn(.cluster, $0.cluster.id)] },
+                "db-cluster-id": { names(of: $0.cluster) },
                 "db-cluster-endpoint-type": { [$0.type] },
                 "db-cluster-endpoint-custom-type": { $0.customType.map { [$0] } ?? [] },
                 "db-cluster-endpoint-id": { $0.value["DBClusterEndpointIdentifier"]?.string.map { [$0] } ?? [] },

@@ -11,9 +11,9 @@ extension Reconciler {
             return try await settle(cluster, .available, nil) { _ in }
         }
         guard backtrack.from != nil else { return goBackAside(cluster, backtrack) }
-        func serves(_ found: ObservedCluster?) -> Bool { found?.isFilled == true && found?.writer?.isAvailable == true }
+        guard found?.isInService == true else { return }
         // Look again, because the pass may have observed the cluster before it was rewound.
-        guard serves(found), serves(try await plane.observe().first { $0.id == cluster.planeID }) else { return }
+        guard try await plane.observe().first(where: { $0.id == cluster.planeID })?.isInService == true else { return }
         try await end(backtrack, of: cluster, .completed)
     }
 

@@ -9,7 +9,7 @@ extension Reconciler {
     func upgrade(_ cluster: ClusterRecord, _ found: ObservedCluster?) async throws {
         guard let upgrade = cluster.upgrade else { return try await settle(cluster, .available, nil) { _ in } }
         guard let found, found.upgradeID == upgrade.id else { return upgradeAside(cluster, upgrade) }
-        guard found.isFilled, found.writer?.isAvailable == true else { return }
+        guard found.isInService else { return }
         try await end(upgrade, of: cluster, failure: found.upgradeFailure)
     }
 
