@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Engines
-import Foundation
 import Glibc
 import MySQLWire
 import Testing
@@ -10,13 +9,7 @@ import Testing
     /// The server greets, asks for the plugin, and then accepts whatever comes.
     @Test(arguments: [("caching_sha2_password", true), ("sha256_password", false), ("mysql_clear_password", false)])
     func `a login switches only to MySQL's own plugin`(plugin: String, switches: Bool) throws {
-        let path = FileManager.default.temporaryDirectory.path + "/probe-\(UUID())"
-        defer { unlink(path) }
-        let listener = try #require(LocalSocket.listen(path))
-        defer { close(listener) }
-        Thread.detachNewThread {
-            let client = accept(listener, nil, nil)
-            defer { close(client) }
+        try withServer { client in
             let greeting = [10, 0] + [UInt8](repeating: 7, count: 44)
             let request = [0xfe] + Array("\(plugin)\0abcdefghijklmnopqrst\0".utf8)
             for (sequence, payload) in [(UInt8(0), greeting), (2, request), (4, [0, 0, 0, 2, 0, 0, 0])] {
@@ -25,9 +18,10 @@ import Testing
                 send(client, packet, packet.count, Int32(MSG_NOSIGNAL))
                 recv(client, &answer, answer.count, 0)
             }
+        } connect: { path in
+            let found = MariaProbe.knock(socket: path, user: "u", password: "p", timeoutMilliseconds: 10_000)
+            #expect(found == (switches ? .ready : .silent("no answer to the login")))
         }
-        let found = MariaProbe.knock(socket: path, user: "u", password: "p", timeoutMilliseconds: 10_000)
-        #expect(found == (switches ? .ready : .silent("no answer to the login")))
     }
 
     @Test func `an error response counts as ready unless the server is shutting down`() {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Engines
-import Foundation
 import Glibc
 import Synchronization
 import Testing
@@ -10,13 +9,8 @@ import Testing
     private final class Heard: Sendable { let login = Mutex("") }
 
     @Test func `the instance's own session overrides default_transaction_read_only`() throws {
-        let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
-        defer { unlink(path) }
-        let (listener, heard) = (try #require(LocalSocket.listen(path)), Heard())
-        defer { close(listener) }
-        Thread.detachNewThread {
-            let client = accept(listener, nil, nil)
-            defer { close(client) }
+        let heard = Heard()
+        try withServer { client in
             var login = [UInt8](repeating: 0, count: 1024)
             let count = recv(client, &login, login.count, 0)
             let text = String(decoding: login.prefix(max(0, count)), as: UTF8.self)
@@ -24,20 +18,15 @@ import Testing
             // AuthenticationOk and ReadyForQuery.
             let welcome: [UInt8] = [82, 0, 0, 0, 8, 0, 0, 0, 0, 90, 0, 0, 0, 5, 73]
             send(client, welcome, welcome.count, Int32(MSG_NOSIGNAL))
+        } connect: { path in
+            _ = try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
+            let login = heard.login.withLock { $0 }
+            #expect(login.contains("default_transaction_read_only\0off\0"))
         }
-        _ = try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
-        let login = heard.login.withLock { $0 }
-        #expect(login.contains("default_transaction_read_only\0off\0"))
     }
 
     @Test func `an error in another language does not end the session`() throws {
-        let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
-        defer { unlink(path) }
-        let listener = try #require(LocalSocket.listen(path))
-        defer { close(listener) }
-        Thread.detachNewThread {
-            let client = accept(listener, nil, nil)
-            defer { close(client) }
+        try withServer { client in
             let ready: [UInt8] = [90, 0, 0, 0, 5, 73]
             let fields = Array("SFEHLER\0VERROR\0C42601\0MSyntaxfehler\0\0".utf8)
             let row: [UInt8] = [68, 0, 0, 0, 11, 0, 1, 0, 0, 0, 1, 49]
@@ -46,28 +35,24 @@ import Testing
                 recv(client, &request, request.count, 0)
                 send(client, answer, answer.count, Int32(MSG_NOSIGNAL))
             }
+        } connect: { path in
+            let link = try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
+            #expect(throws: EngineError.self) { try link.query("SELEKT") }
+            #expect(try link.query("SELECT 1") == ["1"])
         }
-        let link = try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
-        #expect(throws: EngineError.self) { try link.query("SELEKT") }
-        #expect(try link.query("SELECT 1") == ["1"])
     }
 
     @Test func `an endless response is an error`() throws {
-        let path = FileManager.default.temporaryDirectory.path + "/link-\(UUID())"
-        defer { unlink(path) }
-        let listener = try #require(LocalSocket.listen(path))
-        defer { close(listener) }
-        Thread.detachNewThread {
-            let client = accept(listener, nil, nil)
-            defer { close(client) }
+        try withServer { client in
             // A DataRow with one value, 100 MB of them, and ReadyForQuery.
             let row: [UInt8] = [68, 0, 1, 0, 10, 0, 1, 0, 1, 0, 0] + [UInt8](repeating: 120, count: 1 << 16)
             for _ in 0..<1600 { send(client, row, row.count, Int32(MSG_NOSIGNAL)) }
             send(client, [90, 0, 0, 0, 5, 73] as [UInt8], 6, Int32(MSG_NOSIGNAL))
+        } connect: { path in
+            let error = #expect(throws: EngineSilence.self) {
+                try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
+            }
+            #expect(error.map { "\($0)".contains("too long") } == true)
         }
-        let error = #expect(throws: EngineSilence.self) {
-            try PostgresLink(socket: path, user: "postgres", majorVersion: 15, timeoutMilliseconds: 10_000)
-        }
-        #expect(error.map { "\($0)".contains("too long") } == true)
     }
 }
