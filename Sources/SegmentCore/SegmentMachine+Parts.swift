@@ -193,6 +193,8 @@ extension SegmentMachine {
     }
 
     func entry(endingAt end: LSN) -> Entry? {
+        // Each commit asks for the newest part. A search would cost it a dozen cache misses per node.
+        if let last = chain.last, last.header.end == end { return last }
         let index = chain.partition { $0.header.end < end }
         if index < chain.count, chain[index].header.end == end { return chain[index] }
         let position = loosePosition(of: end)

@@ -11,7 +11,7 @@
 /// Times are monotonic, nanoseconds.
 package struct LateProcess<Batch> {
     /// How far the late process may lag.
-    private static var lag: (batches: Int, time: Int64) { (16, 10_000_000) }
+    private static var lag: (batches: Int, time: Int64) { (64, 40_000_000) }
     /// A stall within this many batches of the previous one counts as recurring.
     private static var recurrence: Int { 8 }
     private static var alarm: Int64 { 200_000_000 }

@@ -29,8 +29,8 @@ struct LateProcessTests {
         var late = LateProcess<Int>(of: 3)
         #expect(!late.isFarBehind(now: 1000 * Self.millisecond))
         _ = late.keepsWaiting(1, now: 1000 * Self.millisecond)
-        _ = late.keepsWaiting(2, now: 1009 * Self.millisecond)
-        #expect(!late.isFarBehind(now: 1009 * Self.millisecond) && late.isFarBehind(now: 1010 * Self.millisecond))
+        _ = late.keepsWaiting(2, now: 1039 * Self.millisecond)
+        #expect(!late.isFarBehind(now: 1039 * Self.millisecond) && late.isFarBehind(now: 1040 * Self.millisecond))
     }
 
     @Test func `repeated commit waits suspend the delay and pick another late process`() {
