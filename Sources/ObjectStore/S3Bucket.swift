@@ -39,7 +39,8 @@ struct S3Bucket {
         if var endpoint {
             while endpoint.hasSuffix("/") { endpoint.removeLast() }
             guard let server = URLComponents(string: endpoint), ["http", "https"].contains(server.scheme),
-                server.host?.isEmpty == false, server.user == nil, server.path.isEmpty, server.query == nil
+                server.host?.isEmpty == false, server.user == nil, server.path.isEmpty, server.query == nil,
+                UInt16(exactly: server.port ?? 0) != nil
             else { return nil }
             self.server = endpoint
             root = "/\(bucket)/"

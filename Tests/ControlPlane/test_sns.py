@@ -170,6 +170,7 @@ def test_who_may_publish(sns, topic, user):
     ("subscribe", {"TopicArn": None, "Protocol": "https", "Endpoint": "http://127.0.0.1/"}, "matches the specified protocol"),
     ("subscribe", {"TopicArn": None, "Protocol": "http", "Endpoint": "http://127.0.0.1/", "Attributes": {
         "FilterPolicy": '{"n": [7]}'}}, "FilterPolicy is not supported"),
+    ("subscribe", {"TopicArn": None, "Protocol": "http", "Endpoint": "http://127.0.0.1:99999/"}, "must be a URL"),
     ("subscribe", {"TopicArn": ACCOUNT + "none", "Protocol": "http", "Endpoint": "http://127.0.0.1/"}, "NotFound"),
     ("unsubscribe", {"SubscriptionArn": "none"}, "NotFound"),
     ("publish", {"TopicArn": ACCOUNT + "none", "Message": "x"}, "NotFound"),

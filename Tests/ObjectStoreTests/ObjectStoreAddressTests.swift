@@ -16,7 +16,7 @@ import Testing
 
     @Test(arguments: [
         "", "backups", "s3://", "s3:///x", "s3://b/a b", "s3://b/../c", "s3://b?zone=1", "s3://b?region=", "http://b",
-        "s3://b?endpoint=minio:9000", "s3://b?endpoint=https://minio/path",
+        "s3://b?endpoint=minio:9000", "s3://b?endpoint=https://minio/path", "s3://b?endpoint=http://127.0.0.1:90000",
     ])
     func `invalid addresses are refused`(address: String) {
         #expect(throws: ObjectStoreError.self) { try openObjectStore(address, environment: Self.keys) }

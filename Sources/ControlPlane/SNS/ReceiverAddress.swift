@@ -12,7 +12,7 @@ struct ReceiverAddress {
     /// Nil unless `text` is an HTTP or HTTPS URL.
     init?(_ text: String) {
         guard var parts = URLComponents(string: text), ["http", "https"].contains(parts.scheme?.lowercased()),
-            parts.host?.isEmpty == false
+            parts.host?.isEmpty == false, UInt16(exactly: parts.port ?? 0) != nil
         else { return nil }
         authorization = parts.user.map { "Basic " + Data("\($0):\(parts.password ?? "")".utf8).base64EncodedString() }
         (parts.user, parts.password) = (nil, nil)

@@ -67,6 +67,10 @@ struct HTTPCall: Sendable {
             return writer.write(.byteBuffer(ByteBuffer(bytes: body)))
         }
         do {
+            // SwiftNIO traps on a port that does not fit.
+            guard UInt16(exactly: URLComponents(string: url)?.port ?? 0) != nil else {
+                throw HTTPClientError.invalidURL
+            }
             let request = try HTTPClient.Request(
                 url: url, method: .POST, headers: HTTPHeaders(headers + [("connection", "close")]), body: content,
                 tlsConfiguration: tls)
