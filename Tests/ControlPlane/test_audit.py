@@ -165,6 +165,7 @@ def test_the_command(api, trail, tmp_path):
     record = json.loads(api.region.command("audit", "--resource", name, "--json").stdout)
     assert record["requestParameters"]["dBClusterIdentifier"] == name
     assert api.region.command("audit", "--resource", name, "--name", "CreateDBCluster").stdout == ""
+    assert "is invalid for '--since" in api.region.command("audit", "--since", "1e300s", check=False).stderr
     noted = json.loads(api.region.command("audit", "verify", "--json").stdout)["hash"]
     assert "are intact" in api.region.command("audit", "verify", "--hash", noted).stdout
 

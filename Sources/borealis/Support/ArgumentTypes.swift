@@ -47,13 +47,18 @@ struct LSNArgument: ExpressibleByArgument {
 
 /// A length of time: `90s`, `5m`, `2h`, `1d`, `0`.
 struct TimeSpan: ExpressibleByArgument {
+    /// A hundred years.
+    private static let secondsMax = 36525.0 * 86400
+
     let seconds: Double
 
     init?(argument: String) {
         let units: [Character: Double] = ["s": 1, "m": 60, "h": 3600, "d": 86400]
         if argument == "0" {
             seconds = 0
-        } else if let unit = argument.last.flatMap({ units[$0] }), let count = Double(argument.dropLast()), count >= 0 {
+        } else if let unit = argument.last.flatMap({ units[$0] }), let count = Double(argument.dropLast()),
+            (0...Self.secondsMax).contains(count * unit)
+        {
             seconds = count * unit
         } else {
             return nil
