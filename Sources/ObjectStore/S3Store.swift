@@ -86,7 +86,9 @@ struct S3Store: ObjectStore {
             let page = String(buffer: try request(.GET, nil, query: query).body)
             found += Self.values(of: "Key", in: page).map { String($0.dropFirst(bucket.prefix.count)) }
             let isTruncated = Self.values(of: "IsTruncated", in: page).first?.lowercased()
-            next = isTruncated == "true" ? Self.values(of: "NextContinuationToken", in: page).first : nil
+            let tokens = isTruncated == "true" ? Self.values(of: "NextContinuationToken", in: page) : []
+            // A server that ignores the token repeats it forever.
+            next = tokens.first { [next] in $0 != next }
             // Mistaking a partial listing for a complete one would lead to overwriting the unlisted objects.
             guard isTruncated == "false" || next != nil else {
                 throw ObjectStoreError(
