@@ -27,6 +27,26 @@ import Testing
         return Task { await reconciler.run() }
     }
 
+    @Test func `a new cluster and its membership are stored together`() async throws {
+        let fixture = try await ServiceFixture()
+        _ = try await fixture.perform(
+            "CreateGlobalCluster", ["GlobalClusterIdentifier": "world", "Engine": "aurora-postgresql"])
+        await fixture.store.refuse(after: 1)
+        _ = try await fixture.perform(
+            "CreateDBCluster", ServiceFixture.cluster("c").with(["GlobalClusterIdentifier": "world"]))
+        let global = try #require(fixture.keeper.state.globalClusters.values.first)
+        #expect(
+            global.members.map(\.cluster) == ["c"] && fixture.keeper.state.clusters["c"]?.globalCluster == global.id)
+    }
+
+    @Test func `a peer's record is ignored if its counters could overflow`() async throws {
+        var (late, busy) = try await (global(), global())
+        (late.term.number, busy.revision) = (.max, .max)
+        var state = DesiredState()
+        state.learn([late, busy])
+        #expect(state.globalClusters.isEmpty)
+    }
+
     @Test func `a cluster cannot be deleted while it is the primary of a global cluster`()
         async throws
     {
@@ -87,6 +107,27 @@ import Testing
             try await fixture.keeper.update { $0.clusters["c"] = nil }
             try await plane.removeCluster("c", keepsBackups: false)
         }
+    }
+
+    @Test(.mustEnd) func `a cluster can start a new global cluster while it is being detached`() async throws {
+        let (fixture, plane) = (try await ServiceFixture(), ScriptedPlane())
+        @Sendable func create(_ name: AWSValue) async throws {
+            _ = try await fixture.perform(
+                "CreateGlobalCluster", ["GlobalClusterIdentifier": name, "SourceDBClusterIdentifier": "c"])
+        }
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.status == .available }
+        try await create("old")
+        try await fixture.keeper.update { state in
+            for id in state.globalClusters.keys { try state.globalClusters[id]?.perform(.leave(region: Self.here)) }
+        }
+        await plane.during(.setGlobalPart) { try await create("new") }
+        let work = try startReconciler(fixture, plane)
+        while await plane.globalParts.isEmpty { try await Task.sleep(for: .milliseconds(5)) }
+        work.cancel()
+        await work.value
+        let state = fixture.keeper.state
+        #expect(state.clusters["c"]?.globalCluster.flatMap { state.globalClusters[$0] }?.name == "new")
     }
 
     @Test func `a switchover changes the primary only after the old primary hands over`() async throws {

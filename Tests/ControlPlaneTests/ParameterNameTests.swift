@@ -37,10 +37,11 @@ import Testing
         try await fixture.reconcile(plane) { $0.instances["i"]?.applied?.settings["timezone"] == "Europe/Berlin" }
     }
 
-    @Test(.mustEnd) func `a reset with pending-reboot waits for a reboot`() async throws {
+    @Test(.mustEnd, arguments: [false, true])
+    func `a reset with pending-reboot waits for a reboot`(isDuringStart: Bool) async throws {
         let fixture = try await ServiceFixture()
         let plane = ScriptedPlane()
-        func change(_ operation: String, _ method: String) async throws {
+        @Sendable func change(_ operation: String, _ method: String) async throws {
             let parameter: AWSValue = [
                 "ParameterName": "timezone", "ParameterValue": "UTC", "ApplyMethod": .string(method),
             ]
@@ -57,8 +58,11 @@ import Testing
         _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("c"))
         _ = try await fixture.perform(
             "CreateDBInstance", ServiceFixture.instance("i", "c").with(["DBParameterGroupName": "g"]))
+        let reset: @Sendable () async throws -> Void = { try await change("ResetDBParameterGroup", "pending-reboot") }
+        // One pass starts the engine, the next fails to read its catalog, and the third completes the start.
+        if isDuringStart { await plane.during(.ensureInstance, after: 2, reset) }
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }
-        try await change("ResetDBParameterGroup", "pending-reboot")
+        if !isDuringStart { try await reset() }
         #expect(try await status() == "pending-reboot")
         _ = try await fixture.perform("RebootDBInstance", ["DBInstanceIdentifier": "i"])
         try await fixture.reconcile(plane) { $0.instances["i"]?.status == .available }

@@ -186,6 +186,37 @@ import Testing
         #expect(await Double(plane.refusals) <= 8 * (began.duration(to: .now) / .seconds(1)))
     }
 
+    @Test(.mustEnd) func `a failover that is requested during another one is carried out after it`() async throws {
+        try await make("c", ["i", "j"])
+        try await settle("c")
+        await plane.endFailover(from: "j", to: "i", in: "c")
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.failover != nil }
+        try await settle("c")
+        // As if it had begun while the cluster was being modified, and were still under way.
+        try await fixture.keeper.update { $0.clusters["c"]?.failover?.isComplete = false }
+        _ = try await fixture.perform("FailoverDBCluster", ["DBClusterIdentifier": "c"])
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.failover?.isComplete == true }
+        let cluster = try #require(fixture.keeper.state.clusters["c"])
+        #expect(cluster.status == .failingOver && cluster.failoverWish?.after == 1)
+    }
+
+    @Test(.mustEnd) func `a cluster that is renamed during a pass keeps its endpoints`() async throws {
+        try await make("c", ["i"])
+        try await settle("c")
+        for id: AWSValue in ["e", "f"] {
+            _ = try await fixture.perform(
+                "CreateDBClusterEndpoint",
+                ["DBClusterIdentifier": "c", "DBClusterEndpointIdentifier": id, "EndpointType": "ANY"])
+        }
+        await plane.during(.ensureEndpoint) { [fixture] in
+            _ = try await fixture.perform(
+                "ModifyDBCluster",
+                ["DBClusterIdentifier": "c", "NewDBClusterIdentifier": "d", "ApplyImmediately": true])
+        }
+        try await fixture.reconcile(plane) { $0.endpoints.values.allSatisfy { $0.status == .available } }
+        #expect(fixture.keeper.state.endpoints.mapValues(\.cluster) == ["e": "d", "f": "d"])
+    }
+
     @Test(.mustEnd) func `promoting the previous writer again raises its own event`() async throws {
         try await make("c", ["i"])
         try await settle("c")

@@ -67,6 +67,17 @@ actor ScriptedPlane: DataPlane {
     private var isStoreSlow = false
     private var isStoreBroken = false
 
+    enum Call { case ensureCluster, ensureInstance, ensureEndpoint, setGlobalPart }
+    private var interruptions: [Call: @Sendable () async throws -> Void] = [:]
+
+    /// Runs `body` within a call, like an API request that arrives while a reconciler waits for the region.
+    /// - Parameter others: how many such calls pass first
+    func during(_ call: Call, after others: Int = 0, _ body: @escaping @Sendable () async throws -> Void) {
+        interruptions[call] = { others == 0 ? try await body() : await self.during(call, after: others - 1, body) }
+    }
+
+    private func interrupt(_ call: Call) async throws { try await interruptions.removeValue(forKey: call)?() }
+
     /// Makes restores and backup removals fail.
     func breakStore(_ isBroken: Bool) { isStoreBroken = isBroken }
 
@@ -152,6 +163,7 @@ actor ScriptedPlane: DataPlane {
     func answer(_ order: KeyCommand) async throws -> KeyAnswer { throw Refusal() }
 
     func ensureCluster(_ spec: ClusterSpec) async throws -> String {
+        try await interrupt(.ensureCluster)
         while spec.origin != nil && isStoreSlow { try await Task.sleep(for: .milliseconds(5)) }
         if spec.origin != nil && isStoreBroken { throw Refusal() }
         clusters[spec.id] = spec
@@ -205,6 +217,7 @@ actor ScriptedPlane: DataPlane {
     }
 
     func setGlobalPart(_ part: GlobalPart, of cluster: String) async throws {
+        try await interrupt(.setGlobalPart)
         guard !refusesGlobalParts else { throw Refusal() }
         globalParts[cluster] = part
     }
@@ -240,6 +253,7 @@ actor ScriptedPlane: DataPlane {
     func removeSnapshot(_ name: String) async throws { snapshots[name] = nil }
 
     func ensureInstance(_ spec: InstanceSpec) async throws {
+        try await interrupt(.ensureInstance)
         filled.insert(spec.cluster)
         if spec.isRunning { isPaused = false }
         if let index = instances.firstIndex(where: { $0.id == spec.id }) {
@@ -266,6 +280,7 @@ actor ScriptedPlane: DataPlane {
     }
 
     func ensureEndpoint(_ spec: EndpointSpec) async throws -> String {
+        try await interrupt(.ensureEndpoint)
         endpoints[spec.id] = spec
         return "127.0.0.2"
     }

@@ -99,6 +99,20 @@ import Testing
         #expect(await plane.pauseSeconds == ["c": 0])
     }
 
+    @Test(.mustEnd) func `a cluster that is renamed during a pass still pauses`() async throws {
+        try await make("i")
+        try await settle()
+        try await fixture.reconcile(plane) { $0.clusters["c"]?.appliedPauseSeconds == 300 }
+        _ = try await fixture.perform("CreateDBCluster", ServiceFixture.cluster("a"))
+        await plane.during(.ensureCluster) { [fixture] in
+            _ = try await fixture.perform(
+                "ModifyDBCluster",
+                ["DBClusterIdentifier": "c", "NewDBClusterIdentifier": "d", "ApplyImmediately": true])
+        }
+        try await fixture.reconcile(plane) { $0.clusters["d"]?.status == .available }
+        #expect(await plane.pauseSeconds == ["c": 300])
+    }
+
     @Test(.mustEnd) func `an instance that is paused is available, and has no capacity`() async throws {
         try await make("i")
         try await settle()

@@ -177,7 +177,11 @@ package actor GlobalReconciler {
             throw error
         }
         told[cluster.resourceID] = nil
-        try await keeper.update { $0.clusters[cluster.id]?.globalCluster = nil }
+        try await keeper.update { state in
+            // It may have become the primary of a new global cluster meanwhile.
+            guard state.clusters[cluster.id]?.globalCluster == cluster.globalCluster else { return }
+            state.clusters[cluster.id]?.globalCluster = nil
+        }
     }
 
     /// - Parameter end: the end of the primary cluster's log, once it has stopped accepting writes

@@ -91,11 +91,6 @@ extension RDSService {
         return global
     }
 
-    /// Adds a new cluster as a member, and as the primary if there is none. Call this last before storing the cluster.
-    func join(_ global: GlobalClusterRecord, _ record: ClusterRecord) async throws -> String {
-        try await decide(.join(region: account.region, cluster: record.id), about: global).id
-    }
-
     // MARK: - Describe
 
     func globalCluster(_ name: String, in state: DesiredState) throws(AWSError) -> GlobalClusterRecord {
@@ -165,18 +160,25 @@ extension RDSService {
 
     /// Executes the request in the deciding region, which may be this one.
     func decide(_ request: GlobalRequest, about global: GlobalClusterRecord) async throws -> GlobalClusterRecord {
-        do {
-            if let regions, global.decider != account.region { return try await regions.ask(request, of: global) }
-            return try await update { state in
-                let current = state.globalClusters[global.id] ?? global
-                guard current.decider == account.region else {
-                    throw GlobalRefusal.state("The primary cluster of \(global.name) has changed: try again.")
-                }
-                return try state.perform(request, on: current)
-            }
-        } catch let refusal as GlobalRefusal {
+        guard let regions, global.decider != account.region else {
+            return try await update { try decide(request, about: global, in: &$0) }
+        }
+        do { return try await regions.ask(request, of: global) } catch let refusal as GlobalRefusal {
             throw fault(refusal.shape, refusal.message)
         }
+    }
+
+    /// Carries out a request that this region decides.
+    func decide(
+        _ request: GlobalRequest, about global: GlobalClusterRecord, in state: inout DesiredState
+    ) throws(AWSError) -> GlobalClusterRecord {
+        let current = state.globalClusters[global.id] ?? global
+        do throws(GlobalRefusal) {
+            guard current.decider == account.region else {
+                throw .state("The primary cluster of \(global.name) has changed: try again.")
+            }
+            return try state.perform(request, on: current)
+        } catch { throw fault(error.shape, error.message) }
     }
 
     private func answer(_ request: GlobalRequest, about global: GlobalClusterRecord) async throws -> AWSValue {

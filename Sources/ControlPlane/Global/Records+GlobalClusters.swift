@@ -66,6 +66,12 @@ package struct GlobalClusterRecord: StateRecord {
         term != other.term ? term > other.term : revision > other.revision
     }
 
+    /// Whether counting on from its numbers cannot overflow. The record may come from another region.
+    fileprivate var isInRange: Bool {
+        (0..<1 << 30).contains(term.number) && (0..<1 << 48).contains(revision)
+            && (0..<1 << 48).contains(transition?.began.milliseconds ?? 0)
+    }
+
     /// The region that decides on changes to this document.
     package var decider: String { primary ?? term.region }
 
@@ -215,8 +221,8 @@ extension DesiredState {
 
     /// Adopts the records that are newer than the local copies.
     package mutating func learn(_ records: [GlobalClusterRecord]) {
-        for record in records where globalClusters[record.id].map({ record.isNewer(than: $0) }) ?? true {
-            globalClusters[record.id] = record
+        for record in records where record.isInRange {
+            if globalClusters[record.id].map(record.isNewer) ?? true { globalClusters[record.id] = record }
         }
     }
 }

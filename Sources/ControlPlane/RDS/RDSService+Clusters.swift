@@ -44,15 +44,13 @@ extension RDSService {
         if let global, global.primary != nil, global.primary != account.region {
             // A secondary cluster gets its users and data from the primary.
             cluster.isDatabaseMade = true
-            cluster.globalCluster = try await join(global, cluster)
-            return try await add(cluster)
+            return try await add(cluster, joining: global)
         }
         cluster.masterUsername = try Self.masterUsername(input, offer.kind)
         let password = try chosenPassword(input)
         cluster.password = try password.map { try secrets.seal($0, context: cluster.resourceID) }
         cluster.databaseName = try Self.databaseName(input, offer.kind) ?? global?.databaseName
-        if let global { cluster.globalCluster = try await join(global, cluster) }
-        return try await add(cluster, managesPassword: password == nil)
+        return try await add(cluster, joining: global, managesPassword: password == nil)
     }
 
     /// Builds a record from the parameters common to all new clusters, whatever the source of their data.
@@ -88,12 +86,21 @@ extension RDSService {
 
     /// Adds a new cluster to the desired state.
     ///
-    /// - Parameter managesPassword: whether the region generates the master password and keeps it in a secret
-    func add(_ cluster: ClusterRecord, managesPassword: Bool = false) async throws -> AWSValue {
-        try await update { state in
+    /// - Parameters:
+    ///   - global: the cluster becomes a member, and the primary if there is none. If another region decides that, a
+    ///     failure here leaves a member without a cluster, until the call is repeated or the member is removed
+    ///   - managesPassword: whether the region generates the master password and keeps it in a secret
+    func add(
+        _ cluster: ClusterRecord, joining global: GlobalClusterRecord? = nil, managesPassword: Bool = false
+    ) async throws -> AWSValue {
+        let joining = GlobalRequest.join(region: account.region, cluster: cluster.id)
+        if let global, global.decider != account.region { _ = try await decide(joining, about: global) }
+        return try await update { state in
             var record = cluster
             try checkRoom(for: record, in: state)
             try checkReferences(of: record, in: state)
+            if let global, global.decider == account.region { _ = try decide(joining, about: global, in: &state) }
+            record.globalCluster = global?.id
             record.planeID = state.planeID(for: record.id, taken: state.clusters.values.map(\.planeID))
             if case .clone(let source)? = record.origin { record.cloneGroup = state.cloneGroup(of: source) }
             if managesPassword { try state.renewPassword(of: &record, secrets, account) }

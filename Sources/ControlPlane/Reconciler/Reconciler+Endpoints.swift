@@ -2,9 +2,11 @@
 
 extension Reconciler {
     /// Advances a custom endpoint by one step.
-    func step(_ endpoint: ClusterEndpointRecord, _ observed: [ObservedCluster]) async throws {
-        guard let cluster = keeper.state.clusters[endpoint.cluster] else {
-            return try await keeper.update { $0.endpoints[endpoint.id] = nil }
+    func step(endpoint id: String, _ observed: [ObservedCluster]) async throws {
+        let state = keeper.state
+        guard let endpoint = state.endpoints[id] else { return }
+        guard let cluster = state.clusters[endpoint.cluster] else {
+            return try await keeper.update { $0.endpoints[id] = nil }
         }
         switch endpoint.status {
         case .creating, .modifying:

@@ -148,12 +148,13 @@ extension DesiredState {
         }
         if failover.isComplete, record.failover?.isComplete == false {
             record.failover?.isComplete = true
-            record.failoverWish = nil
+            // A request that was made during this failover asks for another.
+            if failover.number > record.failoverWish?.after ?? 0 { record.failoverWish = nil }
             let success: EventKind = failover.from == failover.to ? .promotedAgain(name) : .failoverCompleted(to: name)
             // The data plane also ends a failover when its target is removed.
             let event: EventKind = found.instanceIDs.contains(failover.to) ? success : .failoverFailed
             note(event, cluster: record, account: account)
-            if record.status == .failingOver { record.status = .available }
+            if record.status == .failingOver, record.failoverWish == nil { record.status = .available }
         }
         clusters[cluster.id] = record
     }

@@ -12,10 +12,9 @@ extension Reconciler {
     private static let graceSecondsMax: Int64 = 180
     private static let graceInterval: Duration = .milliseconds(500)
 
-    func step(_ instance: InstanceRecord, _ observed: [ObservedCluster]) async throws {
-        // Reload both records: the cluster's step may just have changed them.
-        guard let instance = keeper.state.instances[instance.id], let cluster = keeper.state.clusters[instance.cluster]
-        else { return }
+    func step(instance id: String, _ observed: [ObservedCluster]) async throws {
+        let state = keeper.state
+        guard let instance = state.instances[id], let cluster = state.clusters[instance.cluster] else { return }
         let found = observed.first { $0.id == cluster.planeID }
         switch instance.status {
         case .creating, .rebooting, .modifying, .starting, .incompatibleParameters:
@@ -165,7 +164,8 @@ extension Reconciler {
             default: .classChanged
             }
         try await settle(instance, .available, event) {
-            if let given { $0.applied = given }
+            // The stored copy also has the resets that were requested meanwhile.
+            if let given { $0.applied = $0.given ?? given }
             $0.given = nil
             $0.enginePID = running.enginePID
         }

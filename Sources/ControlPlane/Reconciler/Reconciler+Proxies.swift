@@ -11,10 +11,12 @@ extension Reconciler {
     private static let metricsPort = 9127
 
     /// Runs a proxy as configured, with its target's current instances.
-    func step(_ proxy: ProxyRecord, _ observed: [ObservedCluster]) async throws {
+    func step(proxy id: String, _ observed: [ObservedCluster]) async throws {
+        let state = keeper.state
+        guard let proxy = state.proxies[id] else { return }
         guard proxy.status != .deleting else { return try await remove(proxy) }
         let host = try await address(of: proxy)
-        let endpoints = try await addresses(of: proxy)
+        let endpoints = try await addresses(of: state.endpoints(of: proxy), proxy.family)
         guard let spec = try spec(proxy, host: host, endpoints: endpoints, observed) else {
             // With no target or no credentials yet, the desired state is to run no process.
             try await plane.removeProxy(proxy.resourceID)
@@ -47,18 +49,20 @@ extension Reconciler {
         return host
     }
 
-    /// The proxy's additional endpoints and their addresses, excluding those being deleted.
-    private func addresses(of proxy: ProxyRecord) async throws -> [(endpoint: ProxyEndpointRecord, host: String)] {
+    /// A proxy's additional endpoints and their addresses, excluding those being deleted.
+    private func addresses(of endpoints: [ProxyEndpointRecord], _ family: ProxyRecord.Family) async throws -> [(
+        endpoint: ProxyEndpointRecord, host: String
+    )] {
         var found: [(ProxyEndpointRecord, String)] = []
-        for endpoint in keeper.state.endpoints(of: proxy) where endpoint.status != .deleting {
-            try await note(networkHostOf: endpoint.resourceID, proxy.family) {
+        for endpoint in endpoints where endpoint.status != .deleting {
+            try await note(networkHostOf: endpoint.resourceID, family) {
                 $0.proxyEndpoints[endpoint.id]?.networkHost = $1
             }
             if let host = endpoint.host {
                 found.append((endpoint, host))
                 continue
             }
-            let host = try await plane.proxyHost(endpoint.resourceID, port: proxy.family.port)
+            let host = try await plane.proxyHost(endpoint.resourceID, port: family.port)
             try await keeper.update { $0.proxyEndpoints[endpoint.id]?.host = host }
             found.append((endpoint, host))
         }

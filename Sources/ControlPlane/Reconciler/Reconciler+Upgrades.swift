@@ -14,7 +14,10 @@ extension Reconciler {
     }
 
     private func upgradeAside(_ cluster: ClusterRecord, _ upgrade: ClusterRecord.Upgrade) {
-        guard exchanging.insert(upgrade.id).inserted else { return }
+        // An earlier task may just have ended the upgrade as refused.
+        guard keeper.state.clusters[cluster.id]?.upgrade == upgrade, exchanging.insert(upgrade.id).inserted else {
+            return
+        }
         Task {
             await attempt("upgrade of cluster", cluster.id) {
                 do {

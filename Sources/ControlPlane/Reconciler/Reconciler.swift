@@ -115,18 +115,19 @@ package actor Reconciler {
         try await adopt(observed)
         for found in observed { await attempt("observed cluster", found.id) { try await self.follow(found) } }
         let now = Timestamp.now
-        for cluster in keeper.state.clusters.values.sorted(by: { $0.id < $1.id }) {
-            await attempt("cluster", cluster.id) { try await self.step(cluster, observed) }
+        // Each step loads its own records, because the API may change them while an earlier step waits.
+        for id in keeper.state.clusters.keys.sorted() {
+            await attempt("cluster", id) { try await self.step(cluster: id, observed) }
         }
         // Oldest first: the first instance of a cluster to reach the data plane becomes the writer.
-        for instance in keeper.state.instances.values.sorted(by: { $0.isOlder(than: $1) }) {
-            await attempt("instance", instance.id) { try await self.step(instance, observed) }
+        for id in keeper.state.instances.values.sorted(by: { $0.isOlder(than: $1) }).map(\.id) {
+            await attempt("instance", id) { try await self.step(instance: id, observed) }
         }
-        for endpoint in keeper.state.endpoints.values.sorted(by: { $0.id < $1.id }) {
-            await attempt("endpoint", endpoint.id) { try await self.step(endpoint, observed) }
+        for id in keeper.state.endpoints.keys.sorted() {
+            await attempt("endpoint", id) { try await self.step(endpoint: id, observed) }
         }
-        for proxy in keeper.state.proxies.values.sorted(by: { $0.id < $1.id }) {
-            await attempt("proxy", proxy.id) { try await self.step(proxy, observed) }
+        for id in keeper.state.proxies.keys.sorted() {
+            await attempt("proxy", id) { try await self.step(proxy: id, observed) }
         }
         if keeper.state.events.values.contains(where: { $0.date.seconds < now.seconds - DesiredState.eventSeconds }) {
             try await keeper.update { $0.dropOldEvents(now: now) }
@@ -232,8 +233,10 @@ package actor Reconciler {
         }
     }
 
-    private func step(_ cluster: ClusterRecord, _ observed: [ObservedCluster]) async throws {
-        let members = keeper.state.members(of: cluster.id)
+    private func step(cluster id: String, _ observed: [ObservedCluster]) async throws {
+        let state = keeper.state
+        guard let cluster = state.clusters[id] else { return }
+        let members = state.members(of: id)
         let found = observed.first { $0.id == cluster.planeID }
         try await tellSettings(of: cluster, members, found)
         try await followActivity(of: cluster, members)
