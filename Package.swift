@@ -192,7 +192,7 @@ let package = Package(
         .testTarget(name: "NetworkModelTests", dependencies: ["NetworkModel"]),
         .testTarget(name: "AWSProtocolTests", dependencies: ["AWSProtocol", crypto]),
         .testTarget(name: "ObjectStoreTests", dependencies: ["ObjectStore"]),
-        .testTarget(name: "BackupTests", dependencies: ["Backup", "LayerCore", "VolumeModel"]),
+        .testTarget(name: "BackupTests", dependencies: ["Backup", "Files", "LayerCore", "VolumeModel"]),
         .testTarget(name: "SQLClientTests", dependencies: ["SQLClient", "Engines", "MySQLWire", nioCore]),
         .testTarget(
             name: "ControlPlaneTests",

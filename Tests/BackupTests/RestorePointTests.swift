@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Backup
+import Files
 import Foundation
 import LayerCore
 import Testing

@@ -118,7 +118,7 @@ package struct AuditWriter: Sendable {
     /// - Returns: whether any file was removed only because of the size limit
     private func removeOldest(on day: String) -> Bool {
         guard let today = Timestamp(iso8601: day), let files = try? log.files() else { return false }
-        let oldest = Timestamp(seconds: today.seconds - AuditLog.secondsKept).day
+        let oldest = Timestamp(seconds: today.forExpiry.seconds - AuditLog.secondsKept).day
         var room = bytesMax ?? DiskPart.tenth(of: log.directory)
         var isShortened = false
         for file in files.dropLast().reversed() {

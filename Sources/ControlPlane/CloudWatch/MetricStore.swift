@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import AWSProtocol
 internal import GRDB
 package import Logging
 
@@ -75,6 +76,7 @@ package final class MetricStore: Sendable {
     /// Stores a minute's samples, replacing any already stored for that minute, and deletes the expired ones.
     package func add(_ samples: [Sample], at minute: Int64) async throws {
         let kept = min(Self.minutesMax, Int64(samplesMax / max(1, samples.count)))
+        let expired = Timestamp(seconds: minute * 60).forExpiry.seconds / 60 - kept
         try await database.write { db in
             for sample in samples {
                 try db.execute(
@@ -95,8 +97,8 @@ package final class MetricStore: Sendable {
                         sample.proxy,
                     ])
             }
-            try db.execute(sql: "DELETE FROM sample WHERE minute <= ?", arguments: [minute - kept])
-            try db.execute(sql: "DELETE FROM series WHERE newest <= ?", arguments: [minute - kept])
+            try db.execute(sql: "DELETE FROM sample WHERE minute <= ?", arguments: [expired])
+            try db.execute(sql: "DELETE FROM series WHERE newest <= ?", arguments: [expired])
         }
     }
 

@@ -94,7 +94,7 @@ package actor LoadRecorder {
             for resolution in Self.resolutions {
                 let days = min(resolution.daysMax, instance.monitoring?.insights?.retentionDays ?? 0)
                 let seconds = Int64(days * 86400 + resolution.chunkSeconds)
-                kept[resolution.group(of: instance)] = (now.seconds - seconds) * 1000
+                kept[resolution.group(of: instance)] = (now.forExpiry.seconds - seconds) * 1000
             }
         }
         await attempt { [kept] in try await self.store.keep(kept) }

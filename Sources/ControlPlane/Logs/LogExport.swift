@@ -125,7 +125,7 @@ actor LogExport {
         let (state, names) = (keeper.state, Set(sources.map(\.name)))
         turns = turns.filter { names.contains($0.key) }
         samples = samples.filter { names.contains($0.key) }
-        let groups = state.logGroups.values.map { ($0.stored, $0.oldest(now: now)) }
+        let groups = state.logGroups.values.map { ($0.stored, $0.oldest(now: now.forExpiry)) }
         // Keep all read positions, so that a re-enabled export resumes where it stopped.
         let notes = state.instances.values.flatMap { instance in
             EngineLog.allCases.map { Source.name(of: $0, instance) }

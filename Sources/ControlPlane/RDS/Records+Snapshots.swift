@@ -76,7 +76,7 @@ package struct RetainedBackupRecord: StateRecord {
     /// The window that is still restorable, if any. Backups expire as if the cluster still existed.
     var window: RestoreWindow? {
         guard var window = cluster.restorable else { return nil }
-        let oldest = Date.now.addingTimeInterval(-86400 * Double(cluster.backupRetentionDays))
+        let oldest = Timestamp.now.forExpiry.date.addingTimeInterval(-86400 * Double(cluster.backupRetentionDays))
         window.earliest = max(window.earliest, oldest)
         return window.earliest <= window.latest ? window : nil
     }

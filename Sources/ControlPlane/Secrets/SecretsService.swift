@@ -60,7 +60,7 @@ struct SecretsService: HandlerService {
         secret.current = try version(input, of: secret, now)
         let made = secret
         return try await keeper.update { state in
-            state.forgetSecrets(now: now)
+            state.forgetSecrets(now: now.forExpiry)
             if let known = state.secrets[name] {
                 guard known.deletion == nil else {
                     throw fault(
@@ -75,7 +75,9 @@ struct SecretsService: HandlerService {
                 return answer(known)
             }
             guard state.secrets.count < Self.secretsMax else {
-                throw fault("LimitExceededException", "The quota of \(Self.secretsMax) secrets has been reached.")
+                throw fault(
+                    "LimitExceededException",
+                    "The quota of \(Self.secretsMax) secrets has been reached. Those scheduled for deletion count too.")
             }
             state.secrets[name] = made
             return answer(made)
@@ -247,7 +249,7 @@ struct SecretsService: HandlerService {
 
     private func find(_ input: Input, in state: DesiredState) throws(AWSError) -> SecretRecord {
         guard let secret = state.secret(input.string("SecretId") ?? "", account),
-            secret.deletion.map({ $0 > .now }) ?? true
+            secret.deletion.map({ $0 > .now.forExpiry }) ?? true
         else { throw fault("ResourceNotFoundException", "Secrets Manager can't find the specified secret.") }
         return secret
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Backup
+internal import Files
 internal import Keyring
 internal import Logging
 internal import Synchronization
@@ -13,10 +14,6 @@ internal import VolumeModel
 extension Backups {
     /// The pause after backups were removed for lack of space, so that they do not refill the disk over and over.
     private static let pauseWithoutRoom: Duration = .seconds(3600)
-    private static let expiryClock = Mutex(ExpiryClock())
-
-    /// Microseconds since 1970.
-    static var expiryTime: UInt64 { expiryClock.withLock { $0.read(now) } }
 
     /// Pins a restore point that the caller is about to refer to. Returns false if it is gone or being removed.
     func pin(_ lsn: UInt64, of volume: VolumeID) throws -> Bool {
@@ -101,7 +98,7 @@ extension Backups {
     private func tidy(_ former: FormerVolume, onlyNewest: Bool) throws {
         // A backup that was under way when its cluster was removed ends by itself.
         guard state.withLock({ $0.volumes[former.id]?.running ?? 0 }) == 0 else { return }
-        let days = former.keptUntil > Self.expiryTime ? former.backupDays : nil
+        let days = former.keptUntil > ExpiryClock.now ? former.backupDays : nil
         let left = try expire(former.id, nil, days: days, onlyNewest: onlyNewest)
         guard left.isEmpty, damage(of: former.id) == nil else { return }
         try setup.metadata.forget(former)
@@ -109,7 +106,7 @@ extension Backups {
     }
 
     private static func moment(daysAgo days: Int) -> UInt64 {
-        UInt64(clamping: Int(expiryTime) - days * 86_400_000_000)
+        UInt64(clamping: Int(ExpiryClock.now) - days * 86_400_000_000)
     }
 
     /// - Parameters:
@@ -167,7 +164,7 @@ extension Backups {
             try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin?.dataKey.masterKey))
         found.formUnion(try readSnapshots().values.map(\.cluster.dataKey.masterKey))
         // Only snapshots remain of these volumes.
-        let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= Self.expiryTime }.map(\.id)
+        let over = try setup.metadata.formerVolumes().filter { $0.keptUntil <= ExpiryClock.now }.map(\.id)
         for volume in try catalog.volumes() where !over.contains(volume) {
             if let note = try catalog.note(of: volume) { found.insert(note.dataKey.masterKey) }
         }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Glibc
 internal import Keyring
@@ -52,7 +53,7 @@ extension Supervisor {
 
     /// Deletes keys whose waiting period is over. Deletion is deferred while it would lose data.
     func removeExpiredKeys() {
-        let expired = setup.keyring.expired(at: Date(microseconds: Backups.expiryTime))
+        let expired = setup.keyring.expired(at: Date(microseconds: ExpiryClock.now))
         guard !expired.isEmpty else { return }
         do {
             let gone = try expired.subtracting(backups.masterKeysInUse())

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Foundation
 internal import Keyring
 internal import Logging
@@ -21,7 +22,7 @@ extension Supervisor {
         var announced: Set<VolumeID> = []
         while !isEnding {
             do {
-                let now = Date(microseconds: Backups.expiryTime)
+                let now = Date(microseconds: ExpiryClock.now)
                 try setup.metadata.expireFormerVolumes(now: now)
                 for volume in try setup.metadata.removedVolumes()
                 where isForgotten(volume, &announced) && removeFromNodes(volume) {
