@@ -335,6 +335,17 @@ def test_pins_are_shown_and_released(maria):
     assert maria.no_pins()
 
 
+def test_a_session_with_too_many_lock_names_stays_pinned(maria):
+    with maria.connect() as c:
+        run(c, "DO GET_LOCK('leader', 0)")
+        for number in range(100):
+            run(c, f"DO GET_LOCK('job-{number}', 0)", f"DO RELEASE_LOCK('job-{number}')")
+        run(c, "DO GET_LOCK('last', 0)", "DO RELEASE_LOCK('leader')")
+        assert maria.reasons() == ["advisory lock"]
+        run(c, "DO RELEASE_ALL_LOCKS()")
+        assert maria.no_pins()
+
+
 def test_temporary_tables_do_not_leak(maria):
     c = maria.connect()
     run(c, "CREATE TEMPORARY TABLE leak (x int)")

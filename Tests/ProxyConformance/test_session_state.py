@@ -43,6 +43,18 @@ def test_settings_follow_the_client(cluster):
     assert cluster.no_pins()
 
 
+def test_deallocated_statements_do_not_accumulate_on_a_backend(cluster):
+    with cluster.connect() as c:
+        c.prepare_threshold = None
+        c.execute("PREPARE kept AS SELECT 7")
+        for number in range(2500):
+            c.execute(f"PREPARE p AS SELECT {number}")
+            c.execute("DEALLOCATE p")
+        assert c.execute("SELECT count(*) FROM pg_prepared_statements").fetchone()[0] <= 500
+        assert c.execute("EXECUTE kept").fetchone()[0] == 7
+    assert cluster.no_pins()
+
+
 def test_the_initial_query_outlasts_clients(cluster):
     """Neither resetting a setting nor the reset after a pinned client undoes the initial query."""
     text = cluster.config.read_text()

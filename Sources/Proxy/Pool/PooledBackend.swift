@@ -63,7 +63,7 @@ protocol PooledBackend: AnyObject {
     /// Cancel requests in flight to the server. The connection must not serve another client until they complete.
     var cancelsUnderWay: Int { get set }
     var releaseDeferred: Bool { get set }
-    /// The connection must not be reused: a cancel request that has timed out, or a stray response, could still arrive.
+    /// The connection must not be reused, as when a timed-out cancel request or a stray response could still arrive.
     var isSpoiled: Bool { get set }
     /// The error message, if any, of the proxy's most recent internal statements.
     var ownError: String? { get }

@@ -64,6 +64,8 @@ extension MySQLClientSession {
 
     /// A session with more text variables than this is pinned.
     private static let textVariablesMost = 100
+    /// A session that takes more locks without ever holding none stays pinned. Each name adds a row to every audit.
+    static let lockNamesMost = 100
 
     private static func name(in row: [String?]) -> String { row[1].flatMap(MySQLText.unhex)?.lowercased() ?? "" }
 

@@ -104,7 +104,11 @@ extension MySQLClientSession {
         switch change {
         // Locks and temporary tables pin again, because an earlier statement in the text may have cleared the pin.
         case .lock(let name):
-            lockNames.insert(name)
+            if lockNames.count < Self.lockNamesMost || lockNames.contains(name) {
+                lockNames.insert(name)
+            } else {
+                unknownLock = true
+            }
             pin(.advisoryLock)
         case .unlockAll:
             lockNames = []

@@ -84,6 +84,10 @@ public final class PostgresBackendSession {
     /// The client has been sent the beginning of a message.
     var isMidMessage: Bool { carry.bodyRemaining > 0 && !carry.bodySwallowed }
 
+    /// Over `preparedLimit`. Only an extended-query batch can close a statement to make room, so a client that uses SQL
+    /// `PREPARE` alone would fill the server's memory.
+    public var hasTooManyStatements: Bool { prepared.count > Self.preparedLimit }
+
     /// An error or COPY has the server waiting for something only the client can send.
     public var isMidBatch: Bool { skipsUntilSync || copyIn }
 
