@@ -222,6 +222,24 @@ import Testing
         #expect(events.contains("genuine") && !events.contains("forged"))
     }
 
+    @Test func `a record that spans many reads makes one event`() throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let source = try source(.postgres)
+        let spool = ActivitySpool(directory: "\(directory)/spool")
+        let collector = ActivityCollector(
+            source, of: ActivityIdentity(cluster: "cluster-C", instance: "db-I"), to: spool,
+            logger: Logger(label: "test"))
+        // Three bytes a line, so that reads end at each place in a line.
+        let text = ["long" + String(repeating: "x\n\t", count: 1_400_000), "short"].map {
+            Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,\"\($0)\",<none>,1") + "\n"
+        }
+        #expect(FileManager.default.createFile(atPath: source.path, contents: Data(text.joined().utf8)))
+        collector.stop()
+        let events = String(
+            decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+        #expect(events.contains(#""commandText":"longx\nx"#) && events.contains(#""commandText":"short""#))
+    }
+
     @Test func `long runs of combining marks are broken up`() throws {
         let run = String(repeating: "\u{301}", count: 100)
         let (events, _) = try read(.postgres, Self.arrival + [Self.line("ERROR:  a\(run)b\(run)\(run)")])

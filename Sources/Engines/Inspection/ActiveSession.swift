@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import ClientText
+
 /// A session that is executing or waiting in a statement when sampled. Sessions with the same attributes are equal.
 package struct ActiveSession: Codable, Hashable, Sendable {
     /// The wait event reported for a session that has none: it is running or waiting for a CPU.
@@ -28,7 +30,7 @@ package struct ActiveSession: Codable, Hashable, Sendable {
     }
 
     package mutating func setStatement(_ text: String, of engine: EngineKind) {
-        let cut = String(decoding: text.utf8.prefix(Self.statementBytesMax), as: UTF8.self)
+        let cut = String(decoding: text.utf8.prefix(Self.statementBytesMax), as: UTF8.self).boundingMarks
         let lowered = cut.lowercased()
         digest = StatementDigest.text(of: cut, for: engine)
         statement = ["password", "identified"].contains { lowered.contains($0) } ? digest : cut

@@ -123,7 +123,7 @@ struct PostgresActivity: ActivityReader {
 
     /// `SESSION,1,1,READ,SELECT,TABLE,public.t,select * from t,<none>,1`
     private mutating func addStatement(_ record: Substring, _ event: ActivityEvent, _ text: inout ActivityText) {
-        let fields = Self.values(record)
+        let fields = Self.values(record, most: 10)
         guard sessions[event.session]?.isOwn != true, fields.count >= 9 else { return }
         sessions[event.session]?.hasBegun = true
         var event = identified(event)
@@ -142,7 +142,8 @@ struct PostgresActivity: ActivityReader {
     }
 
     /// Parses comma-separated values with optional quoting, as in RFC 4180.
-    static func values(_ text: Substring) -> [String] {
+    /// - Parameter most: later values are ignored
+    static func values(_ text: Substring, most: Int = .max) -> [String] {
         var values: [String] = []
         var value: [UInt8] = []
         var (isQuoted, wasQuote) = (false, false)
@@ -152,6 +153,7 @@ struct PostgresActivity: ActivityReader {
                 if wasQuote && !isQuoted { value.append(34) }
                 isQuoted.toggle()
             } else if byte == 44 && !isQuoted {
+                if values.count + 1 == most { break }
                 values.append(String(decoding: value, as: UTF8.self))
                 value.removeAll(keepingCapacity: true)
             } else {

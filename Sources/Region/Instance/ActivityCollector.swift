@@ -29,6 +29,8 @@ package final class ActivityCollector: Sendable {
         var offset: Int64 = 0
         /// The last record, which may be incomplete.
         var held: [UInt8] = []
+        /// How much of `held` is known to end no record. A huge record takes hundreds of reads.
+        var searched = 0
         /// When a batch was last added to the spool.
         var added: ContinuousClock.Instant?
         var trouble: String?
@@ -134,16 +136,20 @@ package final class ActivityCollector: Sendable {
     ///
     /// - Parameter isComplete: whether the file has not grown since the last read
     private func take(_ state: inout State, isComplete: Bool) {
-        var start = 0
-        var next = 0
-        while let end = state.held[next...].firstIndex(of: 10), end + 1 < state.held.count || isComplete {
+        var (start, next) = (0, state.searched)
+        while state.text.events.count <= Self.batchBytesMax {
+            guard let end = state.held[next...].firstIndex(of: 10), end + 1 < state.held.count || isComplete else {
+                next = max(start, state.held.count - 1)
+                break
+            }
             next = end + 1
             if next < state.held.count, state.held[next] == 9 { continue }
             state.reader.read(state.held[start..<end], into: &state.text)
             start = next
-            if state.text.events.count > Self.batchBytesMax { break }
         }
-        state.held.removeFirst(start)
+        // A new array, so that a huge record's memory is released.
+        if start > 0 { state.held = Array(state.held[start...]) }
+        state.searched = next - start
         if isComplete { state.reader.finish(into: &state.text) }
     }
 
@@ -184,7 +190,7 @@ package final class ActivityCollector: Sendable {
         logger.warning(
             "dropped activity events: they arrive faster than they can be read", metadata: ["bytes": "\(skipped)"])
         // The new offset may be inside a client's text, which must not pass for the start of a record.
-        state.held = Array("[truncated] ".utf8)
+        (state.held, state.searched) = (Array("[truncated] ".utf8), 0)
         state.offset += skipped
         bx_punch_hole(file.fileDescriptor, 0, state.offset)
     }
