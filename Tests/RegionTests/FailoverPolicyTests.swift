@@ -144,6 +144,19 @@ import Testing
         #expect(loss(silent: 30_000) != nil)
     }
 
+    @Test func `a writer that stays cut off is replaced by a waiting reader that reaches a quorum`() {
+        func loss(silent: Int, _ readers: Member...) -> String? {
+            let cutOff = Self.status(.writer, silent: silent, answering: 0, waits: true)
+            return Self.loss(.seen(cutOff, agoMilliseconds: 100), readers)
+        }
+        let waiting = Self.reader("r", phase: .attaching)
+        #expect(loss(silent: 10_000, waiting) == nil)
+        #expect(loss(silent: 30_000, waiting) != nil)
+        #expect(loss(silent: 30_000, Self.reader("r", answering: 3, phase: .attaching)) == nil)
+        // The serving reader would be promoted, and is cut off too.
+        #expect(loss(silent: 30_000, waiting, Self.reader("s", answering: 0)) == nil)
+    }
+
     @Test func `a writer that starts is given time`() {
         #expect(Self.loss(.gone(forMilliseconds: 1000, wasAvailable: false)) == nil)
         #expect(Self.loss(.gone(forMilliseconds: Policy.absenceLimitMilliseconds + 1, wasAvailable: false)) != nil)

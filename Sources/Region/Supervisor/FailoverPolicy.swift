@@ -108,7 +108,8 @@ package struct FailoverPolicy {
         if status.watch.commitsWait || answering < Self.quorum {
             // If no instance reaches a quorum, or the nodes are slow, another writer would stall too. When nodes
             // return, a reader may merely be the first to notice.
-            let othersReach = ranked.contains { reaches($0, forMilliseconds: Self.silenceLimitMilliseconds) == true }
+            let others = ranked + [candidate].compactMap(\.self)
+            let othersReach = others.contains { reaches($0, forMilliseconds: Self.silenceLimitMilliseconds) == true }
             guard answering < Self.quorum, othersReach else { return nil }
             return "it reaches \(answering) of 6 storage nodes, others reach more"
         }
