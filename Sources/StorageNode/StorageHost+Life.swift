@@ -111,7 +111,7 @@ extension StorageHost {
     }
 
     /// Forgets replayed payloads that no segment holds: their parts are in layers by now, or annulled.
-    private func forgetReplayed(in state: inout State) {
+    func forgetReplayed(in state: inout State) {
         for key in state.unlayered {
             let held = state.nodes.flatMap { node in
                 state.segments[key.segment(on: node)]?.machine.retained ?? []

@@ -3,9 +3,9 @@
 /// The segments of a protection group and the quorums over them.
 ///
 /// Normally one set of six, two in each of three zones. While a node is being replaced there are two overlapping sets,
-/// and a quorum must hold in both (Verbitski et al., SIGMOD 2018, section 4.1): the change can be finished or reversed
-/// at any point and I/O never stops. A group that was created while nodes were down has four or five members until they
-/// return, with the same write quorum.
+/// and a quorum must hold in both (Verbitski et al., SIGMOD 2018, section 4.1): the change can be finished or
+/// reversed, and commits continue while four up-to-date nodes of each set answer. A group that was created while nodes
+/// were down has four or five members until they return, with the same write quorum.
 public struct Membership: Hashable, Sendable {
     public static let copies = 6
     public static let copiesPerZone = 2

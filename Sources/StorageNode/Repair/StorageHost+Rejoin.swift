@@ -28,6 +28,7 @@ extension StorageHost {
             checkLayers()
             let behind = state.withLock { state in
                 state.starting.remove(node)
+                forgetReplayed(in: &state)
                 for segment in state.segments.values where segment.id.node == node {
                     segment.isBacklogged = segment.backlogBytes > configuration.layerBytes
                 }

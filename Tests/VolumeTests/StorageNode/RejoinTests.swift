@@ -62,6 +62,19 @@ private typealias F = HostFixture
         }
     }
 
+    @Test func `a node that rejoins keeps no annulled part in memory`() throws {
+        try F.run(layerBytes: 1 << 20) { fixture in
+            fixture.install([F.a1], on: F.a1)
+            let end = try fixture.append(after: .zero, to: [F.a1])
+            let annulment = Truncation(epoch: VolumeEpoch(1), from: .zero, bound: end)
+            fixture.install([F.a1], membership: 2, truncations: [annulment], on: F.a1)
+            #expect(fixture.host.bytesHeld == 0)
+            try fixture.host.inject(.killNode(F.a1))
+            try fixture.host.inject(.startNode(F.a1))
+            #expect(fixture.host.bytesHeld == 0)
+        }
+    }
+
     @Test func `a node that lost the layers of a volume rejoins once the volume is removed`() throws {
         try F.run { fixture in
             let host = fixture.host
