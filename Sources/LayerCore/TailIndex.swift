@@ -140,8 +140,7 @@ extension TailIndex.State {
             files.formUnion(index.files)
         }
         if batches.isEmpty {
-            versions = [:]
-            tombstones = TombstoneSet()
+            self = Self(dropped: dropped, numbers: numbers)
             return
         }
         for key in keys {

@@ -26,7 +26,10 @@ public struct Window<Element> {
 
     public mutating func dropFirst(_ n: Int) {
         head += n
-        if head > 32, head * 2 >= items.count {
+        if isEmpty, items.capacity > 1024 {
+            // An array never shrinks by itself, and a group that has gone quiet would keep megabytes for good.
+            self = Window()
+        } else if head > 32, head * 2 >= items.count {
             items.removeFirst(head)
             head = 0
         }

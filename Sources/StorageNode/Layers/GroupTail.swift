@@ -96,6 +96,8 @@ package final class GroupTail: Sendable {
                 state.opened[end] = nil
                 state.bytes -= part.weight
             }
+            // Releases their capacity.
+            if state.sealed.isEmpty { (state.sealed, state.opened) = ([:], [:]) }
             state.index.drop(through: lsn)
             // A node that was down may come back with a floor below this; it starts the index over.
             state.indexedFrom = max(state.indexedFrom, lsn)
