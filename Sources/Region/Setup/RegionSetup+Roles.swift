@@ -32,6 +32,8 @@ extension RegionSetup {
             case .zones:
                 var configuration = try base(RoleKind.instance.role(instance.id))
                 configuration.instances = [settings]
+                // Other clusters' keys would change this file whenever one is created or deleted.
+                configuration.keys.removeAll { $0.volume != settings.volume }
                 roles.append(configuration)
             }
         }
