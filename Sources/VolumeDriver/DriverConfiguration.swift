@@ -17,6 +17,8 @@ package struct DriverConfiguration: Sendable {
     package var mode: AttachMode
     /// Content bytes after which the next protection group is opened.
     package var groupBytes: UInt64 = 10 << 30
+    /// Content bytes beyond which no more chunks are assigned to groups: Aurora's largest volume.
+    package var volumeBytesMax: UInt64 = 128 << 40
     /// Unit in which content is assigned to groups; the same for the life of a volume.
     package var chunkBytes: UInt64 = 16 << 20
     /// Size cap of the local cache, bytes; nil: only its disk limits it (`CacheBudget`).

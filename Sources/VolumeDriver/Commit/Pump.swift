@@ -247,6 +247,12 @@ extension VolumeDriver {
         // Much of what is written is later deleted, especially the engine's own log. A new group for every 10 GiB
         // written would mean thousands of nearly empty groups a year, each taking part in every takeover.
         let content = builder.namespace.contentBytes(chunkBytes: configuration.chunkBytes)
+        // Sparse files cost their owner nothing, but every group and chunk takes memory in processes that clusters
+        // share. Beyond the limit, new content stays in group 0.
+        guard content.reduce(0, { $0 + ($1.key == .namespace ? 0 : $1.value) }) < configuration.volumeBytesMax else {
+            (builder.fill, builder.fillBytes) = (.namespace, 0)
+            return []
+        }
         let emptiest = core.writer!.openGroups.min { content[$0, default: 0] < content[$1, default: 0] }
         if let emptiest, content[emptiest, default: 0] < configuration.groupBytes / 2 {
             builder.fill = emptiest

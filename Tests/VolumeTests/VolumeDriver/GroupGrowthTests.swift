@@ -30,6 +30,25 @@ import VolumeDriver
         }
     }
 
+    @Test func `sparse files beyond the volume's limit get no more chunks or groups`() throws {
+        func limit(_ configuration: inout DriverConfiguration) { configuration.volumeBytesMax = 1 << 30 }
+        try VolumeCreationTests().withDriver(groupBytes: 1 << 20, configureDriver: limit) { driver, _ in
+            #expect(try driver.createVolume())
+            var ring = try EngineRing(mapping: driver.attach { _ in }.ringPath)
+            defer { ring.unmap() }
+            func mapsNextFile() throws -> Bool {
+                let (file, before) = (UInt64(driver.status().records) + 1, driver.status().end)
+                ring.enter(Int(BX_OP_CREATE), file: file, offset: 0o600, body: Array("table-\(file)".utf8))
+                ring.enter(Int(BX_OP_SIZE), file: file, offset: 16 << 30)
+                try until { ring.isDrained }
+                return driver.status().end - before > 1 << 12
+            }
+            try until { try mapsNextFile() }
+            try until { try !mapsNextFile() }
+            #expect(driver.status().groups == 2)
+        }
+    }
+
     @Test func `changes to an unlinked file are not logged`() throws {
         try VolumeCreationTests().withDriver { driver, _ in
             #expect(try driver.createVolume())
