@@ -50,6 +50,7 @@ package final class VolumeDriver: Sendable {
         /// The `Counters.intake` above which fetches yield to eviction: by the free space, and by the limit during a
         /// sweep.
         var intakeMax = (disk: Int64.max, sweep: Int64.max)
+        var isCacheOvergrown = false
         var counterparts = Counterparts()
         var prefetch = PrefetchPlan()
         var hints = Hints()

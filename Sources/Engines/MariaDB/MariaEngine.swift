@@ -193,6 +193,7 @@ package struct MariaEngine: EngineAdapter {
     /// If a server exited without closing its binlog, only the binlog says whether some transactions committed, and the
     /// server does not start without it. So if the binlog has since been turned off, it stays on for one more run. The
     /// flag is in the file's first event: mariadb.com/kb/en/2-binlog-event-header, LOG_EVENT_BINLOG_IN_USE_F.
+    /// A server without a binlog expires no old files, so the script deletes them. The last has the GTID position.
     private static let guardScript = """
         flavour=$1
         limit=$2
@@ -212,14 +213,16 @@ package struct MariaEngine: EngineAdapter {
             }
         done
         last=$(tail -n 1 "$0/binlog.index" 2>/dev/null) && [ -n "$last" ] || exec "$@"
-        case " $* " in
-        *" --log-bin="*) ;;
-        *)
-            flags=$(od -An -tu1 -j21 -N1 "$0/${last##*/}" 2>/dev/null)
-            [ "$((${flags:-1} & 1))" = 0 ] ||
-                set -- "$@" --log-bin=binlog --sync-binlog=1 --binlog-format=ROW --log-bin-trust-function-creators=1
-            ;;
-        esac
+        case " $* " in *" --log-bin="*) exec "$@" ;; esac
+        last=${last##*/}
+        flags=$(od -An -tu1 -j21 -N1 "$0/$last" 2>/dev/null)
+        [ "$((${flags:-1} & 1))" = 0 ] ||
+            exec "$@" --log-bin=binlog --sync-binlog=1 --binlog-format=ROW --log-bin-trust-function-creators=1
+        if [ "$(wc -l <"$0/binlog.index")" -le 1 ] || sed -i '$!d' "$0/binlog.index"; then
+            for file in "$0"/binlog.[0-9]*; do
+                case ${file##*/} in "$last"*) ;; *) rm -f "$file" ;; esac
+            done
+        fi
         exec "$@"
         """
 
@@ -285,6 +288,7 @@ package struct MariaEngine: EngineAdapter {
         let names = MariaConfiguration.durabilityVariables
         let question = "SELECT " + names.map { "@@GLOBAL.\($0) AS \($0)" }.joined(separator: ", ")
         guard let row = try session.run(question).first else { return nil }
+        // Only the replication account may ask.
         if row["log_bin"] == "1", settings.replication != nil, try !session.isBinlogOpen() {
             return "the binlog is closed"
         }

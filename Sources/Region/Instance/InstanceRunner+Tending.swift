@@ -233,7 +233,8 @@ extension InstanceRunner {
         }
     }
 
-    /// Kills the engine if its mount can no longer follow the writer. The next engine gets a fresh mount.
+    /// Kills the engine if its mount can no longer follow the writer, or fills the disk. The next engine gets a fresh
+    /// mount.
     private func judge(_ found: ReplicaState, _ process: ChildProcess) {
         guard role.part == .reader else { return judgeSecondary(found, process) }
         let now = ContinuousClock.now
@@ -245,7 +246,7 @@ extension InstanceRunner {
             }
             return state.tending.deafSince
         }
-        var reason = found.dead
+        var reason = found.dead ?? (driver?.isOvergrown == true ? "its changed pages fill the disk" : nil)
         if reason == nil, let deafSince, now - deafSince > Self.deafPatience,
             let source = engine.settings.replication?.source, Ports.isListening(source.port, host: source.host)
         {

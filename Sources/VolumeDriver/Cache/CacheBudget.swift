@@ -36,6 +36,9 @@ package struct CacheBudget {
         return remainder.map { now >= $0.retry || used > $0.used + $0.used / 4 } ?? true
     }
 
+    /// Whether the disk is almost full, and the last sweep left more than the cache's guaranteed size.
+    package func isOvergrown(on disk: DiskSpace) -> Bool { disk.spare == 0 && remainder?.used ?? 0 > disk.cacheMin }
+
     /// The size that a sweep evicts down to: low enough that the next round needs no sweep, without a long burst of
     /// work.
     package static func target(under limit: UInt64) -> UInt64 { limit - min(limit / 10, 256 << 20) }

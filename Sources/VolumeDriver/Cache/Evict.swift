@@ -29,6 +29,9 @@ extension VolumeDriver {
         var hasReportedDisk = false
     }
 
+    /// Whether pages that only this mount has are filling the disk. Eviction cannot free them, but a new mount does.
+    package var isOvergrown: Bool { configuration.replayed == nil && core.withLock { $0.isCacheOvergrown } }
+
     /// One round of the keeper.
     func keepWithinBudget(_ eviction: inout Eviction, _ ring: Ring) {
         let isDone = evictIfNeeded(&eviction, ring)
@@ -40,7 +43,10 @@ extension VolumeDriver {
     /// - Returns: false if a sweep has been interrupted
     private func evictIfNeeded(_ eviction: inout Eviction, _ ring: Ring) -> Bool {
         guard let disk = DiskSpace(at: root) else { return true }
-        let counters = core.withLock { $0.counters }
+        let counters = core.withLock { core in
+            core.isCacheOvergrown = eviction.budget.isOvergrown(on: disk)
+            return core.counters
+        }
         let (admitted, now) = (counters.readBytes &+ ring.counters.writeBytes, bx_monotonic_ns())
         guard eviction.budget.needsMeasuring(admitted: admitted, on: disk, now: now) else { return true }
         let files = cachedFiles(ring)

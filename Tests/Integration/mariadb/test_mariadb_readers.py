@@ -8,6 +8,7 @@ import urllib.parse
 
 import pytest
 
+from harness.image import instances_on_image
 from harness.region import kill, timestamp, until
 from maria_bank import Bank, create
 from maria_compare import compare
@@ -233,6 +234,49 @@ def test_a_binlog_that_was_turned_off_after_a_crash_is_read_once_more(make_maria
         bank.check()
     finally:
         bank.stop()
+
+
+@pytest.mark.long
+def test_a_binlog_that_is_turned_off_leaves_only_its_last_file(make_maria):
+    region = make_maria()
+    region.up("--set", "log_bin=on", "--set", "max_binlog_size=4096")
+    with region.connect() as connection:
+        connection.execute("CREATE DATABASE t")
+        for number in range(3):
+            connection.execute(f"CREATE TABLE t.t{number} SELECT seq FROM t.seq_1_to_1000")
+        position = connection.value("SELECT @@gtid_binlog_pos")
+    data = region.directory / "instances/demo-1/volume/mydata"
+    files = sorted(data.glob("binlog.0*"))
+    assert len(files) > 3
+    for setting in ("off", "on"):
+        region.down()
+        region.up("--set", f"log_bin={setting}")
+        region.command("volume", "detach-cache")
+        assert min(data.glob("binlog.0*")) == files[-1]
+    with region.connect() as connection:
+        assert connection.value("SELECT @@gtid_binlog_pos") == position
+
+
+@pytest.mark.long
+def test_a_reader_is_remounted_before_its_changes_fill_the_disk(make_maria):
+    def newest(url):
+        with contextlib.suppress(Lost, ServerError, OSError), Connection(url) as reading:
+            return reading.value("SELECT MAX(id) FROM t.wide")
+
+    region = make_maria(arguments=["--no-api", "--backup-days", "0"])
+    with instances_on_image(region, megabytes=512):
+        region.up("--set", "innodb_buffer_pool_size=8M", "--set", "innodb_log_file_size=16M")
+        region.command("instance", "add")
+        cluster = available(region, 1)
+        with Connection(cluster["writer"]["url"]) as writing:
+            writing.execute("CREATE DATABASE t")
+            writing.execute("CREATE TABLE t.wide (id INT AUTO_INCREMENT PRIMARY KEY, body TEXT)")
+            # More than the disk holds. Waiting for the reader keeps the load as gradual as on a large disk.
+            for rows in range(1000, 120_000, 1000):
+                writing.execute("INSERT INTO t.wide (body) SELECT REPEAT(MD5(seq), 150) FROM t.seq_1_to_1000")
+                last = writing.value("SELECT MAX(id) FROM t.wide")
+                until(f"the reader has {rows} rows", lambda: newest(cluster["readers"][0]["url"]) == last)
+        assert any("its changed pages fill the disk" in log.read_text() for log in (region.directory / "logs").glob("*.log"))
 
 
 @pytest.mark.long

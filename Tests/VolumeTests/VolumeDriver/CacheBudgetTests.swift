@@ -29,6 +29,15 @@ import VolumeDriver
         #expect(budget.needsMeasuring(admitted: 5000, on: roomy, now: 10 * second))
     }
 
+    @Test func `a cache is overgrown if much of it survives a sweep and the disk is almost full`() {
+        let full = DiskSpace(size: 100_000, free: 10_000)
+        var budget = CacheBudget(cap: 1000)
+        budget.swept(leaving: 25_000, limit: 1000, now: 0)
+        #expect(!budget.isOvergrown(on: full))
+        budget.swept(leaving: 25_001, limit: 1000, now: 0)
+        #expect(budget.isOvergrown(on: full) && !budget.isOvergrown(on: DiskSpace(size: 100_000, free: 10_001)))
+    }
+
     @Test func `a futile sweep is repeated only after a rest, or when the cache has grown`() {
         var budget = CacheBudget(cap: 1000)
         budget.measure(used: 2000, admitted: 0, now: 0)
