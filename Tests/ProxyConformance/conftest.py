@@ -163,6 +163,11 @@ def maria_impatient():
 
 
 @pytest.fixture
+def maria_wide():
+    yield from made_maria(pool=40)
+
+
+@pytest.fixture
 def maria_tls():
     yield from made_maria(tls=True)
 

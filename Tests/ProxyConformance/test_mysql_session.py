@@ -267,6 +267,19 @@ def test_last_insert_id(maria):
     assert maria.no_pins()
 
 
+def test_a_wide_pool_stays_below_the_servers_limit_on_prepared_statements(maria_wide):
+    """Forty backends with 420 statements each would exceed the default of 16,382."""
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(mysql.connector.connect(**maria_wide.dsn(), ssl_disabled=True)) for _ in range(40)]
+        for c in clients:
+            c.start_transaction()
+        for c in clients:
+            with c.cursor(prepared=True) as cursor:
+                for number in range(420):
+                    cursor.execute(f"SELECT {number}")
+                    assert cursor.fetchall() == [(number,)]
+
+
 def test_prepared_statements_are_shared_and_follow(maria):
     connections = [mysql.connector.connect(**maria.dsn(), use_pure=True, ssl_disabled=True, autocommit=True)
                    for _ in range(8)]

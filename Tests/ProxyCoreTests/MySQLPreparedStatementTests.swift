@@ -164,6 +164,20 @@ import Testing
         #expect(sent.readBytes(length: 9) == [9, 0, 0, 0, MySQLCommand.fetch.rawValue, 7, 0, 0, 0])
     }
 
+    @Test func `a statement with an open cursor is not closed to make room`() throws {
+        let relay = try pinnedRelay(preparing: "SELECT 1")
+        try relay.say(.execute) { $0.writeBytes([1, 0, 0, 0, 1, 1, 0, 0, 0]) }
+        try relay.answer(MySQLReply.packets([[1], Array("def".utf8), MySQLReply.eof([.autocommit, .cursorExists])]))
+        for number in 0..<MySQLBackendSession.preparedLimit {
+            try relay.say(.prepare, "SELECT 1 + \(number)")
+            try relay.answer(MySQLReply.packets([MySQLReply.prepared(8)]))
+        }
+        _ = relay.takeSent()
+        try relay.say(.fetch) { $0.writeBytes([1, 0, 0, 0, 5, 0, 0, 0]) }
+        var sent = relay.takeSent()
+        #expect(sent.readBytes(length: 9) == [9, 0, 0, 0, MySQLCommand.fetch.rawValue, 7, 0, 0, 0])
+    }
+
     @Test func `two statements with the same SQL have separate cursors`() throws {
         let relay = MySQLRelay()
         try relay.say(.prepare, "SELECT 1")

@@ -127,6 +127,9 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
                 send(try login.encryptedNow())
             case .ready(let session, let handshake):
                 session.isReadOnly = isSplit
+                session.countBackends = { [budget = group.shared.budget, name = "\(target)"] in
+                    budget.connections(to: name)
+                }
                 self.session = session
                 self.handshake = handshake
                 var bytes = session.beginSetup()

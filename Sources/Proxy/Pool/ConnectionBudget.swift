@@ -99,6 +99,9 @@ final class ConnectionBudget: Sendable {
         }
     }
 
+    /// How many connections all pools have to a target.
+    func connections(to target: String) -> Int { state.withLock { $0.targets[target]?.used ?? 0 } }
+
     /// How many pools whose names begin with `prefix` have connections.
     func poolCount(_ prefix: String) -> Int {
         state.withLock { $0.used.keys.count { $0.hasPrefix(prefix) } }

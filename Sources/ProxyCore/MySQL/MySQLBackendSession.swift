@@ -77,7 +77,10 @@ public final class MySQLBackendSession {
 
     /// Longest packet that is buffered until complete; rows are streamed.
     public static let heldPacketLimit = 16 << 20
+    /// Maximum number of statements kept prepared on one backend.
     public static let preparedLimit = 500
+    /// And on all of a server's backends: half of the default `max_prepared_stmt_count`, which counts all sessions.
+    private static let preparedLimitOfServer = 8192
     /// Maximum number of rows kept from an internal query.
     static let capturedRowsMost = 10_000
     public static let setup =
@@ -101,6 +104,8 @@ public final class MySQLBackendSession {
     var followed = ""
     /// Makes transactions read-only, so that functions called by a split read cannot write.
     public var isReadOnly = false
+    /// How many backends the server has, this one included.
+    public var countBackends: () -> Int = { 1 }
     /// The client whose last insert id the server has.
     var insertOwner: ObjectIdentifier?
     /// A client has set a role, which outlives a reset.
@@ -248,13 +253,24 @@ public final class MySQLBackendSession {
     /// COM_STMT_CLOSE, which has no answer, if `statement` is prepared here.
     func close(_ statement: MySQLSharedStatement) -> ByteBuffer { close(ObjectIdentifier(statement.identity)) }
 
-    /// As `close`, for the least recently used statement when there are too many.
-    func closeOldest() -> ByteBuffer {
-        guard prepared.count >= MySQLBackendSession.preparedLimit,
-            let oldest = prepared.min(by: { $0.value.lastUse < $1.value.lastUse })
-        else { return ByteBuffer() }
-        return close(oldest.key)
+    /// As `close`, for the least recently used statements beyond this backend's share. Spares those with a cursor or
+    /// long data.
+    ///
+    /// - Parameter room: how many are about to be prepared
+    func closeOldest(room: Int = 1) -> ByteBuffer {
+        let share = Self.preparedLimitOfServer / max(1, countBackends())
+        var bytes = ByteBuffer()
+        while prepared.count + room > min(Self.preparedLimit, max(2, share)),
+            let oldest = prepared.lazy.filter({ [client] in client?.isInUse($0.value.identity) != true })
+                .min(by: { $0.value.lastUse < $1.value.lastUse })
+        {
+            bytes.writeImmutableBuffer(close(oldest.key))
+        }
+        return bytes
     }
+
+    /// True once in many uses: the share shrinks as the pool grows, even if this backend prepares nothing more.
+    var isShareToBeChecked: Bool { useCounter.isMultiple(of: 256) }
 
     private func close(_ identity: ObjectIdentifier) -> ByteBuffer {
         guard let closed = prepared.removeValue(forKey: identity) else { return ByteBuffer() }

@@ -374,7 +374,7 @@ extension MySQLClientSession {
         guard let backend else { return .backend(last: false) }
         let effects = classify(front)
         var shared = registry.add(text, under: settings, effects: effects)
-        if isInUse(shared) { shared = shared.copy() }
+        if isInUse(shared.identity) { shared = shared.copy() }
         // The server assigns a new number, and would keep the old statement unless it is closed.
         toBackend.append(backend.close(shared))
         toBackend.append(backend.closeOldest())
@@ -383,10 +383,10 @@ extension MySQLClientSession {
         return nil
     }
 
-    /// Whether a statement of this client, other than `own`, has a cursor or long data on `shared`.
-    private func isInUse(_ shared: MySQLSharedStatement, besides own: UInt32? = nil) -> Bool {
+    /// Whether a statement of this client, other than `own`, has a cursor or long data on a shared one.
+    func isInUse(_ shared: MySQLSharedStatement.Identity, besides own: UInt32? = nil) -> Bool {
         if openCursors.isEmpty, longData.isEmpty { return false }
-        return openCursors.union(longData).contains { $0 != own && statements[$0]?.shared === shared }
+        return openCursors.union(longData).contains { $0 != own && statements[$0]?.shared.identity === shared }
     }
 
     /// Registers a statement under the number that the client was given.
@@ -416,9 +416,10 @@ extension MySQLClientSession {
     private func serverNumber(
         _ statement: MySQLClientStatement, _ backend: MySQLBackendSession, _ out: inout RelayOutput
     ) -> UInt32? {
-        if isInUse(statement.shared, besides: statement.id) { statement.shared = statement.shared.copy() }
+        if isInUse(statement.shared.identity, besides: statement.id) { statement.shared = statement.shared.copy() }
         if let number = backend.number(of: statement.shared) {
             visited = nil
+            if backend.isShareToBeChecked, !hasPassingState { out.append(backend.closeOldest(room: 0)) }
             return number
         }
         phase = .preparing

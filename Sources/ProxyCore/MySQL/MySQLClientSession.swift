@@ -192,7 +192,7 @@ public final class MySQLClientSession {
     public var pendingBytes: Int { (pending?.readableBytes ?? 0) + (detour?.rest?.readableBytes ?? 0) }
     /// Whether the backend is held for a reason other than a transaction or a pin.
     var isHeld: Bool { hasPassingState || bodyRemaining > 0 || bodyContinues }
-    private var hasPassingState: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty }
+    var hasPassingState: Bool { oneShot || !openCursors.isEmpty || !longData.isEmpty }
 
     public func append(_ bytes: ByteBuffer) {
         if detour != nil {
