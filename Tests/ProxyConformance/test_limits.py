@@ -81,6 +81,23 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
         assert next_one.execute("SELECT count(*) FROM pg_listening_channels()").fetchone()[0] == 0
 
 
+def test_a_client_that_stops_reading_is_disconnected_but_a_slow_one_is_not(limited):
+    cluster = limited(pool="idle_client_timeout_seconds: 1, ")
+    with cluster.connect() as c, socket.socket(fileno=os.dup(c.pgconn.socket)) as raw:
+        c.pgconn.send_query(b"SELECT repeat('x', 100000) FROM generate_series(1, 1000000)")
+        raw.settimeout(10)
+        # For three times the timeout, much slower than the server sends.
+        for _ in range(30):
+            time.sleep(0.1)
+            wanted = 4 << 20
+            while wanted > 0:
+                assert (got := raw.recv(wanted))
+                wanted -= len(got)
+        assert until(lambda: not [x for x in cluster.show("clients") if x["user"] == "app"], 10)
+        assert cluster.none_borrowed()
+        c.close()
+
+
 def test_a_backend_that_is_outdated_before_it_is_ready_is_not_used(limited):
     cluster = limited()
     waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted"

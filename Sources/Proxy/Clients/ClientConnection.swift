@@ -262,13 +262,16 @@ class ClientConnection: RelayEnd {
 
     // MARK: Timeouts
 
+    override final func drained() { if case .open = stage { lastActive = Clock.now() } }
+
     final func checkTimeouts(_ now: Int64) {
         switch stage {
         case .silent, .loggingIn:
             if now - lastActive > loop.configuration.loginTimeout.nanosecondsCount { close() }
         case .open, .admin:
-            // The idle timeout also applies in a transaction or while pinned: other clients wait for the backend.
-            if isWaiting || owesAnswer {
+            // The idle timeout also applies in a transaction, while pinned, and to a client that has stopped reading
+            // its answer: other clients wait for the backend.
+            if isWaiting || owesAnswer && isWritable {
                 lastActive = now
             } else if now - lastActive > group.configuration.pool.idleClientTimeout.nanosecondsCount {
                 idledTooLong()

@@ -507,6 +507,8 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     }
 
     override func idledTooLong() {
+        // The client may have been sent only part of a row.
+        guard !owesAnswer else { return close() }
         reject(.fatal("57P05", "terminating connection due to idle client timeout"))
     }
 

@@ -100,6 +100,7 @@ class RelayEnd: ChannelInboundHandler {
     final func channelWritabilityChanged(context: ChannelHandlerContext) {
         isWritable = context.channel.isWritable
         if isWritable {
+            drained()
             peer?.resumeReads()
             if isClient { resumeReads() }
         } else {
@@ -120,6 +121,9 @@ class RelayEnd: ChannelInboundHandler {
         try? context?.channel.syncOptions?.setOption(.autoRead, value: true)
         readsResumed()
     }
+
+    /// Called when the other side has read enough of what was waiting for it.
+    func drained() {}
 
     /// Called when reads resume. Bytes received before the pause may still be pending.
     func readsResumed() {}

@@ -260,7 +260,7 @@ extension PostgresClientSession {
         } else if effects != .plain || !namedPortalEffects.isEmpty,
             let name = input.getString(at: start, length: end - start)?.boundingMarks
         {
-            namedPortalEffects[name.exact] = effects
+            namedPortalEffects[name.exact] = effects == .plain ? nil : effects
         }
     }
 
