@@ -165,6 +165,42 @@ def test_faults_and_replacements_reach_a_host(machines, committer):
 
 
 @pytest.mark.long
+def test_a_returning_host_spares_an_instance_that_has_taken_over_a_name(machines):
+    region = machines.region
+    region.command("instance", "add", "spare", "--az", "c")
+    machines.kill("c")
+    region.wait_nodes("down", ["c1", "c2"])
+    region.command("instance", "remove", "spare")
+    region.command("instance", "add", "spare", "--az", "a")
+    machines.start("c")
+    until("the host has tidied up", lambda: not (machines.by_zone["c"].directory / "instances/spare").exists())
+    process = next(p["pid"] for p in region.status()["processes"] if p["role"] == "instance-spare")
+    before = next(i["pid"] for i in instances(wait_all(region, 4)) if i["id"] == "spare")
+    kill(process)
+    until("it has restarted", lambda: any(
+        i["id"] == "spare" and i.get("pid") not in (None, before) for i in instances(region.cluster())))
+    region.command("instance", "remove", "spare")
+    region.wait_nodes("up")
+    region.wait_caught_up()
+
+
+@pytest.mark.long
+def test_a_backtrack_does_not_wait_for_a_reader_on_a_frozen_host(machines):
+    region = machines.region
+    before = wait_all(region, 3)
+    zone = "b" if before["writer"]["az"] == "c" else "c"
+    frozen = machines.freeze(zone)
+    try:
+        region.wait_nodes("down", [node["id"] for node in region.status()["nodes"] if node["az"] == zone])
+        region.command("backtrack", "--to", timestamp(time.time()), "--timeout", 0, timeout=150)
+    finally:
+        for pid in frozen:
+            kill(pid, signal.SIGCONT)
+    assert wait_all(region, 3)["volume"] != before["volume"]
+    region.wait_nodes("up")
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("stale", ["bc", "ac"])
 def test_a_backtrack_serves_only_when_a_majority_knows_of_it(machines, stale):
     region = machines.region

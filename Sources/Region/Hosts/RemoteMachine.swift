@@ -168,7 +168,12 @@ final class RemoteMachine: Machine {
     /// On a lost host, removal is deferred until the host is back: see `Supervisor.tidy`.
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws {
         try? FileManager.default.removeItem(atPath: directory.configuration(RoleKind.instance.role(id)))
-        if contact != nil { try perform(.removeInstance(id), timeoutSeconds: Self.removalSeconds) }
+        if contact != nil { try removeFiles(ofInstance: id) }
+    }
+
+    /// Touches only the host's files: the name may belong to an instance on another machine by now.
+    func removeFiles(ofInstance id: String) throws {
+        try perform(.removeInstance(id), timeoutSeconds: Self.removalSeconds)
     }
 
     func makeNodeDirectory(_ path: String) throws { try perform(.makeNodeDirectory(path)) }

@@ -92,7 +92,10 @@ extension Supervisor {
             guard try !self.cluster(id).isPaused else { throw Self.changed(id) }
             let contact = try contactWithWriter(of: cluster)
             try stopEngines(of: cluster, nodes)
-            guard try contactWithWriter(of: cluster) == contact else { throw Self.changed(id) }
+            // A request to stop can fail some seconds before contact counts as lost.
+            guard try !hostReportsWriter(of: cluster), try contactWithWriter(of: cluster) == contact else {
+                throw Self.changed(id)
+            }
             var exchange = try decide()
             exchange.earliest = earliest
             try setup.saveFirstGroup(exchange.volume.id)
@@ -134,6 +137,14 @@ extension Supervisor {
                 remedy: "wait for that machine, or fail over to an instance on another")
         }
         return contact
+    }
+
+    /// Whether the writer of a volume with commits is on another machine, whose latest report has it running.
+    private func hostReportsWriter(of cluster: ClusterRecord) throws -> Bool {
+        guard cluster.state == .available, let writer = try setup.metadata.instance(cluster.writer) else {
+            return false
+        }
+        return hosts[writer.zone]?.process(RoleKind.instance.role(writer.id))?.pid != nil
     }
 
     private static func changed(_ id: String) -> RegionError {

@@ -147,7 +147,7 @@ extension Supervisor {
         }
         let known = Set(records.filter { $0.zone == host.line.host.zone }.map(\.id))
         for id in report.instances.keys where !known.contains(id) && !isKept(RoleKind.instance.role(id)) {
-            try host.removeInstance(id, nil)
+            try host.removeFiles(ofInstance: id)
         }
     }
 }

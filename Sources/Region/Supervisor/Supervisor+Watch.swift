@@ -14,6 +14,8 @@ extension Supervisor {
     struct Heard {
         var at: ContinuousClock.Instant
         var instances: [InstanceStatus]
+        /// A role's name can be used again while the stream from its frozen predecessor is still open.
+        var keeper: ObjectIdentifier
     }
 
     /// The supervisor's in-memory state about instances, beyond what their processes report.
@@ -53,30 +55,36 @@ extension Supervisor {
     /// Watches one process until the region stops or the process's keeper is removed.
     func watchProcess(_ keeper: any RoleKeeper) {
         Thread.detachNewThread { [self] in
-            while !isEnding, keepers.contains(where: { $0 === keeper }) {
+            while !isEnding, isKept(keeper) {
                 defer { usleep(10_000) }
                 guard keeper.pid != nil else { continue }
                 _ = try? keeper.client.send(AdminRequest(.watch), timeoutSeconds: 3600) { [self] reply in
-                    guard let process = reply.process else { return }
-                    hear(process.instances, from: keeper.role)
+                    if let process = reply.process, isKept(keeper) { hear(process.instances, from: keeper) }
                 }
-                let wasHeard = memory.withLock { $0.heard.removeValue(forKey: keeper.role) != nil }
-                if wasHeard { clusterNews.signal() }
+                forgetReports(of: keeper)
             }
-            memory.withLock { _ = $0.heard.removeValue(forKey: keeper.role) }
-            clusterNews.signal()
         }
+    }
+
+    private func isKept(_ keeper: any RoleKeeper) -> Bool { keepers.contains { $0 === keeper } }
+
+    func forgetReports(of keeper: any RoleKeeper) {
+        let wasHeard = memory.withLock { memory in
+            memory.heard[keeper.role]?.keeper == ObjectIdentifier(keeper)
+                && memory.heard.removeValue(forKey: keeper.role) != nil
+        }
+        if wasHeard { clusterNews.signal() }
     }
 
     /// If no process has reported for this long, the machine or the supervisor itself was stalled.
     private static let commonSilence = Duration.milliseconds(FailoverPolicy.silenceLimitMilliseconds / 2)
 
-    private func hear(_ instances: [InstanceStatus], from role: String) {
+    private func hear(_ instances: [InstanceStatus], from keeper: any RoleKeeper) {
         memory.withLock { memory in
             if let last = memory.heard.values.lazy.map(\.at).max(), last.duration(to: .now) > Self.commonSilence {
                 memory.woke = .now
             }
-            memory.heard[role] = Heard(at: .now, instances: instances)
+            memory.heard[keeper.role] = Heard(at: .now, instances: instances, keeper: ObjectIdentifier(keeper))
             for instance in instances {
                 memory.goneSince[instance.id] = nil
                 if instance.phase == .available { memory.wasAvailable.insert(instance.id) }
@@ -187,8 +195,9 @@ extension Supervisor {
             if policy.isFailing { memory.withLock { $0.givenUp[writer] = .now } }
             return try failOver(cluster, to: target.id, reason: reason, isPlanned: false)
         }
-        guard let (status, _) = heard(of: writer) else { return }
-        if status.watch.lost != nil {
+        guard let (status, ago) = heard(of: writer) else { return }
+        // A request to a frozen process would hold up the other clusters on every pass.
+        if status.watch.lost != nil, ago < Self.commonSilence {
             // There is no candidate, so let the writer restart in place immediately.
             adoptAtOnce(writer)
         }

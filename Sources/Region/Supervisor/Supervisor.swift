@@ -170,7 +170,11 @@ package final class Supervisor: Sendable {
     }
 
     /// Drops the keeper of a process that has stopped permanently.
-    func forget(_ keeper: any RoleKeeper) { children.withLock { $0.removeAll { $0 === keeper } } }
+    func forget(_ keeper: any RoleKeeper) {
+        children.withLock { $0.removeAll { $0 === keeper } }
+        // On a frozen machine, its stream may stay open for an hour.
+        forgetReports(of: keeper)
+    }
 
     /// Starts an instance's dedicated process, unless it is already running.
     func startProcess(_ role: RoleConfiguration) throws {
