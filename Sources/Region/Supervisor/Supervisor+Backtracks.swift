@@ -69,7 +69,11 @@ extension Supervisor {
         exchange.majorVersion = span.majorVersion
         exchange.upgrade = upgrade
         if request.time == nil { exchange.upgrade?.volume = "\(content.volume.id)" }
-        try exchangeVolume(of: cluster, on: content.nodes) { exchange }
+        try exchangeVolume(of: cluster, on: content.nodes) {
+            // Finding the content can take minutes, in which another region may have joined.
+            if upgrade == nil { try checkStandsAlone(self.cluster(cluster.id), toBe: "backtracked") }
+            return exchange
+        }
         logger.notice(
             "backtracking a cluster",
             metadata: ["cluster": "\(cluster.id)", "to": "\(Date(microseconds: moment).formatted(.iso8601))"])

@@ -84,8 +84,9 @@ extension Supervisor {
     private func pause(_ cluster: ClusterRecord, _ records: [InstanceRecord]) {
         var isPaused = false
         do {
-            if try !isUsed(records), try holdClients(of: cluster, records), try !isUsed(records) {
-                isPaused = try commandLock.withLock { _ in try decidePause(of: cluster, records) }
+            if try !isUsed(records), try holdClients(of: cluster, records) {
+                // A client may connect directly during the wait for the lock.
+                isPaused = try commandLock.withLock { _ in try !isUsed(records) && decidePause(of: cluster, records) }
             }
         } catch {
             logger.info("cannot pause a cluster", metadata: ["cluster": "\(cluster.id)", "error": "\(error)"])
