@@ -302,6 +302,22 @@ def test_a_target_that_is_stopped_during_the_failover_stays_stopped(make_region)
 
 
 @pytest.mark.long
+def test_commands_do_not_wait_for_a_zone_that_is_known_to_be_frozen(make_region):
+    region = make_region(layout="zones", arguments=["--no-api"])
+    region.up()
+    hung = region.process("storage-c")
+    kill(hung, signal.SIGSTOP)
+    try:
+        region.wait("the zone is known to be frozen", lambda status: any(
+            node.get("reason") == "its process does not answer" for node in status["nodes"]))
+        region.command("instance", "add", "--az", "b")
+        assert "cannot send settings" not in "".join(log.read_text() for log in (region.directory / "logs").glob("*.log"))
+    finally:
+        kill(hung, signal.SIGCONT)
+    region.wait_caught_up()
+
+
+@pytest.mark.long
 def test_an_order_that_a_hung_zone_has_delayed_does_not_undo_a_failover(make_region):
     region = make_region(layout="zones", arguments=["--no-api"])
     region.up("--readers", 1)

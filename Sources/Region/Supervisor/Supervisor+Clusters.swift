@@ -358,7 +358,8 @@ extension Supervisor {
     private func tell(_ adoption: Adoption, to keeper: any RoleKeeper) {
         guard let pid = keeper.pid else { return }
         // The request would fail or time out, and other commands would wait for that.
-        guard !keeper.hasFailedDisk else { return tell(adoption, onceReady: keeper, as: pid) }
+        let isHung = keeper.hasFailedDisk || adoption.instance == nil && isFrozen(keeper)
+        guard !isHung else { return tell(adoption, onceReady: keeper, as: pid) }
         var request = AdminRequest(.adopt)
         request.adoption = adoption
         do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
@@ -380,7 +381,7 @@ extension Supervisor {
         guard !isAwaited else { return }
         Thread.detachNewThread { [self] in
             waitUntil(every: .milliseconds(100)) {
-                isEnding || keeper.pid != pid || !keeper.hasFailedDisk && keeper.client.isListening
+                isEnding || keeper.pid != pid || !keeper.hasFailedDisk && !isFrozen(keeper) && keeper.client.isListening
             }
             let missed = memory.withLock { $0.untold.removeValue(forKey: process) } ?? [:]
             for adoption in missed.values where !isEnding && keeper.pid == pid { tellAgain(adoption, to: keeper) }

@@ -60,9 +60,10 @@ extension Supervisor {
         return answers.withLock { $0 }
     }
 
-    private func isFrozen(_ keeper: any RoleKeeper) -> Bool {
-        keeper.pid != nil
-            && memory.withLock { $0.heard[keeper.role]?.at.duration(to: .now) ?? .zero } > Self.frozenAfter
+    /// Whether a process runs but has stopped reporting, or never began to.
+    func isFrozen(_ keeper: any RoleKeeper) -> Bool {
+        let since = memory.withLock { $0.heard[keeper.role]?.at ?? $0.asked[keeper.role] }
+        return keeper.pid != nil && since?.duration(to: .now) ?? .zero > Self.frozenAfter
     }
 
     func instances() -> [InstanceStatus] { processes(.instances).values.flatMap(\.instances) }

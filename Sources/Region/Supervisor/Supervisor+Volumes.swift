@@ -56,7 +56,9 @@ extension Supervisor {
         var isGone = true
         for keeper in keepers where keeper.hostsNodes {
             do {
-                guard keeper.pid != nil else { throw RegionError("it is down", remedy: "will retry when it is up") }
+                guard keeper.pid != nil, !isFrozen(keeper) else {
+                    throw RegionError("it is down or frozen", remedy: "will retry when it is up")
+                }
                 _ = try keeper.client.send(request, timeoutSeconds: Self.removalSeconds)
             } catch {
                 isGone = false

@@ -22,6 +22,8 @@ extension Supervisor {
     struct Memory {
         /// By process.
         var heard: [String: Heard] = [:]
+        /// By process: when it was last asked to report.
+        var asked: [String: ContinuousClock.Instant] = [:]
         /// When the first report arrived after all processes had been silent.
         var woke: ContinuousClock.Instant?
         /// By instance: since when no process has reported it, and whether it had accepted clients.
@@ -57,12 +59,14 @@ extension Supervisor {
         Thread.detachNewThread { [self] in
             while !isEnding, isKept(keeper) {
                 defer { usleep(10_000) }
+                memory.withLock { $0.asked[keeper.role] = .now }
                 guard keeper.pid != nil else { continue }
                 _ = try? keeper.client.send(AdminRequest(.watch), timeoutSeconds: 3600) { [self] reply in
                     if let process = reply.process, isKept(keeper) { hear(process.instances, from: keeper) }
                 }
                 forgetReports(of: keeper)
             }
+            memory.withLock { $0.asked[keeper.role] = nil }
         }
     }
 
