@@ -162,7 +162,9 @@ package actor Reconciler {
             guard let offer = offers.offer(found.engine, found.majorVersion) else { continue }
             let records = Self.records(of: found, offer, account)
             try await keeper.update { state in
-                guard state.clusters[records.0.id] == nil else { return }
+                // Renamed resources may have these names in the API.
+                guard state.clusters[records.0.id] == nil, records.1.allSatisfy({ state.instances[$0.id] == nil })
+                else { return }
                 state.clusters[records.0.id] = records.0
                 for instance in records.1 { state.instances[instance.id] = instance }
             }

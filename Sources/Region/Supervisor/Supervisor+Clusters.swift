@@ -308,7 +308,13 @@ extension Supervisor {
         CrashPoint.pass("instance-emptied")
         try setup.metadata.removeInstance(id)
         CrashPoint.pass("instance-forgotten")
+        // The name may be used again.
         retired.withLock { _ = $0.remove(id) }
+        faults.withLock { $0.instancesDown.removeAll { $0 == id } }
+        memory.withLock { memory in
+            (memory.givenUp[id], memory.goneSince[id]) = (nil, nil)
+            memory.wasAvailable.remove(id)
+        }
         try setup.saveRoles()
         try tellInstances(of: record.cluster, except: record.id)
     }
