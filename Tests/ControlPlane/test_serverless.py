@@ -82,9 +82,10 @@ def test_a_serverless_instance_is_paused(lazy):
     told("Successfully paused the DB instance.")
     instance = lazy.instance(f"{name}-1")
     assert instance["DBInstanceStatus"] == "available" and lazy.cluster(name)["Status"] == "available"
-    # No endpoint leads to this address while there is an engine.
-    with contextlib.closing(pymysql.connect(
-            host=instance["Endpoint"]["Address"], user="app", password=PASSWORD, connect_timeout=30)) as connection:
+    # No endpoint leads to this address while there is an engine. It takes a moment to take the address over.
+    address = instance["Endpoint"]["Address"]
+    until("the address is listened on", lambda: subprocess.check_output(["ss", "-Hltn", "src", address]), 30)
+    with contextlib.closing(pymysql.connect(host=address, user="app", password=PASSWORD, connect_timeout=30)) as connection:
         with connection.cursor() as cursor:
             cursor.execute("SELECT 1")
             assert cursor.fetchone() == (1,)

@@ -50,9 +50,9 @@ extension Reconciler {
     }
 
     /// A proxy's additional endpoints and their addresses, excluding those being deleted.
-    private func addresses(of endpoints: [ProxyEndpointRecord], _ family: ProxyRecord.Family) async throws -> [(
-        endpoint: ProxyEndpointRecord, host: String
-    )] {
+    private func addresses(
+        of endpoints: [ProxyEndpointRecord], _ family: ProxyRecord.Family
+    ) async throws -> [(endpoint: ProxyEndpointRecord, host: String)] {
         var found: [(ProxyEndpointRecord, String)] = []
         for endpoint in endpoints where endpoint.status != .deleting {
             try await note(networkHostOf: endpoint.resourceID, family) {
