@@ -311,7 +311,7 @@ def test_commands_do_not_wait_for_a_zone_that_is_known_to_be_frozen(make_region)
         region.wait("the zone is known to be frozen", lambda status: any(
             node.get("reason") == "its process does not answer" for node in status["nodes"]))
         region.command("instance", "add", "--az", "b")
-        assert "cannot send settings" not in "".join(log.read_text() for log in (region.directory / "logs").glob("*.log"))
+        assert not region.has_logged("cannot send settings")
     finally:
         kill(hung, signal.SIGCONT)
     region.wait_caught_up()

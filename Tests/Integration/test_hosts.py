@@ -174,9 +174,8 @@ def test_a_returning_host_spares_an_instance_that_has_taken_over_a_name(machines
     region.command("instance", "add", "spare", "--az", "a")
     machines.start("c")
     until("the host has tidied up", lambda: not (machines.by_zone["c"].directory / "instances/spare").exists())
-    process = next(p["pid"] for p in region.status()["processes"] if p["role"] == "instance-spare")
     before = next(i["pid"] for i in instances(wait_all(region, 4)) if i["id"] == "spare")
-    kill(process)
+    kill(region.process("instance-spare"))
     until("it has restarted", lambda: any(
         i["id"] == "spare" and i.get("pid") not in (None, before) for i in instances(region.cluster())))
     region.command("instance", "remove", "spare")
@@ -313,10 +312,6 @@ def test_a_host_takes_over_from_a_supervisor_that_has_left(make_region):
         connection.execute(TABLE)
 
 
-def logged(region, text):
-    return any(text in log.read_text() for log in (region.directory / "logs").glob("*.log"))
-
-
 def wait_until_serving(machines, zones):
     """Waits until one of these zones' machines runs the region."""
     def serves(region):
@@ -333,7 +328,7 @@ def test_the_old_supervisor_takes_back_a_region_that_no_host_can_run(make_region
     for host in hosts:
         (host.directory / "hosts").touch()  # where a supervisor writes its invitations
     machines.kill("a")
-    until("a host has failed", lambda: any(logged(host, "cannot run the region") for host in hosts), 90)
+    until("a host has failed", lambda: any(host.has_logged("cannot run the region") for host in hosts), 90)
     machines.by_zone["a"].command("up", "--detach", "--timeout", 5, check=False)
     wait_until_serving(machines, "a")
 
@@ -346,7 +341,7 @@ def test_a_winner_that_cannot_install_its_copy_lets_the_other_host_try(make_regi
     first, second = json.loads((machines.by_zone["b"].directory / "supervisor.json").read_text())["successors"]
     (machines.by_zone[first].directory / f"storage/storage-{first}/control.sqlite").write_text("damaged" * 1000)
     wait_until_serving(machines, second)
-    assert logged(machines.by_zone[first], "cannot take over the region")
+    assert machines.by_zone[first].has_logged("cannot take over the region")
 
 
 @pytest.mark.long

@@ -10,6 +10,16 @@ import Testing
 /// The conversion of engines' audit logs into activity stream events.
 @Suite struct ActivityTests {
     private let directory = FileManager.default.temporaryDirectory.path + "/activity-\(UUID())"
+    private let identity = ActivityIdentity(cluster: "cluster-C", instance: "db-I")
+    private let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+    private let spool: ActivitySpool
+
+    init() { spool = ActivitySpool(directory: "\(directory)/spool") }
+
+    /// The text of all batches in the spool.
+    private func spooled() throws -> String {
+        String(decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+    }
 
     private func source(_ engine: EngineKind) throws -> ActivitySource {
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
@@ -159,9 +169,6 @@ import Testing
     @Test func `each record is collected once, even after the collector dies`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.mariadb)
-        let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-        let identity = ActivityIdentity(cluster: "cluster-C", instance: "db-I")
-        let spool = ActivitySpool(directory: "\(directory)/spool")
         func statements() throws -> [String] {
             let batches = try spool.take(without: [])
             let texts = try batches.flatMap { batch in
@@ -206,37 +213,30 @@ import Testing
     @Test func `skipping a backlog does not turn a client's text into a record`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.postgres)
-        let spool = ActivitySpool(directory: "\(directory)/spool")
         let rest = ["forged", "genuine"].map {
             Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,\($0),<none>,1") + "\n"
         }
         .joined()
         let collector = ActivityCollector(
-            source, of: ActivityIdentity(cluster: "cluster-C", instance: "db-I"), to: spool,
-            backlogMax: Int64(2 * rest.utf8.count), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+            source, of: identity, to: spool, backlogMax: Int64(2 * rest.utf8.count), logger: logger)
         let text = Self.line("STATEMENT:  " + String(repeating: "x", count: 2000)) + rest
         #expect(FileManager.default.createFile(atPath: source.path, contents: Data(text.utf8)))
         collector.stop()
-        let events = String(
-            decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+        let events = try spooled()
         #expect(events.contains("genuine") && !events.contains("forged"))
     }
 
     @Test func `a record that spans many reads makes one event`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.postgres)
-        let spool = ActivitySpool(directory: "\(directory)/spool")
-        let collector = ActivityCollector(
-            source, of: ActivityIdentity(cluster: "cluster-C", instance: "db-I"), to: spool,
-            logger: Logger(label: "test"))
+        let collector = ActivityCollector(source, of: identity, to: spool, logger: logger)
         // Three bytes a line, so that reads end at each place in a line.
         let text = ["long" + String(repeating: "x\n\t", count: 1_400_000), "short"].map {
             Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,\"\($0)\",<none>,1") + "\n"
         }
         #expect(FileManager.default.createFile(atPath: source.path, contents: Data(text.joined().utf8)))
         collector.stop()
-        let events = String(
-            decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+        let events = try spooled()
         #expect(events.contains(#""commandText":"longx\nx"#) && events.contains(#""commandText":"short""#))
     }
 
@@ -249,10 +249,7 @@ import Testing
     @Test func `no record is lost when a very long file is shortened`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.postgres)
-        let spool = ActivitySpool(directory: "\(directory)/spool")
-        let collector = ActivityCollector(
-            source, of: ActivityIdentity(cluster: "cluster-C", instance: "db-I"), to: spool,
-            logger: Logger(label: "test"))
+        let collector = ActivityCollector(source, of: identity, to: spool, logger: logger)
         let file = FileHandle(
             fileDescriptor: open(source.path, O_WRONLY | O_CREAT | O_APPEND, 0o600), closeOnDealloc: true)
         try file.truncate(atOffset: 1 << 20)
@@ -265,8 +262,7 @@ import Testing
         }
         #expect(try (file.seekToEnd() < 1 << 20) == canShorten)
         collector.stop()
-        let events = String(
-            decoding: try spool.take(without: []).compactMap { Gzip.unpack($0.data) }.joined(), as: UTF8.self)
+        let events = try spooled()
         #expect(statements.map { events.ranges(of: $0).count } == [1, 1, 1, 1])
     }
 

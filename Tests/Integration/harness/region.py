@@ -245,6 +245,10 @@ class Region:
         return self.wait(
             f"the reason is given: {text}", lambda s: any(text in (c.get("reason") or "") for c in s["clusters"]))
 
+    def has_logged(self, text):
+        """Whether any of the region's processes has logged the text."""
+        return any(text in log.read_text() for log in (self.directory / "logs").glob("*.log"))
+
     def wait_logged(self, role, text):
         path = self.directory / f"logs/{role}.log"
         until(f"{role} has logged: {text}", lambda: text in path.read_text(errors="replace"), 60)

@@ -83,8 +83,7 @@ def test_the_first_reader_turns_the_binlog_on_by_an_announced_restart(loaded):
     cluster = agree(region, bank)
     assert cluster["writer"]["id"] == before["writer"]["id"]
     assert cluster["writer"]["restarts"] == before["writer"]["restarts"] + 1
-    said = "".join(log.read_text() for log in (region.directory / "logs").glob("*.log"))
-    assert "readers need the binlog to be enabled" in said
+    assert region.has_logged("readers need the binlog to be enabled")
 
 
 def test_a_reader_can_be_read_and_not_written(loaded):
@@ -276,7 +275,7 @@ def test_a_reader_is_remounted_before_its_changes_fill_the_disk(make_maria):
                 writing.execute("INSERT INTO t.wide (body) SELECT REPEAT(MD5(seq), 150) FROM t.seq_1_to_1000")
                 last = writing.value("SELECT MAX(id) FROM t.wide")
                 until(f"the reader has {rows} rows", lambda: newest(cluster["readers"][0]["url"]) == last)
-        assert any("its changed pages fill the disk" in log.read_text() for log in (region.directory / "logs").glob("*.log"))
+        assert region.has_logged("its changed pages fill the disk")
 
 
 @pytest.mark.long
