@@ -21,9 +21,12 @@ public struct Lineage: Hashable, Sendable {
         self.generations = generations
     }
 
+    /// Zero for a directory that is unknown.
+    public func generation(of directory: DirectoryID) -> UInt64 { generations[directory, default: 0] }
+
     /// Whether a peer has seen this directory in a later state.
     public func isRolledBack(accordingTo peer: Lineage) -> Bool {
-        peer.generations[owner, default: 0] > generations[owner, default: 0]
+        peer.generation(of: owner) > generation(of: owner)
     }
 
     /// Learns what a peer knows of all other directories.

@@ -45,8 +45,9 @@ extension StorageHost {
         var failed: [NodeID: StorageFailure] = [:]
         /// Nodes whose directory was restored from an older copy. They are out until they are replaced.
         var rolledBack: Set<NodeID> = []
-        /// The directories of the peers that lineages have been compared with since the start.
-        var witnesses: Set<Lineage.DirectoryID> = []
+        /// The peers that lineages have been compared with since the start, and the generation of this directory that
+        /// each has saved.
+        var witnesses: [Lineage.DirectoryID: UInt64] = [:]
         /// Layers of forgotten nodes, which other threads may still be using.
         var abandoned: [NodeID: [LayerStore]] = [:]
         /// Why the log device failed. While this is set, nothing can be persisted.

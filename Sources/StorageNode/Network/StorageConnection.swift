@@ -27,7 +27,7 @@ final class StorageConnection {
         self.link = link
     }
 
-    /// Handles the frames with a single journal flush. Returns false on a protocol violation.
+    /// Handles the frames with a single journal flush. Returns false if the connection must be closed.
     func take(_ frames: [Frame]) -> Bool {
         var parts: [StorageHost.AppendedPart] = []
         var (latest, hasMessages) = (LSN.zero, false)
@@ -41,7 +41,9 @@ final class StorageConnection {
                         metadata: ["client": "\(role)", "version": "\(version)", "newest": "\(newest)"])
                     return false
                 }
-                if role == .driver { connect() }
+                guard role == .driver else { continue }
+                guard host.awaitWitnesses() else { return false }
+                connect()
             case .append(let nodes, let header, let vdl, let membership, let payload):
                 guard payload.checksum == header.payloadCRC else { continue }
                 parts.append(.init(header: header, payload: payload.compacted, membership: membership, nodes: nodes))
@@ -70,7 +72,6 @@ final class StorageConnection {
     func end() { if let driver { host.disconnect(driver) } }
 
     private func connect() {
-        host.awaitWitnesses()
         bx_thread_is_commit_path()
         // Linux wakes the threads for simultaneous messages on one CPU, leaving the others idle.
         if let node = host.nodes.first, let (index, count) = host.configuration.peers.neighbourhood(of: node) {

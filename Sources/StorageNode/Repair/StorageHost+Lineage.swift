@@ -13,7 +13,7 @@ internal import VolumeModel
 /// A write quorum spans two processes, and whichever starts later compares its `Lineage` with the other's before it
 /// serves a driver. One exchange lets both sides judge themselves.
 extension StorageHost {
-    /// How long after a start drivers wait for a peer that may be down.
+    /// How long a start waits for the remaining peers, which may be down, once the first has answered.
     private static let witnessLimit = Duration.seconds(2)
 
     var lineagePath: String { "\(configuration.directory)/lineage" }
@@ -28,24 +28,33 @@ extension StorageHost {
         state.withLock { $0.rolledBack = file.rolledBack }
     }
 
-    /// Returns when the peers have had their chance to say that this directory is an older copy.
-    func awaitWitnesses() { while !isWitnessed.wait(Self.witnessLimit) {} }
+    /// Whether the peers have had their chance to say that this directory is an older copy. Waits long enough for a
+    /// start at which one of them is down.
+    func awaitWitnesses() -> Bool { isWitnessed.wait(Self.witnessLimit * 2) }
 
     func runLineage() {
-        let end = ContinuousClock.now + Self.witnessLimit
-        while witnessCount < links.count, ContinuousClock.now < end, !isStopping.load(ordering: .acquiring) {
-            askPeers(until: end)
-            if witnessCount < links.count { rest(milliseconds: 20) }
+        guard links.count > 0 else { return isWitnessed.open() }
+        // No limit, because a process is no quorum on its own. Had it advanced alone, an older copy could catch up with
+        // the generation that exposes it.
+        askPeers { !$0.isEmpty }
+        if witnessCount == 0 { logger.warning("no other zone answers; serving nobody until one does") }
+        while witnessCount == 0 {
+            if isStopping.load(ordering: .acquiring) { return }
+            askPeers { !$0.isEmpty }
+        }
+        askPeers { $0.count >= links.count }
+        // Otherwise a copy made while the process was down would pass for its state after the first commits.
+        var journaled: UInt64 = 0
+        let present = witnessCount
+        if let generation = advance(since: &journaled) {
+            askPeers { $0.values.count { $0 >= generation } >= present }
         }
         isWitnessed.open()
-        var journaled: UInt64 = 0
-        while links.count > 0, !isStopping.load(ordering: .acquiring) {
-            // Advance only after comparing with a peer, or an older copy could catch up with the generation that
-            // exposes it.
-            let written = device.withLock { $0.journal.bytesWritten }
-            if written > journaled, witnessCount > 0, update({ $0.lineage.advance() }) { journaled = written }
-            askPeers(until: .now + Self.witnessLimit)
+        while !isStopping.load(ordering: .acquiring) {
             rest(milliseconds: configuration.generationMilliseconds)
+            advance(since: &journaled)
+            let end = ContinuousClock.now + Self.witnessLimit
+            askOnce { .now >= end }
         }
     }
 
@@ -59,22 +68,48 @@ extension StorageHost {
 
     private var witnessCount: Int { state.withLock { $0.witnesses.count } }
 
-    private func askPeers(until end: ContinuousClock.Instant) {
-        for call in links.askAll(.lineage(lineageFile.withLock { $0.lineage })) {
-            guard var answer = try? call.wait(end - .now), let peer = Lineage(readingFrom: &answer) else { continue }
-            compare(with: peer)
-        }
+    /// Begins a generation if the journal has grown, and returns it.
+    @discardableResult
+    private func advance(since journaled: inout UInt64) -> UInt64? {
+        let written = device.withLock { $0.journal.bytesWritten }
+        guard written > journaled, update({ $0.lineage.advance() }) else { return nil }
+        journaled = written
+        return lineageFile.withLock { $0.lineage.generation(of: $0.lineage.owner) }
+    }
+
+    /// Asks until the witnesses suffice or `witnessLimit` has passed. Links connect in their own time.
+    private func askPeers(until suffice: ([Lineage.DirectoryID: UInt64]) -> Bool) {
+        let end = ContinuousClock.now + Self.witnessLimit
+        func isDone() -> Bool { suffice(state.withLock { $0.witnesses }) || .now >= end }
+        while !isDone(), !isStopping.load(ordering: .acquiring) { askOnce(until: isDone) }
+    }
+
+    /// Polls for the answers, so that a peer with a hung disk does not hide those of the other.
+    private func askOnce(until isDone: () -> Bool) {
+        var calls = links.askAll(.lineage(lineageFile.withLock { $0.lineage }))
+        repeat {
+            rest(milliseconds: 10)
+            calls.removeAll { call in
+                guard let answer = call.answer else { return false }
+                if var bytes = try? answer.get(), let peer = Lineage(readingFrom: &bytes) { compare(with: peer) }
+                return true
+            }
+        } while !calls.isEmpty && !isDone() && !isStopping.load(ordering: .acquiring)
     }
 
     private func compare(with peer: Lineage) {
+        var (isRolledBack, known) = (false, UInt64.zero)
         let isSaved = update { file in
-            if file.lineage.isRolledBack(accordingTo: peer) {
+            isRolledBack = file.lineage.isRolledBack(accordingTo: peer)
+            if isRolledBack {
                 // Take a new directory id: nodes that join the directory from now on have forgotten nothing.
                 file = LineageFile(rolledBack: takeOutRolledBackNodes())
             }
             file.lineage.merge(peer)
+            known = peer.generation(of: file.lineage.owner)
         }
-        if isSaved { state.withLock { _ = $0.witnesses.insert(peer.owner) } }
+        // A full disk does not delay the start, but an older copy must not advance before it is recorded as one.
+        if isSaved || !isRolledBack { state.withLock { $0.witnesses[peer.owner] = known } }
     }
 
     private func takeOutRolledBackNodes() -> Set<NodeID> {
