@@ -3,14 +3,15 @@
 
 import json
 import resource
+import signal
 
 import botocore.exceptions
 import psycopg
 import pymysql
 import pytest
 
-from conftest import PASSWORD
-from harness.region import until
+from conftest import PASSWORD, running
+from harness.region import kill, until
 from test_token_logins import may_connect, role
 
 ROLE = "arn:aws:iam::123456789012:role/proxy"
@@ -118,6 +119,26 @@ def test_proxy_lifecycle(api):
     messages = [e["Message"] for e in rds.describe_events(SourceIdentifier=name, SourceType="db-proxy")["Events"]]
     assert messages[0] == "DB proxy created." and messages[-1] == "DB proxy deleted."
     api.delete(cluster)
+
+
+def test_clients_stay_while_the_only_instance_is_silent():
+    with running("--no-demo") as api:
+        cluster, name = api.create(), create(api)["DBProxyName"]
+        api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[cluster])
+        host = available(api, name)["Endpoint"]
+        until("the proxy answers", lambda: answers(host), 30)
+        with connect(host) as idle:
+            idle.execute("SET lock_timeout = '9s'")
+            process = api.region.process("storage")
+            kill(process, signal.SIGSTOP)
+            try:
+                until("the writer is silent", lambda: api.region.writer_pid() is None, 30)
+                # Only a pass of the reconciler completes a modification.
+                api.rds.modify_db_proxy(DBProxyName=name, IdleClientTimeout=900)
+                available(api, name)
+            finally:
+                kill(process, signal.SIGCONT)
+            assert idle.execute("SHOW lock_timeout").fetchone()[0] == "9s"
 
 
 def test_a_proxy_without_target_instances_can_be_modified(api):

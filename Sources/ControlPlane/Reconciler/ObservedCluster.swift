@@ -93,7 +93,7 @@ package struct ObservedCluster: Sendable {
     package var masterUsername: String
     /// All instances known to the data plane, running or not.
     package var instanceIDs: [String]
-    /// Nil while the writer has no process.
+    /// Nil while the writer neither runs nor is meant to.
     package var writer: Instance?
     /// Sorted by name. Includes readers without a process.
     package var readers: [Instance] = []

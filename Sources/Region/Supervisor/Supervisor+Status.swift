@@ -89,9 +89,9 @@ extension Supervisor {
             let rest: StatusReport.Condition? = isPaused ? .paused : isUpgrading ? .upgrading : exchange
             let status: StatusReport.Condition = isLocked ? .locked : rest ?? (isUp ? Self.status(writer) : .stopped)
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
-            // Clients need a paused writer's address too.
+            // Proxies keep their clients while a writer is paused, silent or restarting, so they need its address.
             let shown: StatusReport.Instance? =
-                writer != nil || isPaused
+                writer != nil || (isWanted && !isLocked)
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
             return StatusReport.Cluster(
                 id: record.id, engine: record.engine.rawValue, status: status, vdl: writer?.driver?.vdl,
