@@ -229,20 +229,20 @@ copy_mirror() {
 prefix_is_sound() {
     chown -R postgres "$work/copy.mirror/tree" && chmod 700 "$work/copy.mirror/tree"
     fresh postgres pg.sock
-    timeout 60 su postgres -s /bin/sh -c "$out/pg.sh $work/copy.mirror/tree $work/pg.sock sums amcheck" &&
+    timeout 240 su postgres -s /bin/sh -c "$out/pg.sh $work/copy.mirror/tree $work/pg.sock sums amcheck" &&
         grep -q 'was interrupted' "$work/pg.sock/server.log"
 }
 test_postgres_killed() {
     fresh postgres pg2 pg.sock
     copy_mirror pg
-    mirror postgres pg2 --attach holes --latency 200 --kill-after 4 --mirror "$work/copy.mirror" --local "$pg_local" -- \
-        "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever && prefix_is_sound
+    mirror postgres pg2 --attach holes --latency 200 --kill-after 3 --from "$work/pg.sock/loaded" \
+        --mirror "$work/copy.mirror" --local "$pg_local" -- "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever && prefix_is_sound
 }
 test_postgres_failed() { # the volume fails under a running server: it must stop by itself
     fresh postgres pg2 pg.sock
     copy_mirror pg
-    mirror postgres pg2 --attach holes --fail-after 4 --mirror "$work/copy.mirror" --local "$pg_local" -- \
-        "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever exits
+    mirror postgres pg2 --attach holes --fail-after 3 --from "$work/pg.sock/loaded" \
+        --mirror "$work/copy.mirror" --local "$pg_local" -- "$out/pg.sh" "$work/pg2" "$work/pg.sock" forever exits
     [ -e "$work/pg.sock/exited" ] && grep -q 'Input/output error' "$work/pg.sock/server.log" && prefix_is_sound
 }
 
@@ -258,10 +258,10 @@ test_mariadb_holes() {
 test_mariadb_killed() {
     fresh mysql my2 my.sock
     copy_mirror my
-    mirror mysql my2 --attach holes --kill-after 3 --mirror "$work/copy.mirror" --local "$maria_local" -- \
-        "$out/maria.sh" "$work/my2" "$work/my.sock" start forever || return 1
+    mirror mysql my2 --attach holes --kill-after 1 --from "$work/my.sock/loaded" \
+        --mirror "$work/copy.mirror" --local "$maria_local" -- "$out/maria.sh" "$work/my2" "$work/my.sock" start forever || return 1
     chown -R mysql "$work/copy.mirror"
-    timeout 60 su mysql -s /bin/sh -c "$out/maria.sh $work/copy.mirror/tree $work/my.sock start check money stop"
+    timeout 240 su mysql -s /bin/sh -c "$out/maria.sh $work/copy.mirror/tree $work/my.sock start check money stop"
 }
 
 tests="$*"

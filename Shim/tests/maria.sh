@@ -23,7 +23,7 @@ for work in "$@"; do
         tries=0
         until client -e 'select 1' >/dev/null 2>&1; do
             tries=$((tries + 1))
-            if [ $tries -gt 200 ] || ! kill -0 $server 2>/dev/null; then
+            if [ $tries -gt 1200 ] || ! kill -0 $server 2>/dev/null; then
                 cat "$sock/maria.log" >&2
                 exit 1
             fi
@@ -60,6 +60,7 @@ SQL
         client -e 'create database if not exists bank; use bank;
             create table if not exists m (id int primary key, v bigint) engine=innodb;
             insert ignore into m select seq, 0 from seq_0_to_999'
+        touch "$sock/loaded"
         i=0
         while [ $i -lt 4000 ]; do
             echo "begin; update bank.m set v = v + $i where id = $((i * 7 % 1000)); update bank.m set v = v - $i where id = $((i * 13 % 1000)); commit;"

@@ -14,6 +14,7 @@
 //     --log-bytes N      size of the ring's log area
 //     --kill-after SEC   SIGKILL every process of the command after this time; no comparison
 //     --fail-after SEC   declare the volume failed after this time; no comparison
+//     --from FILE        count these times from when the file appears
 //     --discard          do not apply the entries (to measure the shim alone)
 //     --no-compare
 //
@@ -49,6 +50,7 @@
 static const char *root, *mirror, *shim, *patterns = "", *user, *attach;
 static bool evict, local_mode, discard, compare = true;
 static long latency, kill_after, fail_after;
+static const char *from;
 static uint32_t highest_penalty;
 static uint64_t log_bytes = 32 << 20;
 static char ring_path[PATH_MAX], tree[PATH_MAX], objects[PATH_MAX];
@@ -628,6 +630,7 @@ int main(int count, char **arguments) {
         else if (!strcmp(name, "--attach")) attach = value;
         else if (!strcmp(name, "--latency")) latency = atol(value);
         else if (!strcmp(name, "--log-bytes")) log_bytes = strtoull(value, NULL, 10);
+        else if (!strcmp(name, "--from")) from = value;
         else if (!strcmp(name, "--kill-after")) kill_after = atol(value), compare = false;
         else if (!strcmp(name, "--fail-after")) fail_after = atol(value), compare = false;
         else fatal("unknown option %s", name);
@@ -686,12 +689,13 @@ int main(int count, char **arguments) {
             usleep(2000);
         }
         clock_gettime(CLOCK_MONOTONIC, &now);
-        long passed = now.tv_sec - began.tv_sec;
-        if (kill_after && passed >= kill_after && !done_killing) {
+        if (from && access(from, F_OK) == 0) from = NULL, began = now;
+        long passed = now.tv_sec - began.tv_sec - (now.tv_nsec < began.tv_nsec);
+        if (kill_after && !from && passed >= kill_after && !done_killing) {
             while (kill_descendants() > 0) while (waitpid(-1, NULL, WNOHANG) > 0) continue;
             done_killing = true;
         }
-        if (fail_after && passed >= fail_after && ring->state == BX_OPEN) {
+        if (fail_after && !from && passed >= fail_after && ring->state == BX_OPEN) {
             ring->state = BX_FAILED;
             __atomic_fetch_add(&ring->durable_seq, 1, __ATOMIC_SEQ_CST);
             wake(&ring->durable_seq);

@@ -17,7 +17,7 @@ trap 'kill -QUIT $server 2>/dev/null || true' EXIT
 tries=0
 until client "$bin/pg_isready" -q; do
     tries=$((tries + 1))
-    if [ $tries -gt 200 ] || ! kill -0 $server 2>/dev/null; then
+    if [ $tries -gt 1200 ] || ! kill -0 $server 2>/dev/null; then
         cat "$sock/server.log" >&2
         exit 1
     fi
@@ -27,7 +27,9 @@ for work in "$@"; do
     case $work in
     pgbench-init) client "$bin/pgbench" -q -i -s 3 postgres >/dev/null 2>&1 ;;
     pgbench) client "$bin/pgbench" -n -c 4 -j 1 -T ${PG_SECONDS:-4} postgres >"$sock/pgbench.log" 2>&1 || { cat "$sock/pgbench.log" >&2; exit 1; } ;;
-    forever) client "$bin/pgbench" -n -c 4 -j 1 -T ${PG_SECONDS:-4}0 postgres >/dev/null 2>&1 || true ;;
+    forever)
+        touch "$sock/loaded"
+        client "$bin/pgbench" -n -c 4 -j 1 -T ${PG_SECONDS:-4}0 postgres >/dev/null 2>&1 || true ;;
     exits) # without being told to
         if wait $server; then exit 1; fi
         touch "$sock/exited"

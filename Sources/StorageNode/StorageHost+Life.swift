@@ -51,11 +51,9 @@ extension StorageHost {
         }
     }
 
-    /// How long `stop` waits for a hung disk.
-    private static let stopLimit = Duration.seconds(3)
-
-    /// Waits up to `stopLimit` for the background loops and copies to end, so that the directory can be reopened.
-    package func stop() {
+    /// Waits for the background loops and copies to end, so that the directory can be reopened.
+    /// - Parameter limit: how long to wait for a hung disk
+    package func stop(within limit: Duration = .seconds(3)) {
         isStopping.store(true, ordering: .releasing)
         layering.signal()
         layered.signal()
@@ -66,7 +64,7 @@ extension StorageHost {
             server = nil
         }
         links.stop()
-        let end = ContinuousClock.now + Self.stopLimit
+        let end = ContinuousClock.now + limit
         while ContinuousClock.now < end {
             let seen = workEnded.value
             guard working.load(ordering: .acquiring) > 0 else { return }

@@ -141,10 +141,10 @@ def test_postgresql(api, postgres, key):
         api.rds.failover_db_cluster(DBClusterIdentifier=postgres, TargetDBInstanceIdentifier=other)
         until("the reader is promoted", lambda: [m["DBInstanceIdentifier"] for m in api.cluster(postgres)[
             "DBClusterMembers"] if m["IsClusterWriter"]] == [other], 60)
+        api.wait("db_cluster_available", DBClusterIdentifier=postgres)
         ask(api, postgres, "DROP TABLE watched")
         assert reader.find(commandText="DROP TABLE watched")["instance"] == api.instance(other)["DbiResourceId"]
         assert api.instance(other)["DbiResourceId"] not in resources
-        api.wait("db_cluster_available", DBClusterIdentifier=postgres)
         api.wait("db_instance_available", DBInstanceIdentifier=f"{postgres}-1")
         api.rds.delete_db_instance(DBInstanceIdentifier=other)
         api.wait("db_instance_deleted", DBInstanceIdentifier=other)

@@ -3,6 +3,7 @@
 
 import contextlib
 import signal
+import time
 
 import psycopg
 import pymysql
@@ -389,7 +390,10 @@ def test_rename_and_modify(api, postgres):
         DBClusterIdentifier=other, NewDBClusterIdentifier=postgres, BackupRetentionPeriod=7, ApplyImmediately=True)
     api.wait("db_cluster_available", DBClusterIdentifier=postgres)
     assert api.cluster(postgres)["BackupRetentionPeriod"] == 7
-    api.rds.modify_db_instance(DBInstanceIdentifier=f"{postgres}-1", DBInstanceClass="db.t4g.medium")
+    day = time.strftime("%a", time.gmtime(time.time() + 3 * 86400)).lower()
+    api.rds.modify_db_instance(
+        DBInstanceIdentifier=f"{postgres}-1", DBInstanceClass="db.t4g.medium",
+        PreferredMaintenanceWindow=f"{day}:05:30-{day}:06:00")
     instance = api.instance(f"{postgres}-1")
     assert instance["DBInstanceClass"] == "db.r6g.large"
     assert instance["PendingModifiedValues"]["DBInstanceClass"] == "db.t4g.medium"

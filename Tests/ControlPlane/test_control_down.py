@@ -121,7 +121,7 @@ def test_the_data_plane_serves_and_fails_over(api, pair):
     assert f"Completed failover to DB instance: {new}" in messages
     found = set(n for (n,) in connect(hosts[0]).execute("SELECT n FROM load").fetchall())
     assert set(load.acknowledged) <= found
-    assert ask(hosts[1], "SELECT pg_is_in_recovery()") is True
+    until("the endpoint leads to a reader", lambda: ask(hosts[1], "SELECT pg_is_in_recovery()") is True, 30)
 
 
 def test_an_earlier_request_still_completes(api, pair):

@@ -64,7 +64,12 @@ private let group = MultiThreadedEventLoopGroup.singleton
             from mailbox: CInt, knock: any Channel, _ name: String, accept: @escaping @Sendable (any Channel) -> Void
         ) throws {
             var port: UInt16 = 0
-            let client = bx_take_client(mailbox, &port)
+            var client = bx_take_client(mailbox, &port)
+            // Port 0 marks what a test has filled the mailbox with.
+            while client >= 0 && port == 0 {
+                close(client)
+                client = bx_take_client(mailbox, &port)
+            }
             try #require(client >= 0 && Int(port) == knock.remoteAddress?.port)
             ClientBootstrap(group: knock.eventLoop)
                 .channelOption(.allowRemoteHalfClosure, value: true)
@@ -288,8 +293,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
 
     @Test func `a client waits for room in an engine's mailbox`() async throws {
         let (server, port) = (try await Server("w"), try await Self.freePort())
-        var others = 0
-        while bx_post_client(server.mailbox, 0, server.descriptor) == 0 { others += 1 }
+        while bx_post_client(server.mailbox, 0, server.descriptor) == 0 {}
         #expect(errno == EAGAIN)
         let service = EndpointService(threads: 1, logger: Logger(label: "test"))
         try await service.apply(Self.topology(port, kind: .writer, [server], writer: server))
@@ -298,7 +302,7 @@ private let group = MultiThreadedEventLoopGroup.singleton
         try await Self.until("it has a place") { service.report.endpoints[0].connections == 1 }
         #expect(client.text.isEmpty)
         var knock: UInt16 = 0
-        for _ in 0..<others { close(bx_take_client(server.descriptor, &knock)) }
+        close(bx_take_client(server.descriptor, &knock))
         try await Self.until("it is served") { client.text == "w\n" }
         try await server.stop()
     }

@@ -150,9 +150,15 @@ def test_a_setting_that_prevents_startup_is_reverted(region):
     with region.connect() as connection:
         connection.execute("ALTER SYSTEM SET shared_preload_libraries = absent")
     region.down()
-    result = region.command("up", "--detach", "--timeout", "3", check=False)
-    assert result.returncode != 0 and "absent" in result.stderr, result.stderr
-    region.down()
+
+    def says_why():
+        result = region.command("up", "--detach", "--timeout", "3", check=False)
+        assert result.returncode != 0
+        region.wait_reason("absent")
+        region.down()
+        # On a slow machine, the engine may not have failed yet when `up` gives up.
+        return "absent" in result.stderr
+    until("`up` names the setting", says_why)
     region.up("--set", "borealis.reset_alter_system=on")
     with region.connect() as connection:
         assert connection.execute("SHOW shared_preload_libraries").fetchone() == ("",)

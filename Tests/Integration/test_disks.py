@@ -96,7 +96,7 @@ def test_a_failed_disk_takes_its_node_out(make_region, seed, case):
             assert disk.says in reason and "(" in reason, reason
             assert {n["id"] for n in status["nodes"] if n["state"] != "up"} == set(nodes)
             bank.wait_for_commits(50)
-            assert region.status()["clusters"][0]["status"] == "available"
+            region.wait_available()
 
             # Losing two more copies breaks the quorum of four, and status names the nodes that commits are waiting for.
             for node in ["a1", "c1"] if len(nodes) == 2 else ["a1", "a2"]:

@@ -72,7 +72,7 @@ def test_kill_one_node(region, bank):
     region.wait_nodes("down", ["b2"])
     assert any("kill-node b2" in fault for fault in region.status()["faults"])
     bank.wait_for_commits(50)
-    assert region.status()["clusters"][0]["status"] == "available"
+    region.wait_available()
     region.heal()
     region.wait_nodes("up")
     assert region.status()["faults"] == []

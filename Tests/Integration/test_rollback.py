@@ -38,8 +38,7 @@ def test_a_restored_zone_cannot_undo_commits(make_region):
     # Only b has the commit now, and the others are a quorum.
     with unable_to_start(region, "b"):
         region.command("up", "--detach", "--no-api", "--timeout", 5, check=False)
-        assert region.cluster()["status"] != "available"
-        region.wait_nodes("failed", ["a1", "a2"])
+        assert region.cluster(region.wait_nodes("failed", ["a1", "a2"]))["status"] != "available"
         assert "older copy (run `borealis volume replace a1`)" in region.command("status").stdout
 
     region.wait_available()

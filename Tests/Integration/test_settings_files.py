@@ -14,6 +14,7 @@ from harness.region import until
 def region(make_region):
     region = make_region(layout="zones", arguments=["--no-api"])
     region.up()
+    until("the last change of the start is written", lambda: not settings(region)["mayCreate"])
     return region
 
 

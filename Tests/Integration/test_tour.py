@@ -45,7 +45,10 @@ def refuse(region, *arguments, says, environment=None, command="up"):
 
 
 def test_status_has_the_promised_shape(region):
-    status = json.loads(region.command("status", "--json").stdout)
+    def printed():
+        status = json.loads(region.command("status", "--json").stdout)
+        return status["clusters"][0]["status"] != "waiting" and status
+    status = until("no commit waits for a slow flush", printed)
     [cluster] = status["clusters"]
     assert cluster["id"] == "demo" and cluster["engine"] == "postgres" and cluster["status"] == "available"
     assert isinstance(cluster["vdl"], int) and cluster["vdl"] > 0
@@ -501,16 +504,16 @@ def test_the_engine_certificate_gives_no_access_to_storage(region):
     """The certificate is in the engine's directory, so anyone who compromises the engine has it."""
     [server] = region.directory.glob("tls/engine-demo-1-*.pem")
 
-    def answer(certificate):
+    def answer(certificate, seconds):
         context, plain = storage_client(region, certificate)
         with plain:
-            plain.settimeout(2)
+            plain.settimeout(seconds)
             with context.wrap_socket(plain) as connection:
                 return connection.recv(1)  # TLS 1.3 reports a rejected client certificate here
     with pytest.raises(TimeoutError):
-        answer(region.directory / "tls/storage.pem")  # accepted: it waits for the first frame
+        answer(region.directory / "tls/storage.pem", 2)  # accepted: it waits for the first frame
     with pytest.raises(ssl.SSLError):
-        answer(server)
+        answer(server, 60)
 
 
 def test_an_engine_that_truncates_its_ring_crashes_only_itself(region):

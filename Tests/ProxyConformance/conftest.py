@@ -4,7 +4,7 @@
 Needs the program (BOREALIS, by default the release build) and PostgreSQL in BOREALIS_PG_BIN.
 As root, the servers run as the user in BOREALIS_PG_USER (default postgres).
 """
-import os, pathlib, shutil, signal, subprocess, tempfile
+import contextlib, os, pathlib, shutil, signal, subprocess, tempfile
 
 import psycopg
 import pytest
@@ -53,9 +53,15 @@ class Server:
     def freeze(self, stop=signal.SIGSTOP):
         """Simulates a partitioned host: connections stay open but nothing responds. SIGCONT undoes it."""
         main = int((self.data / "postmaster.pid").read_text().split()[0])
-        children = subprocess.run(["pgrep", "-P", str(main)], capture_output=True, text=True).stdout.split()
-        for pid in [main, *map(int, children)]:
-            os.kill(pid, stop)
+        os.kill(main, stop)
+        for child in subprocess.run(["pgrep", "-P", str(main)], capture_output=True, text=True).stdout.split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(child), stop)
+
+    def is_sleeping(self):
+        """Whether a session is in `pg_sleep`."""
+        with self.connect() as c:
+            return c.execute("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'").fetchone()[0] > 0
 
     def promote(self):
         run(BIN / "pg_ctl", "-D", self.data, "-w", "promote")

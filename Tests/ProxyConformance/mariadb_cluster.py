@@ -89,6 +89,11 @@ class Server:
             for statement in statements:
                 c.cursor().execute(statement)
 
+    def is_sleeping(self):
+        """Whether a session is in `SLEEP`."""
+        with self.connect() as c, c.cursor() as cursor:
+            return cursor.execute("SELECT 1 FROM information_schema.processlist WHERE state = 'User sleep'") > 0
+
     def kill(self):
         self.stop(hard=True)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the clusters of both engines have in common: a directory, servers, and a proxy over them."""
-import contextlib, functools, itertools, os, pathlib, signal, socket, subprocess, tempfile, time, urllib.request
+import contextlib, functools, itertools, os, pathlib, signal, socket, subprocess, tempfile, threading, time
+import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BOREALIS = os.environ.get("BOREALIS", str(ROOT / ".build/release/borealis"))
@@ -25,6 +26,11 @@ def until(condition, seconds, pause=0.05):
         if found or time.time() > deadline:
             return found
         time.sleep(pause)
+
+
+def once(condition, action):
+    """Runs `action` on another thread as soon as `condition` holds."""
+    threading.Thread(target=lambda: until(condition, 20) and action()).start()
 
 
 @functools.cache
@@ -125,6 +131,9 @@ groups:
         before = times()
         self.reload_proxy(text)
         assert until(lambda: times() > before, 10)
+
+    def has_waiting_client(self):
+        return any(client["state"] == "waiting" for client in self.show("clients"))
 
     def none_borrowed(self):
         """Waits until every backend is back in its pool."""

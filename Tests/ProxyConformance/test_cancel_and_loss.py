@@ -6,13 +6,13 @@ import asyncpg
 import psycopg
 import pytest
 
-from proxied import until
+from proxied import once, until
 
 
 def test_cancel_reaches_the_right_backend(cluster):
     bystander = cluster.connect()
     c = cluster.connect()
-    threading.Timer(0.7, c.cancel).start()
+    once(cluster.primary.is_sleeping, c.cancel)
     began = time.time()
     with pytest.raises(psycopg.errors.QueryCanceled):
         c.execute("SELECT pg_sleep(20)")
@@ -56,7 +56,7 @@ def test_requests_that_are_cancelled_in_the_queue_never_run(cluster, requests):
                 holders.enter_context(cluster.connect(autocommit=False)).execute("SELECT 1")
             wire.settimeout(10)
             wire.sendall(b"".join(requests))
-            assert until(lambda: [row for row in cluster.show("clients") if row["state"] == "waiting"], 10)
+            assert until(cluster.has_waiting_client, 10)
             c.cancel_safe()
             answers = wire.recv(4096)
         assert answers.count(b"C57014") == answers.count(message(b"Z", b"I")) == len(requests)
@@ -212,7 +212,7 @@ def test_a_removed_writer_gets_no_more_requests(failover_cluster):
             cluster.config.read_text().replace(f"      - {{host: 127.0.0.1, port: {cluster.primary.port}}}\n", ""))
         assert until(lambda: len(cluster.show("targets")) == 1, 20)
         port = pool.submit(c.execute, "SELECT inet_server_port()")
-        assert until(lambda: port.done() or any(row["state"] == "waiting" for row in cluster.show("clients")), 20)
+        assert until(lambda: port.done() or cluster.has_waiting_client(), 20)
         cluster.standby.promote()
         assert port.result().fetchone() == (cluster.standby.port,)
 
@@ -258,7 +258,7 @@ def test_a_frozen_server_keeps_nobody_waiting(failover_cluster):
         assert reading() == ["08006"]
         late.start()
         # The request is not sent to an unresponsive writer.
-        assert until(lambda: [c for c in cluster.show("clients") if c["state"] == "waiting"], 5)
+        assert until(cluster.has_waiting_client, 5)
     finally:
         for server in cluster.servers:
             server.freeze(signal.SIGCONT)
@@ -336,7 +336,7 @@ def test_a_waiting_query_can_be_cancelled(cluster, padding):
     for h in holders:
         h.execute("SELECT 1")
     waiter = cluster.connect()
-    threading.Timer(0.7, waiter.cancel).start()
+    once(cluster.has_waiting_client, waiter.cancel)
     began = time.time()
     with pytest.raises(psycopg.errors.QueryCanceled):
         waiter.execute("SELECT 1" + " " * padding)

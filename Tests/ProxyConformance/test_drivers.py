@@ -256,12 +256,14 @@ def test_metrics(cluster):
     c, requests = cluster.connect(), cluster.metric("QueryRequests", **endpoint)
     samples = cluster.metric("QueryResponseLatency_microseconds_count", **endpoint)
     microseconds = cluster.metric("QueryResponseLatency_microseconds_sum", **endpoint)
+    began = time.monotonic()
     c.execute("BEGIN")
     time.sleep(0.7)
     c.execute("COMMIT")
+    in_requests = time.monotonic() - began - 0.7
     # A transaction yields one sample per request. Client time between requests does not count as server time.
     assert until(lambda: cluster.metric("QueryResponseLatency_microseconds_count", **endpoint) == samples + 2, 3)
-    assert cluster.metric("QueryResponseLatency_microseconds_sum", **endpoint) - microseconds < 500_000
+    assert cluster.metric("QueryResponseLatency_microseconds_sum", **endpoint) - microseconds < (in_requests + 0.5) * 1e6
     with c.pipeline() as pipeline:
         for _ in range(20):
             c.execute("SELECT 1")

@@ -6,7 +6,7 @@ import psycopg
 import pymysql
 import pytest
 
-from proxied import until
+from proxied import once, until
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def test_excess_clients_get_an_error_and_can_still_cancel(limited):
     with pytest.raises(psycopg.OperationalError, match="too many clients already"):
         cluster.connect()
     began = time.time()
-    threading.Timer(0.5, busy.cancel).start()
+    once(cluster.primary.is_sleeping, busy.cancel)
     with pytest.raises(psycopg.errors.QueryCanceled):
         busy.execute("SELECT pg_sleep(20)")
     assert time.time() - began < 8
@@ -69,8 +69,8 @@ def test_a_client_that_is_idle_too_long_is_disconnected(limited, statement):
     """This also applies in a transaction and with a pinned connection, which is then released to others."""
     cluster = limited(pool="idle_client_timeout_seconds: 1, ")
     c = cluster.connect()
-    c.execute(statement)
     began = time.time()
+    c.execute(statement)
     assert until(lambda: not [x for x in cluster.show("clients") if x["user"] == "app"], 10)
     assert time.time() - began > 0.9
     with pytest.raises(psycopg.OperationalError, match="idle client timeout"):

@@ -6,7 +6,7 @@ import pymysql
 import pytest
 
 from mariadb_cluster import IS_MYSQL, sequence
-from proxied import until
+from proxied import once, until
 from test_mysql_drivers import one
 from test_mysql_session import run
 
@@ -18,7 +18,7 @@ SLOW = f"SELECT SUM(SLEEP(0.2)), COUNT(DISTINCT seq) FROM {sequence(100)}"
 def test_kill_reaches_the_right_backend(maria, spell):
     bystander, killer = maria.connect(), maria.connect()
     c = maria.connect()
-    threading.Timer(0.7, lambda: run(killer, spell.format(c.thread_id()))).start()
+    once(maria.primary.is_sleeping, lambda: run(killer, spell.format(c.thread_id())))
     began = time.time()
     if "QUERY" in spell:
         with pytest.raises(pymysql.err.OperationalError) as info:
@@ -83,7 +83,7 @@ def test_clients_queue_and_time_out(maria):
     commit.join()  # Only one thread may use a connection at a time.
     run(holders[0], "BEGIN")
     killer = maria.connect(user="boss", password="boss")
-    threading.Timer(0.7, lambda: run(killer, f"KILL QUERY {waiter.thread_id()}")).start()
+    once(maria.has_waiting_client, lambda: run(killer, f"KILL QUERY {waiter.thread_id()}"))
     with pytest.raises(pymysql.err.OperationalError) as info:
         run(waiter, "SELECT 6")
     assert info.value.args[0] == 1317
@@ -132,7 +132,7 @@ def test_a_query_pipelined_behind_a_lost_one_never_runs(maria):
 
 def test_a_killed_backend_is_an_error_not_a_disconnect(maria):
     c, boss = maria.connect(), maria.primary.connect()
-    threading.Timer(0.7, lambda: run(boss, f"KILL {backend(maria, c)}")).start()
+    once(maria.primary.is_sleeping, lambda: run(boss, f"KILL {backend(maria, c)}"))
     with pytest.raises(pymysql.err.OperationalError):
         run(c, "SELECT SLEEP(20)")
     assert one(c, "SELECT 1") == 1
@@ -225,7 +225,7 @@ def test_two_proxies_forward_kills(maria_peers):
     one_proxy, other_port = maria_peers
     c = one_proxy.connect()
     killer = one_proxy.connect(port=other_port)
-    threading.Timer(0.7, lambda: run(killer, f"KILL QUERY {c.thread_id()}")).start()
+    once(one_proxy.primary.is_sleeping, lambda: run(killer, f"KILL QUERY {c.thread_id()}"))
     began = time.time()
     with pytest.raises(pymysql.err.OperationalError) as info:
         run(c, SLOW)

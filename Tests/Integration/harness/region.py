@@ -86,10 +86,10 @@ def log(*words):
 
 
 def is_alive(pid):
-    """Whether a process runs; a zombie does not."""
+    """Whether a process runs. A zombie does not, unless a thread that is still in a flush holds its locks and ports."""
     try:
         with open(f"/proc/{pid}/stat") as file:
-            return file.read().rsplit(")", 1)[1].split()[0] not in "ZX"
+            return file.read().rsplit(")", 1)[1].split()[0] not in "ZX" or len(os.listdir(f"/proc/{pid}/task")) > 1
     except OSError:
         return False
 

@@ -38,7 +38,7 @@ def region(make_maria):
 
 
 def test_status_has_the_promised_shape(region):
-    cluster = region.cluster()
+    cluster = region.cluster(region.wait_available())
     assert cluster["id"] == "demo" and cluster["engine"] == "mariadb" and cluster["status"] == "available"
     assert cluster["vdl"] > 0 and is_alive(cluster["writer"]["pid"])
     assert cluster["writer"]["url"].startswith("mysql://admin:") and f":{region.port}" in cluster["writer"]["url"]

@@ -29,7 +29,7 @@ import VolumeModel
         let keys = FixedVolumeKey(SymmetricKey(size: .bits256))
         let host = try StorageHost(configuration, keys: keys, logger: Logger(label: "test"))
         try host.start()
-        defer { host.stop() }
+        defer { host.stop(within: patience) }
         try body(host)
     }
 

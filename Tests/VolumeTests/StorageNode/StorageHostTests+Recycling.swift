@@ -41,7 +41,7 @@ extension StorageHostTests {
             try load.append(until: { host.status()[0].state == .failed })
             // Only for its side effect, a layer cut.
             try host.inject(.corrupt(Self.a1, blocks: 0))
-            if restarts { host.stop() }
+            if restarts { host.stop(within: patience) }
             let running = restarts ? try Self.open(directory) : host
             defer { running.stop() }
             try until(state: { "\(running.status())" }) { running.status()[0].state == .up }
@@ -66,7 +66,7 @@ extension StorageHostTests {
         try Self.withHost { host, directory in
             var load = Load(host: host, connection: host.connect { _ in })
             try load.append(3)
-            host.stop()
+            host.stop(within: patience)
 
             let locked = try Self.open(directory, layerBytes: 1, keys: Keys(locked: Self.volume))
             defer { locked.stop() }
@@ -87,7 +87,7 @@ extension StorageHostTests {
         try Self.withHost { host, directory in
             var load = Load(host: host, connection: host.connect { _ in })
             try load.append(3)
-            host.stop()
+            host.stop(within: patience)
 
             let keys = Keys(locked: Self.volume)
             let locked = try Self.open(directory, keys: keys)
@@ -243,7 +243,7 @@ extension StorageHostTests {
             try load.append { host.journalStatistics().files > 1 }
             try host.inject(.startNode(Self.a1))
             try load.append(pause: 2000) { host.journalStatistics().files == 1 }
-            host.stop()
+            host.stop(within: patience)
             let next = try Self.open(directory)
             defer { next.stop() }
             let segment = try #require(next.status()[0].segments.first)
@@ -292,7 +292,7 @@ extension StorageHostTests {
             mayGoOn.open()
             if isComing { #expect(isBack.wait(.seconds(30))) } else { try host.inject(.startNode(Self.a1)) }
             try check(host)
-            host.stop()
+            host.stop(within: patience)
             let next = try Self.open(directory)
             defer { next.stop() }
             try check(next)
@@ -395,7 +395,7 @@ extension StorageHostTests {
             var load = Load(host: host, volume: Self.other, connection: connection)
             try load.append(1500)
             try load.append(pause: 2000) { host.journalStatistics().files <= 4 }
-            host.stop()
+            host.stop(within: patience)
             let next = try Self.open(directory)
             defer { next.stop() }
             let segment = next.status()[0].segments.first { $0.volume == "\(Self.volume)" }

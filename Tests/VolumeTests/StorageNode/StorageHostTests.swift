@@ -252,18 +252,18 @@ import VolumeModel
     @Test func `a node status request does not wait for a journal flush`() throws {
         try HostFixture.run { fixture in
             for node in HostFixture.both { fixture.install(HostFixture.both, on: node) }
-            try fixture.host.inject(.slowDisk(milliseconds: 2000))
+            try fixture.host.inject(.slowDisk(milliseconds: 60_000))
             let isFlushed = Latch()
             Thread.detachNewThread {
                 _ = try? fixture.append(after: .zero, to: HostFixture.both)
                 isFlushed.open()
             }
-            var answers = 0
-            while !isFlushed.wait(.milliseconds(10)) {
+            for _ in 0..<50 {
                 _ = fixture.host.status()
-                answers += 1
+                try #require(!isFlushed.wait(.milliseconds(10)))
             }
-            #expect(answers > 20)
+            try fixture.host.inject(.heal)
+            #expect(isFlushed.wait(patience))
         }
     }
 

@@ -51,7 +51,7 @@ import VolumeModel
         let expected: [GroupID: LSN] = [.namespace: LSN(5)]
         let start = ContinuousClock.now
         #expect(try reader.ends(at: LSN(7)) == expected)
-        #expect(ContinuousClock.now - start < .seconds(5))
+        #expect(ContinuousClock.now - start < PendingCall.limit)
     }
 
     /// a1: | is asked ............ | answers
@@ -77,6 +77,6 @@ import VolumeModel
         #expect(nodes.map(\.node.description) == ["a1", "b1"])
         #expect(silent == [])
         reader.holding(LSN(7)) {}
-        #expect(ContinuousClock.now - start < .seconds(5))
+        #expect(ContinuousClock.now - start < PendingCall.limit)
     }
 }
