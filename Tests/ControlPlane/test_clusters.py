@@ -10,8 +10,8 @@ import pymysql
 import pytest
 from botocore.exceptions import ClientError
 
-from conftest import FAST, PASSWORD, lasting
-from harness.region import kill, until
+from conftest import FAST, PASSWORD, lasting, running
+from harness.region import is_alive, kill, until
 from test_resources import refused
 
 
@@ -455,3 +455,18 @@ def test_an_instance_created_while_the_last_one_is_being_deleted_becomes_the_wri
     ask(api, name, "INSERT INTO kept VALUES (8)")
     assert ask(api, name, "SELECT sum(n) FROM kept") == 15
     api.delete(name)
+
+
+def test_a_silent_instance_is_not_taken_for_stopped():
+    with running("--no-demo", layout="zones") as api:
+        name = api.create()
+        engine, process = api.region.writer_pid(), api.region.process(f"instance-{name}-1")
+        kill(process, signal.SIGSTOP)
+        try:
+            api.rds.stop_db_cluster(DBClusterIdentifier=name)
+            until("the stop has begun", lambda: api.region.cluster()["status"] in ("stopping", "stopped"), 30)
+            assert api.region.cluster()["status"] == api.cluster(name)["Status"] == "stopping" and is_alive(engine)
+        finally:
+            kill(process, signal.SIGCONT)
+        until("the cluster is stopped", lambda: api.cluster(name)["Status"] == "stopped", 60)
+        assert not is_alive(engine)

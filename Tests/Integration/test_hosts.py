@@ -211,7 +211,7 @@ def test_a_backtrack_serves_only_when_a_majority_knows_of_it(machines, stale):
     result = region.command("backtrack", "--to", timestamp(time.time()), "--timeout", 12, check=False)
     machines.kill("a")
     restart = region.command("up", "--detach", "--timeout", 8, check=False)
-    writer = region.cluster().get("writer")
+    writer = region.writer_pid()
     for copy in copies:
         copy.rmdir()
     assert "is not available" in result.stderr and restart.returncode != 0 and writer is None

@@ -28,9 +28,9 @@ extension StatusReport {
                 // A paused instance resumes when a client connects.
                 let isAvailable = instance.state == .available || instance.state == .paused
                 text.add(.gauge, "InstanceAvailable", own, isAvailable ? 1 : 0)
-                text.add(.counter, "EngineRestarts", own, instance.restarts ?? 0)
+                if let restarts = instance.restarts { text.add(.counter, "EngineRestarts", own, restarts) }
             }
-            // A writer whose process is gone has no sample of its own.
+            // A writer that is locked has no sample of its own.
             let isDown = ![.available, .paused, .stopped].contains(cluster.status)
             text.add(.gauge, "WriterDown", labels, isDown ? 1 : 0)
             text.add(.counter, "Failovers", labels, cluster.failover?.number ?? 0)

@@ -294,7 +294,7 @@ extension Supervisor {
         try setup.saveRoles()
         try release(id)
         CrashPoint.pass("instance-released")
-        guard !instances().contains(where: { $0.id == id }), keeper(ofInstance: id) == nil else { return }
+        guard !instances().contains(where: { $0.id == id }), hasEnded(id) else { return }
         let role = try? setup.instance(stopped)
         // The directory may hold the only record that the volume is filled. Without that record, the next instance
         // would get a fresh volume. On a clone it would simply continue.

@@ -79,19 +79,20 @@ extension Supervisor {
             let missing = setup.engineObstacle(to: record)?.description
             let isWanted = missing == nil && own.contains { $0.id == record.writer && $0.isRunning }
             let obstacle = missing ?? setup.keyObstacle(to: record)?.description
-            let isUp = isWanted || writer != nil
-            // A writer whose process is merely silent already has its data key, so it is not locked.
+            // A writer whose process is merely silent has not stopped, and already has its data key.
             let isGone = writer == nil && record.writer.flatMap { heard(of: $0) } == nil
+            let isUp = isWanted || !isGone
             let isLocked = isWanted && isGone && obstacle != nil
             let exchange = record.isPaused ? memory.withLock { $0.exchanging[record.id]?.condition } : nil
             let isPaused = isWanted && record.isPaused && !isLocked && exchange == nil
             let isUpgrading = isUp && record.pendingUpgrade != nil
             let rest: StatusReport.Condition? = isPaused ? .paused : isUpgrading ? .upgrading : exchange
-            let status: StatusReport.Condition = isLocked ? .locked : rest ?? (isUp ? Self.status(writer) : .stopped)
+            let absence: StatusReport.Condition = isWanted ? .starting : isGone ? .stopped : .stopping
+            let status = isLocked ? .locked : rest ?? writer.map(Self.status) ?? absence
             let reason = isLocked ? obstacle : isUp && !isPaused ? self.reason(writer, record) : missing
             // Proxies keep their clients while a writer is paused, silent or restarting, so they need its address.
             let shown: StatusReport.Instance? =
-                writer != nil || (isWanted && !isLocked)
+                isUp && !isLocked
                 ? report(own.first { $0.id == record.writer }, writer, obstacle, isPaused: isPaused) : nil
             return StatusReport.Cluster(
                 id: record.id, engine: record.engine.rawValue, status: status, vdl: writer?.driver?.vdl,
@@ -130,7 +131,8 @@ extension Supervisor {
         _ record: InstanceRecord?, _ status: InstanceStatus?, _ obstacle: String?, isPaused: Bool
     ) -> StatusReport.Instance {
         let settings = record.flatMap { try? setup.instance($0) }?.engine
-        let absence: StatusReport.Condition = record?.isRunning == false ? .stopped : isPaused ? .paused : .starting
+        let end: StatusReport.Condition = record.flatMap { heard(of: $0.id) } == nil ? .stopped : .stopping
+        let absence = record?.isRunning == false ? end : isPaused ? .paused : .starting
         return StatusReport.Instance(
             id: record?.id ?? status?.id ?? "", pid: status?.enginePid, url: status?.url ?? settings?.adapter.url ?? "",
             lagMs: status?.lagMilliseconds, replayed: status?.replayed, restarts: status?.restarts,
@@ -144,9 +146,9 @@ extension Supervisor {
             hasOwnAccount: status?.hasOwnAccount, demandsTLS: settings?.adapter.demandsTLS)
     }
 
-    private static func status(_ writer: InstanceStatus?) -> StatusReport.Condition {
+    private static func status(_ writer: InstanceStatus) -> StatusReport.Condition {
         // A reader that has been chosen in a failover still runs as one for a moment.
-        guard let writer, writer.part != .reader else { return .starting }
+        guard writer.part != .reader else { return .starting }
         if writer.phase == .available && writer.driver?.waiting != nil { return .waiting }
         return StatusReport.Condition(writer.phase)
     }
