@@ -30,10 +30,13 @@ extension Backups {
             {
                 return end
             }
-            // If the writer is alive but not reporting, the log keeps growing.
-            let end = copies.map(\.scl).max() ?? 0
-            firstEnd = firstEnd ?? end
-            if known.value >= min(end, firstEnd ?? end) { return known }
+            // Fewer copies could all lack the last commits.
+            if copies.count(where: { $0.group == 0 }) >= Membership.witnesses(among: reader.nodes.count) {
+                // If the writer is alive but not reporting, the log keeps growing.
+                let end = copies.map(\.scl).max() ?? 0
+                firstEnd = firstEnd ?? end
+                if known.value >= min(end, firstEnd ?? end) { return known }
+            }
             // The writer cannot start if its key is unavailable.
             let cluster = try setup.metadata.clusters().first { $0.volume == volume }
             if let obstacle = cluster.flatMap(setup.keyObstacle) { throw obstacle }
