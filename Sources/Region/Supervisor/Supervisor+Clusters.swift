@@ -371,7 +371,8 @@ extension Supervisor {
         do { _ = try keeper.client.send(request, timeoutSeconds: 10) } catch {
             logger.info(
                 "cannot send settings to a process", metadata: ["role": "\(keeper.role)", "error": "\(error)"])
-            if !keeper.client.isListening { tell(adoption, onceReady: keeper, as: pid) }
+            // The request may be lost although the process is well, and it may revoke a login.
+            if !(error is RemoteError) || !keeper.client.isListening { tell(adoption, onceReady: keeper, as: pid) }
             if error is RemoteError, let instance = adoption.instance { outdated.insert(instance.cluster) }
         }
     }
@@ -386,6 +387,8 @@ extension Supervisor {
         }
         guard !isAwaited else { return }
         Thread.detachNewThread { [self] in
+            // Without a pause, a process that drops every connection would be called in a tight loop.
+            usleep(100_000)
             waitUntil(every: .milliseconds(100)) {
                 isEnding || keeper.pid != pid || !keeper.hasFailedDisk && !isFrozen(keeper) && keeper.client.isListening
             }
