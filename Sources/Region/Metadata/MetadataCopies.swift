@@ -28,6 +28,8 @@ package final class MetadataCopies: Sendable {
     private let logger: Logger
     /// The storage processes whose copy is being written, each with whether the metadata has changed since it was read.
     private let changed = Mutex<[String: Bool]>([:])
+    /// Whether the last `save` failed, so that the copies may lack a change although none is being written.
+    let hasFailed = Atomic(false)
     /// Signalled with each change.
     private let news = EventCount()
     /// The callbacks that send a copy to another machine, by storage process.
@@ -64,7 +66,10 @@ package final class MetadataCopies: Sendable {
 
     /// Starts writing a copy for every storage process, each on its own thread, so that a hung disk blocks no other.
     package func save(_ metadata: MetadataStore) throws {
+        var isBegun = false
+        defer { hasFailed.store(!isBegun, ordering: .releasing) }
         try metadata.set(Self.revision, to: "\(try Self.number(of: metadata) + 1)")
+        isBegun = true
         for role in storageRoles() + carriers.withLock({ Array($0.keys) }) {
             let isUnderWay = changed.withLock { $0.updateValue(true, forKey: role) != nil }
             if !isUnderWay { Thread.detachNewThread { [self] in writeChanges(of: metadata, for: role) } }

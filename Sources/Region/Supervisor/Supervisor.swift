@@ -241,7 +241,7 @@ package final class Supervisor: Sendable {
 
     /// The last supervisor may have ended between giving a cluster another volume and telling the hosts.
     private func startKeepers() throws {
-        let waiting = try setup.runnableClusters().filter { $0.state == .cloned }.compactMap(\.writer).map(
+        let waiting = try setup.runnableClusters().filter { $0.state != .available }.compactMap(\.writer).map(
             RoleKind.instance.role)
         for keeper in keepers {
             guard waiting.contains(keeper.role) else {
@@ -259,7 +259,11 @@ package final class Supervisor: Sendable {
 
     /// After a backtrack, a successor without the new metadata would run the old volume and lose later commits.
     func awaitMetadataCopy() {
-        waitUntil { isEnding || !Succession.isEnough(hosts.count - 1) || setup.copies.isOnMajority }
+        guard Succession.isEnough(hosts.count - 1) else { return }
+        waitUntil(every: .seconds(1)) {
+            isEnding || !setup.copies.hasFailed.load(ordering: .acquiring) || (try? setup.saveCopies()) != nil
+        }
+        waitUntil { isEnding || setup.copies.isOnMajority }
     }
 
     /// Stops the instances, then the storage processes, gives the network's addresses back, and closes the socket.
