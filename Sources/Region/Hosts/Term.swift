@@ -52,6 +52,6 @@ package struct TermStore {
         return try ConfigurationFile.load(file) as Term
     }
 
-    /// Durable when it returns.
-    func save(_ term: Term?) throws { if let term { try ConfigurationFile.save(term, to: file) } }
+    /// Durable when it returns. Writes even an unchanged term, because the last attempt may have failed to sync it.
+    func save(_ term: Term?) throws { if let term { try PrivateFile.write(JSONEncoder().encode(term), to: file) } }
 }
