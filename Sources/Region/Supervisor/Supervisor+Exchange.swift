@@ -125,26 +125,27 @@ extension Supervisor {
     /// A writer on an unreachable machine cannot be stopped, and may go on acknowledging commits on the old volume.
     /// Fencing is not enough, because a writer that hears of no successor takes its volume back.
     ///
-    /// - Returns: its machine's `contact`; nil if that is this machine, or if the volume has no commits
+    /// - Returns: its machine's `contact`; nil if there is no `remoteWriter`
     private func contactWithWriter(of cluster: ClusterRecord) throws -> Int? {
-        guard cluster.state == .available,
-            let zone = try setup.metadata.instance(cluster.writer)?.zone,
-            let host = hosts[zone]
-        else { return nil }
+        guard let (writer, host) = try remoteWriter(of: cluster) else { return nil }
         guard let contact = host.contact else {
             throw RegionError(
-                "the writer of \(cluster.id) is in zone \(zone), which is unreachable",
+                "the writer of \(cluster.id) is in zone \(writer.zone), which is unreachable",
                 remedy: "wait for that machine, or fail over to an instance on another")
         }
         return contact
     }
 
-    /// Whether the writer of a volume with commits is on another machine, whose latest report has it running.
+    /// Whether another machine's latest report has the writer running.
     private func hostReportsWriter(of cluster: ClusterRecord) throws -> Bool {
-        guard cluster.state == .available, let writer = try setup.metadata.instance(cluster.writer) else {
-            return false
-        }
-        return hosts[writer.zone]?.process(RoleKind.instance.role(writer.id))?.pid != nil
+        guard let (writer, host) = try remoteWriter(of: cluster) else { return false }
+        return host.process(RoleKind.instance.role(writer.id))?.pid != nil
+    }
+
+    /// Nil if the writer is on this machine, or if the volume has no commits.
+    private func remoteWriter(of cluster: ClusterRecord) throws -> (InstanceRecord, RemoteMachine)? {
+        guard cluster.state == .available, let writer = try setup.metadata.instance(cluster.writer) else { return nil }
+        return hosts[writer.zone].map { (writer, $0) }
     }
 
     private static func changed(_ id: String) -> RegionError {
@@ -175,6 +176,4 @@ extension Supervisor {
             usleep(10_000)
         }
     }
-
-    func hasEnded(_ instance: String) -> Bool { heard(of: instance) == nil && keeper(ofInstance: instance) == nil }
 }
