@@ -470,3 +470,21 @@ def test_a_silent_instance_is_not_taken_for_stopped():
             kill(process, signal.SIGCONT)
         until("the cluster is stopped", lambda: api.cluster(name)["Status"] == "stopped", 60)
         assert not is_alive(engine)
+
+
+def test_an_instance_is_available_only_once_the_endpoint_listens():
+    with running("--no-demo") as api:
+        process = api.region.process("endpoint")
+        kill(process, signal.SIGSTOP)
+        try:
+            name = api.create(wait=False, DatabaseName="shop")
+            api.region.wait("the volume is filled", lambda s: any(c["isFilled"] for c in s["clusters"]))
+            # The reconciler has seen that too once it has created another cluster.
+            api.rds.create_db_cluster(
+                DBClusterIdentifier="later", Engine="aurora-postgresql", MasterUsername="app", MasterUserPassword=PASSWORD)
+            api.wait("db_cluster_available", DBClusterIdentifier="later")
+            assert api.instance(f"{name}-1")["DBInstanceStatus"] == "creating"
+        finally:
+            kill(process, signal.SIGCONT)
+        api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
+        assert ask(api, name, "SELECT 1") == 1

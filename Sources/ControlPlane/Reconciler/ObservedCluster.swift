@@ -134,11 +134,14 @@ package struct ObservedCluster: Sendable {
         /// Where clients are told to connect.
         package var host: String
         package var isListening: Bool
+        /// Whether it has neither begun to listen nor failed to.
+        package var isPending: Bool
 
-        package init(role: Role, host: String, isListening: Bool) {
+        package init(role: Role, host: String, isListening: Bool, isPending: Bool = false) {
             self.role = role
             self.host = host
             self.isListening = isListening
+            self.isPending = isPending
         }
     }
 

@@ -155,6 +155,8 @@ extension Reconciler {
             crash.pass("database-made")
             try await keeper.update { $0.clusters[cluster.id]?.isDatabaseMade = true }
         }
+        // Whoever waits for the instance goes on to connect to its cluster, or to copy or upgrade it.
+        guard let found, found.isFilled, found.endpoint(.writer)?.isPending != true else { return }
         crash.pass("instance-available")
         let event: EventKind =
             switch instance.status {

@@ -118,6 +118,9 @@ package struct StatusReport: Codable, Sendable {
         package var refused: Int?
         /// Why the endpoint is not listening.
         package var reason: String?
+
+        /// Whether the endpoint process has yet to try the address.
+        package var isPending: Bool { !isListening && reason == nil }
     }
 
     package struct Instance: Codable, Sendable {
@@ -247,21 +250,23 @@ extension StatusReport.Cluster {
 
     /// Where clients on this machine connect, whichever instance is the writer; nil while there is none.
     package var url: String? {
-        writer.map { writer in endpoints?.first { $0.kind == "writer" }?.url ?? writer.url }
+        writer.map { writer in writerEndpoint?.url ?? writer.url }
     }
 
     /// Like `url`, but for display to users, who may be on another machine.
     package var shownURL: String? {
-        url.map { url in endpoints?.first { $0.kind == "writer" }?.networkURL ?? url }
+        url.map { url in writerEndpoint?.networkURL ?? url }
     }
 
     /// Whether the cluster accepts connections and is recorded as filled. Until then it has no backups or readers.
-    package var isReady: Bool { status == .available && isFilled != false }
+    package var isReady: Bool { status == .available && isFilled != false && writerEndpoint?.isPending != true }
 
     /// Whether the cluster is paused and will resume when a client connects.
     package var awaitsClients: Bool {
-        status == .paused && endpoints?.contains { $0.kind == "writer" && $0.isListening } == true
+        status == .paused && writerEndpoint?.isListening == true
     }
+
+    private var writerEndpoint: StatusReport.Endpoint? { endpoints?.first { $0.kind == "writer" } }
 
     /// Parses `name=value` by the rules of the cluster's engine.
     package func parseSetting(_ text: String) throws -> (name: String, value: String) {

@@ -8,6 +8,7 @@ internal import Logging
 extension Supervisor {
     func watchCreation() {
         while !isEnding {
+            var isAwaited = false
             do {
                 try eachCluster { cluster in
                     retell(cluster)
@@ -16,6 +17,7 @@ extension Supervisor {
                         if writer.phase == .available { try noteMajorVersion(of: cluster) }
                         return try writer.incompleteVolume.map { try repeatCopy(of: cluster, after: $0) } ?? ()
                     }
+                    isAwaited = true
                     // A writer that is about to stop may report `created` for the volume that is being replaced.
                     if writer.created, writer.volume == "\(cluster.volume)" {
                         try noteCreation(of: cluster)
@@ -28,7 +30,7 @@ extension Supervisor {
             } catch {
                 logger.error("cannot monitor a cluster's creation", metadata: ["error": "\(error)"])
             }
-            usleep(500_000)
+            usleep(isAwaited ? 100_000 : 500_000)
         }
     }
 

@@ -37,7 +37,7 @@ struct LocalDataPlane: DataPlane {
             observed.endpoints = (cluster.endpoints ?? []).map { endpoint in
                 ObservedCluster.Endpoint(
                     role: Self.role(of: endpoint), host: endpoint.networkHost ?? endpoint.host,
-                    isListening: endpoint.isListening)
+                    isListening: endpoint.isListening, isPending: endpoint.isPending)
             }
             observed.backupDays = cluster.backupDays
             observed.backupDamage = cluster.backupDamage
