@@ -122,6 +122,7 @@ struct Up: ParsableCommand {
     private func announce(_ report: StatusReport) throws {
         // A process reading through a pipe is waiting for this output.
         defer { fflush(nil) }
+        let keys = aws.api && report.host == nil ? Env.awaitKeys(region.directory) : nil
         if json { return try report.printJSON() }
         if let host = report.host {
             return print(
@@ -138,7 +139,7 @@ struct Up: ParsableCommand {
         }
         if report.clusters.isEmpty { print("the region is up, with no clusters") }
         guard aws.api else { return }
-        guard let keys = Env.awaitKeys(region.directory) else {
+        guard let keys else {
             return Terminal.note(
                 "the AWS API is not responding yet: see \(region.directory.log(ControlConfiguration.role))")
         }
