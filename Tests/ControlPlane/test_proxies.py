@@ -33,6 +33,15 @@ def available(api, name, seconds=60):
     return described(api, name)
 
 
+def states(targets):
+    return [target["TargetHealth"]["State"] for target in targets if target["Type"] == "RDS_INSTANCE"]
+
+
+def wait_registered(api, name):
+    until("the target is available", lambda: states(
+        api.rds.describe_db_proxy_targets(DBProxyName=name)["Targets"]) == ["AVAILABLE"], 30)
+
+
 def refused(code, call, **parameters):
     with pytest.raises(botocore.exceptions.ClientError) as info:
         call(**parameters)
@@ -55,7 +64,7 @@ def test_proxy_lifecycle(api):
         registered = rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[cluster])["DBProxyTargets"]
         assert {t["Type"] for t in registered} == {"TRACKED_CLUSTER", "RDS_INSTANCE"}
         host = available(api, name)["Endpoint"]
-        until("the proxy answers", lambda: answers(host), 30)
+        wait_registered(api, name)
         with connect(host) as c:
             assert c.execute("SELECT 1 + 1").fetchone()[0] == 2
             assert c.execute("SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()").fetchone()[0]
@@ -124,9 +133,10 @@ def test_proxy_lifecycle(api):
 def test_clients_stay_while_the_only_instance_is_silent():
     with running("--no-demo") as api:
         cluster, name = api.create(), create(api)["DBProxyName"]
-        api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[cluster])
         host = available(api, name)["Endpoint"]
-        until("the proxy answers", lambda: answers(host), 30)
+        registered = api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[cluster])
+        assert states(registered["DBProxyTargets"]) == ["REGISTERING"]
+        wait_registered(api, name)
         with connect(host) as idle:
             idle.execute("SET lock_timeout = '9s'")
             process = api.region.process("storage")

@@ -61,6 +61,8 @@ package struct ProxyRecord: StateRecord {
     package var idleClientSeconds: Int
     package var pool: Pool
     package var target: Target?
+    /// True from the registration of a target until the proxy runs with it.
+    package var isRegistering: Bool?
     /// The proxy's address, once the data plane reports it.
     package var host: String?
     /// The address for other machines; nil if they cannot reach the proxy.

@@ -193,11 +193,12 @@ extension Reconciler {
     ) async throws {
         let leaving = keeper.state.endpoints(of: proxy).filter { $0.status == .deleting }
         let fresh = endpoints.filter { $0.endpoint.status != .available }
-        guard isRunning, proxy.status != .available || !fresh.isEmpty || !leaving.isEmpty else { return }
+        guard isRunning, !proxy.isSettled || !fresh.isEmpty || !leaving.isEmpty else { return }
         for endpoint in leaving { try await plane.releaseNetworkHost(ofProxy: endpoint.resourceID) }
         try await keeper.update { state in
             // A concurrent API request takes precedence.
             if state.proxies[proxy.id]?.status == proxy.status { state.proxies[proxy.id]?.status = .available }
+            if state.proxies[proxy.id]?.target == proxy.target { state.proxies[proxy.id]?.isRegistering = nil }
             for (endpoint, _) in fresh where state.proxyEndpoints[endpoint.id]?.status == endpoint.status {
                 state.proxyEndpoints[endpoint.id]?.status = .available
             }
@@ -207,4 +208,9 @@ extension Reconciler {
             }
         }
     }
+}
+
+extension ProxyRecord {
+    /// Whether the proxy runs as it was last configured.
+    var isSettled: Bool { status == .available && isRegistering != true }
 }

@@ -89,7 +89,7 @@ package actor Reconciler {
     private var isBusy: Bool {
         let state = keeper.state
         if state.endpoints.values.contains(where: { !$0.status.isSettled }) { return true }
-        if state.proxies.values.contains(where: { !$0.status.isSettled }) { return true }
+        if state.proxies.values.contains(where: { !$0.isSettled }) { return true }
         if state.proxyEndpoints.values.contains(where: { !$0.status.isSettled }) { return true }
         // These clusters can only wait, possibly for hours. The state changes when the backup is ready.
         let idle = Set(state.clusters.values.filter { waitsForBackup($0, in: state) }.map(\.id))
