@@ -157,11 +157,7 @@ def test_a_primary_restarts_although_its_master_user_is_locked_out(regions):
         connection.execute("ALTER ROLE postgres NOLOGIN")
     before = home.writer_pid()
     home.command("fault", "crash-writer")
-
-    def is_serving(status):
-        writer = home.cluster(status)["writer"]
-        return writer and writer["state"] == "available" and writer["pid"] != before
-    home.wait("a writer is available", is_serving, 60)
+    home.wait_engine(other_than=before)
     with psycopg.connect(home.url, user="other", password="other") as connection:
         connection.execute("ALTER ROLE postgres LOGIN")
     regions.wait_same()

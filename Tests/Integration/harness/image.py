@@ -133,8 +133,9 @@ def without_clusters(region):
 def cut_power(region, image):
     """Ends a region as a power failure would, even while it starts, and mounts its image again."""
     def processes():
+        # An engine's children do not name the directory, and may wait for good for a lock of one that was killed.
         pids = (int(path.name) for path in pathlib.Path("/proc").glob("[0-9]*"))
-        return [pid for pid in pids if str(region.directory) in title(pid) and is_alive(pid)]
+        return [pid for pid in pids if (str(region.directory) in title(pid) or region.is_cwd_of(pid)) and is_alive(pid)]
     memory = region.shared_memory()
     image.cut_power()
     until("all processes have exited", lambda: not [kill(pid) for pid in processes()])

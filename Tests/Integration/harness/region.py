@@ -340,12 +340,19 @@ class Region:
                 total += path.lstat().st_blocks * 512
         return total
 
+    def is_cwd_of(self, pid):
+        """Whether a process works in the data directory, as all of an engine's do."""
+        try:
+            return pathlib.Path(os.readlink(f"/proc/{pid}/cwd")).is_relative_to(self.directory)
+        except OSError:
+            return False
+
     def shared_memory(self):
         """Files in shared memory that the region's engines have now."""
         found = set()
         for process in pathlib.Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                if pathlib.Path(os.readlink(process / "cwd")).is_relative_to(self.directory):
+                if self.is_cwd_of(process.name):
                     found |= set(re.findall(r"/dev/shm/\S+", (process / "maps").read_text()))
         return [pathlib.Path(path) for path in found]
 
