@@ -255,8 +255,8 @@ class Client:
         """A copy may be from an earlier burst, with fewer rows and an earlier password."""
         self._create_instance(f"{name}-1", name)
         self.api.wait("db_instance_available", DBInstanceIdentifier=f"{name}-1")
-        answers = (self.attempt(f"{name}-1", "SELECT 1", password) for password in reversed(self.passwords))
-        assert "1" in answers, f"{name} accepts none of the passwords"
+        answers = [self.attempt(f"{name}-1", "SELECT 1", password) for password in self.passwords]
+        assert "1" in answers, f"{name} accepts none of the passwords: {answers}"
         self.api.delete(name)
 
     def expect(self, instance, statement, value):

@@ -217,6 +217,13 @@ import Testing
         #expect(await refusal("RestoreDBClusterToPointInTime", another) == "InvalidDBClusterStateFault")
     }
 
+    @Test(arguments: [false, true])
+    func `a copy creates the initial database only if its source has yet to`(isMade: Bool) async throws {
+        try await fixture.keeper.update { $0.clusters["c"]?.isDatabaseMade = isMade }
+        _ = try await fixture.perform("RestoreDBClusterToPointInTime", Self.newest)
+        #expect(state.clusters["d"]?.isDatabaseMade == isMade)
+    }
+
     @Test func `a cluster waiting for a backup does not block other clusters`() async throws {
         await plane.slowStore(true)
         _ = try await fixture.perform("RestoreDBClusterToPointInTime", Self.newest)

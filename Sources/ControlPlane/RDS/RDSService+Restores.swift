@@ -72,7 +72,7 @@ extension RDSService {
         // The source's databases come with its data. A requested database is created if it is missing.
         let database = try Self.databaseName(input, source.engine)
         cluster.databaseName = database ?? source.databaseName
-        cluster.isDatabaseMade = database == nil
+        cluster.isDatabaseMade = database == nil && source.isDatabaseMade
         return try await add(cluster)
     }
 
