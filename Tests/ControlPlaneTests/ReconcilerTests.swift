@@ -31,6 +31,24 @@ import Testing
         fixture.keeper.state.events.values.filter { $0.event == "RDS-EVENT-\(number)" }
     }
 
+    @Test(.mustEnd) func `a proxy whose target is swapped between two passes is restarted`() async throws {
+        _ = try await fixture.perform("CreateDBProxy", ServiceFixture.proxy("p"))
+        for cluster in ["c", "d"] {
+            try await make(cluster, ["\(cluster)-1"])
+            try await settle(cluster)
+        }
+        func change(_ action: String, _ cluster: String) async throws {
+            _ = try await fixture.perform(action, ["DBProxyName": "p", "DBClusterIdentifiers": [.string(cluster)]])
+        }
+        try await change("RegisterDBProxyTargets", "c")
+        try await fixture.reconcile(plane) { $0.proxies["p"]?.registration == nil }
+        let stops = await plane.proxyStops
+        try await change("DeregisterDBProxyTargets", "c")
+        try await change("RegisterDBProxyTargets", "d")
+        try await fixture.reconcile(plane) { $0.proxies["p"]?.registration == nil }
+        #expect(await plane.proxyStops == stops + 1)
+    }
+
     @Test(.mustEnd) func `the first instance requested becomes the writer`()
         async throws
     {

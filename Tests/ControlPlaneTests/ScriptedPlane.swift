@@ -25,6 +25,7 @@ actor ScriptedPlane: DataPlane {
     private(set) var networkOwners: Set<String> = []
     /// The latest configuration given to a proxy.
     private(set) var proxyConfiguration: Data?
+    private(set) var proxyStops = 0
     /// The master passwords it was given, by cluster.
     private(set) var passwords: [String: String] = [:]
     /// The source of each cluster's data, by cluster name.
@@ -300,5 +301,5 @@ actor ScriptedPlane: DataPlane {
         return true
     }
 
-    func removeProxy(_ id: String) async throws {}
+    func removeProxy(_ id: String) async throws { proxyStops += 1 }
 }

@@ -47,7 +47,7 @@ extension RDSService {
                     "DBProxyTargetAlreadyRegisteredFault",
                     "The proxy \(record.id) already has a target; a proxy can have only one cluster or one instance.")
             }
-            (record.target, record.isRegistering) = (target, true)
+            (record.target, record.registration) = (target, .asked)
             guard state.cluster(of: record)?.engine == record.family.engine else {
                 throw AWSError.invalidCombination(
                     "The target's engine does not belong to the engine family \(record.family.rawValue) of \(record.id)."
@@ -121,7 +121,7 @@ extension RDSService {
                 "State": "UNAVAILABLE", "Reason": "AUTH_FAILURE",
                 "Description": "The proxy has no credentials: none of its secrets has a username and password.",
             ]
-        case (_, .available) where proxy.isRegistering == true:
+        case (_, .available) where proxy.registration != nil:
             ["State": "REGISTERING", "Description": "The target is being registered."]
         case (_, .available): ["State": "AVAILABLE"]
         case (_, .creating): ["State": "REGISTERING", "Description": "The instance is being created."]

@@ -43,6 +43,12 @@ package struct ProxyRecord: StateRecord {
         case instance(String)
     }
 
+    package enum Registration: String, Codable, Sendable {
+        /// A process may still route to an earlier target.
+        case asked
+        case begun
+    }
+
     package var id: String
     /// `prx-` and 26 letters and digits.
     package var resourceID: String
@@ -61,8 +67,8 @@ package struct ProxyRecord: StateRecord {
     package var idleClientSeconds: Int
     package var pool: Pool
     package var target: Target?
-    /// True from the registration of a target until the proxy runs with it.
-    package var isRegistering: Bool?
+    /// Nil once the proxy runs with its target.
+    package var registration: Registration?
     /// The proxy's address, once the data plane reports it.
     package var host: String?
     /// The address for other machines; nil if they cannot reach the proxy.

@@ -15,6 +15,10 @@ extension Reconciler {
         let state = keeper.state
         guard let proxy = state.proxies[id] else { return }
         guard proxy.status != .deleting else { return try await remove(proxy) }
+        guard proxy.registration != .asked else {
+            try await plane.removeProxy(proxy.resourceID)
+            return try await keeper.update { $0.proxies[id]?.registration = .begun }
+        }
         let host = try await address(of: proxy)
         let endpoints = try await addresses(of: state.endpoints(of: proxy), proxy.family)
         guard let spec = try spec(proxy, host: host, endpoints: endpoints, observed) else {
@@ -198,7 +202,7 @@ extension Reconciler {
         try await keeper.update { state in
             // A concurrent API request takes precedence.
             if state.proxies[proxy.id]?.status == proxy.status { state.proxies[proxy.id]?.status = .available }
-            if state.proxies[proxy.id]?.target == proxy.target { state.proxies[proxy.id]?.isRegistering = nil }
+            if state.proxies[proxy.id]?.registration == .begun { state.proxies[proxy.id]?.registration = nil }
             for (endpoint, _) in fresh where state.proxyEndpoints[endpoint.id]?.status == endpoint.status {
                 state.proxyEndpoints[endpoint.id]?.status = .available
             }
@@ -212,5 +216,5 @@ extension Reconciler {
 
 extension ProxyRecord {
     /// Whether the proxy runs as it was last configured.
-    var isSettled: Bool { status == .available && isRegistering != true }
+    var isSettled: Bool { status == .available && registration == nil }
 }
