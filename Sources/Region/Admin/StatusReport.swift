@@ -261,6 +261,11 @@ extension StatusReport.Cluster {
     /// Whether the cluster accepts connections and is recorded as filled. Until then it has no backups or readers.
     package var isReady: Bool { status == .available && isFilled != false && writerEndpoint?.isPending != true }
 
+    /// What a caller that waits for `isReady` is waiting for.
+    package var progress: String {
+        reason ?? (status == .available && writerEndpoint?.isPending == true ? "no endpoint yet" : status.rawValue)
+    }
+
     /// Whether the cluster is paused and will resume when a client connects.
     package var awaitsClients: Bool {
         status == .paused && writerEndpoint?.isListening == true

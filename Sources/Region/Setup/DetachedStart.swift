@@ -120,7 +120,7 @@ extension StatusReport {
 
     /// What the region is doing, in a few words.
     package var progressText: String {
-        let clusters = clusters.map { "\($0.id): \($0.status.rawValue)\($0.reason.map { ", \($0)" } ?? "")" }
+        let clusters = clusters.map { "\($0.id): \($0.reason == nil ? "" : "\($0.status.rawValue), ")\($0.progress)" }
         let up = nodes.count { $0.state == .up }
         // Deduplicate: the nodes of a zone have the same reason.
         var known: Set<String> = []

@@ -56,7 +56,7 @@ struct ClusterTarget: ParsableArguments {
             guard let now = try region.status().clusters.first(where: { $0.id == cluster }) else {
                 throw RegionError("\(cluster) was removed", remedy: "see `borealis backup list`")
             }
-            return (now.isReady ? now : nil, "\(cluster): \(now.reason ?? now.status.rawValue)")
+            return (now.isReady ? now : nil, "\(cluster): \(now.progress)")
         }
     }
 

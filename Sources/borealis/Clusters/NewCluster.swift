@@ -52,7 +52,7 @@ struct NewCluster: ParsableArguments {
             let cluster = try target.region.status().clusters.first { $0.id == name }
             guard let cluster else { throw RegionError("\(name) was removed", remedy: "run the command again") }
             let isServing = cluster.isReady && cluster.url != nil
-            return (isServing ? cluster : nil, "\(name): \(cluster.reason ?? cluster.status.rawValue)")
+            return (isServing ? cluster : nil, "\(name): \(cluster.progress)")
         }
         if target.json { return try ["cluster": name, "url": made?.url].printJSON() }
         guard let url = made?.shownURL else { return print("\(name) is being \(action): see `borealis status`") }
