@@ -128,6 +128,13 @@ def test_failover_on_request(region, capsys):
     wait_equal(region)
 
 
+def test_the_replication_password_is_in_no_setting(region):
+    """The server logs a setting that changes, and a principal with read-only access can download the log."""
+    with psycopg.connect(region.cluster()["readers"][0]["url"]) as reader:
+        [source] = reader.execute("SHOW primary_conninfo").fetchone()
+    assert "rdsrepladmin" in source and "password=" not in source
+
+
 def test_failover_when_the_engine_is_killed(region, capsys):
     before = fail_over(region, capsys, "SIGKILL of the engine", lambda before: kill(before["writer"]["pid"]))
     assert [i["id"] for i in wait_all(region, 2)["readers"]] == [before["writer"]["id"]]

@@ -22,12 +22,12 @@ package struct MariaReplication: Sendable {
     /// into its binlog.
     static let replicaServerIDs = 1_000_000
 
-    /// Makes the instance's statements independent of user settings. They stay out of the general log: they would
-    /// dominate it, and one contains the replication password. Waiting for a client's lock, such as a dump's, would
-    /// look like a frozen engine.
+    /// Makes the instance's statements independent of user settings. They stay out of the general and slow logs:
+    /// they would dominate them, and one contains the replication password. Waiting for a client's lock, such as a
+    /// dump's, would look like a frozen engine.
     static let ownSettings = """
-        SET SESSION sql_log_off = 1, sql_mode = '', sql_safe_updates = 0, autocommit = 1, max_statement_time = 0, \
-        lock_wait_timeout = 1, innodb_lock_wait_timeout = 1
+        SET SESSION sql_log_off = 1, slow_query_log = 0, sql_mode = '', sql_safe_updates = 0, autocommit = 1, \
+        max_statement_time = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1
         """
 
     let settings: ReplicationSettings

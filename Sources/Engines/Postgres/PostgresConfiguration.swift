@@ -179,8 +179,10 @@ package struct PostgresConfiguration: Sendable {
     }
 
     /// The text of postgresql.conf.
+    ///
+    /// - Parameter passwordFile: the path of the file with the replication account's password
     func file(
-        hosts: [String], port: Int, socketDirectory: String, identity: EngineSettings.Identity? = nil
+        hosts: [String], port: Int, socketDirectory: String, identity: EngineSettings.Identity?, passwordFile: String
     ) -> String {
         var lines = [
             "# Written by borealis before each start: changes here are lost. Use `borealis up --set name=value`.",
@@ -198,7 +200,9 @@ package struct PostgresConfiguration: Sendable {
         if isPublic, overrides["ssl"] == nil {
             lines.append(Self.line("ssl", "on", "clients on other machines must use TLS"))
         }
-        if let replication { lines += replicationLines(replication, authority: identity?.authority) }
+        if let replication {
+            lines += replicationLines(replication, authority: identity?.authority, passwordFile: passwordFile)
+        }
         if let identity {
             lines += [
                 "", "# For `ssl = on`.", "ssl_cert_file = \(Self.quoted(identity.certificate))",
@@ -235,7 +239,9 @@ package struct PostgresConfiguration: Sendable {
     /// not authenticated.
     ///
     /// - Parameter authority: the path of the CA certificate
-    private func replicationLines(_ replication: ReplicationSettings, authority: String?) -> [String] {
+    private func replicationLines(_ replication: ReplicationSettings, authority: String?, passwordFile: String)
+        -> [String]
+    {
         var lines = ["", "# For readers. Every instance has these, so that any of them can become the writer."]
         for setting in Self.replicationSettings where overrides[setting.name] == nil {
             let isKept = setting.name == Self.keptLog.name && replication.remotes?.isEmpty == false
@@ -243,23 +249,21 @@ package struct PostgresConfiguration: Sendable {
             lines.append(Self.line(setting.name, setting.value, setting.reason))
         }
         guard let source = replication.source else { return lines }
-        let password = ("password", replication.account.password)
-        var information = connection(to: source, replication.account, authority: authority, password)
+        var information = connection(to: source, replication.account, authority: authority, passwordFile: passwordFile)
         // A writer's shutdown waits this long for a reader on a lost machine. Other replicas keep the default.
         if replication.isReader { information += " options='-c wal_sender_timeout=10s'" }
         return lines + [Self.line("primary_conninfo", information, "the writer")]
     }
 
-    /// The libpq connection string for a writer.
+    /// The libpq connection string for a writer. It must not hold the password, because the server logs a setting
+    /// that changes, and logs are exported.
     ///
-    /// - Parameters:
-    ///   - authority: as above
-    ///   - secret: the password, or the file that holds it
+    /// - Parameter authority: as above
     func connection(
-        to source: ReplicationSource, _ account: ReplicationAccount, authority: String?, _ secret: (String, String)
+        to source: ReplicationSource, _ account: ReplicationAccount, authority: String?, passwordFile: String
     ) -> String {
         var fields = [
-            ("host", source.host), ("port", "\(source.port)"), ("user", account.user), secret,
+            ("host", source.host), ("port", "\(source.port)"), ("user", account.user), ("passfile", passwordFile),
             ("application_name", name), ("connect_timeout", "3"),
         ]
         if source.hasTLS == true, let authority {

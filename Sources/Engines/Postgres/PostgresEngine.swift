@@ -79,9 +79,13 @@ package struct PostgresEngine: EngineAdapter {
         for directory in [settings.directory, socketDirectory] { try makeOwnDirectory(directory) }
         var identity = try copyIdentity()
         if try copySourceAuthority() { identity?.authority = sourceAuthority }
+        if let account = settings.replication?.account {
+            try writeOwn("*:*:*:*:\(account.password)\n", to: sourcePasswordFile)
+        }
         try writeOwn(
             configuration.file(
-                hosts: settings.hosts, port: settings.port, socketDirectory: socketDirectory, identity: identity),
+                hosts: settings.hosts, port: settings.port, socketDirectory: socketDirectory, identity: identity,
+                passwordFile: sourcePasswordFile),
             to: configurationFile)
         try writeOwn(
             configuration.hostBasedAccess(superuser: settings.superuser, machines: settings.machines ?? []),
@@ -140,13 +144,14 @@ package struct PostgresEngine: EngineAdapter {
 
     private var socket: String { Self.socket(in: socketDirectory, port: settings.port) }
 
+    /// postgresql.org/docs/15/libpq-pgpass.html
+    private var sourcePasswordFile: String { "\(settings.directory)/source-password" }
+
     /// Copies the primary cluster instead of creating a new database.
     private func copying(_ replication: ReplicationSettings, _ mount: EngineMount) throws -> Launch {
         guard let source = replication.source else { throw EngineError.sourceUnknown }
-        let secret = "\(settings.directory)/source-password"
-        try writeOwn("*:*:*:*:\(replication.account.password)\n", to: secret)
         let place = configuration.connection(
-            to: source, replication.account, authority: sourceAuthority, ("passfile", secret))
+            to: source, replication.account, authority: sourceAuthority, passwordFile: sourcePasswordFile)
         return base(
             "\(settings.binaries)/pg_basebackup", mount,
             arguments: [
@@ -208,7 +213,7 @@ package struct PostgresEngine: EngineAdapter {
     private static let singleUser = ["--single", "-c", "exit_on_error=on", "-c", "synchronous_commit=local"]
 
     package func launch(_ mount: EngineMount) -> Launch {
-        for name in ["initial-password", "source-password", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
+        for name in ["initial-password", "adoption.sql"] { unlink("\(settings.directory)/\(name)") }
         guard let activity else { return server(mount) }
         var launch = server(
             mount, more: PostgresActivity.settings(libraries: settings.overrides["shared_preload_libraries"]))

@@ -85,6 +85,17 @@ def test_a_writer_that_is_cut_off(region, capsys):
         region.heal()
 
 
+@pytest.mark.long
+def test_the_replication_password_is_in_no_log(make_maria):
+    region = make_maria(arguments=["--no-api"])
+    region.up("--readers", 1, *(f"--set={setting}" for setting in ("general_log=1", "slow_query_log=1", "long_query_time=0")))
+    reader = available(region, 1)["readers"][0]
+    with Connection(reader["url"]) as connection:
+        connection.execute("SELECT 'medlar'")
+    logs = [path.read_text(errors="replace") for path in (region.directory / "instances" / reader["id"] / "engine").rglob("*.log")]
+    assert any("medlar" in log for log in logs) and not any("MASTER_PASSWORD" in log for log in logs)
+
+
 def test_a_zone_is_lost(region, capsys):
     with replaced(
             region, capsys, "loss of the zone", lambda before: region.fault("kill-az", before["writer"]["az"])) as before:
