@@ -19,7 +19,10 @@ struct LineageFile: Equatable {
 
     /// Nil if the file is missing or damaged. The directory then starts a new lineage, of which no peer knows anything.
     static func read(from path: String) throws(StorageFailure) -> LineageFile? {
-        guard var bytes = try readFresh(path, count: .max, patching: .all), bytes.readLittle() == magic,
+        let content = try patiently(patching: .all) { patching throws(StorageFailure) in
+            try readFresh(path, count: .max, patching: patching)
+        }
+        guard var bytes = content, bytes.readLittle() == magic,
             let checksum: UInt32 = bytes.readLittle(), checksum == bytes.checksum,
             let lineage = Lineage(readingFrom: &bytes),
             let nodes = bytes.readList({ $0.readLittle(UInt16.self).map { NodeID($0) } })

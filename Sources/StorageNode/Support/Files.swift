@@ -50,7 +50,20 @@ func readFile(_ path: String) throws(StorageFailure) -> ByteBuffer {
     // A killed process's unflushed writes may be only in the page cache, but the caller treats what it reads as
     // durable.
     guard fdatasync(fd) == 0 else { throw StorageFailure("sync", path: path, errno: errno) }
-    return try readDevice(fd, path, count: .max, patching: .few)
+    return try patiently(patching: .few) { patching throws(StorageFailure) in
+        try readDevice(fd, path, count: .max, patching: patching)
+    }
+}
+
+/// Runs a read whose zeros would be final. They are accepted only after a pause, because a device that fails for a
+/// moment fails all immediate retries too, and of neighbouring blocks, which hold the other copies.
+func patiently<Content>(
+    patching: Patching, _ read: (Patching) throws(StorageFailure) -> Content
+) throws(StorageFailure) -> Content {
+    do { return try read(.never) } catch {
+        sleep(1)
+        return try read(patching)
+    }
 }
 
 /// The first `count` bytes (or all, if there are fewer) as they are on the device; nil if the file is gone by the end.
