@@ -63,8 +63,8 @@ final class SpareFiles: Sendable {
         // One from `Journal.makeRoom` is too short to be reused.
         if stat(path, &info) == 0, info.st_size < fileBytes, unlink(path) == 0 { return }
         let name = "\(directory)/spare-\(path.suffix(16))"
-        guard rename(path, name) == 0 else { return }
-        state.withLock { $0.append(name) }
+        // A rename may need room, and nothing else remembers the file.
+        if rename(path, name) == 0 { state.withLock { $0.append(name) } } else { unlink(path) }
     }
 
     /// Deletes the surplus, which is slow.
