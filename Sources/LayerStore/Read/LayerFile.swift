@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Glibc
 internal import Keyring
 internal import LayerCore
 internal import NIOCore
@@ -89,8 +90,7 @@ final class LayerFile: Sendable {
         _ directory: StoreDirectory, _ layer: LayerDescriptor, _ identities: [SegmentID], _ sealer: Sealer
     ) throws(LayerStoreError) -> (rows: [LayerFormat.Row], writer: SegmentID, sealer: Sealer) {
         func damaged(_ what: String) -> LayerStoreError { .damaged(layer: layer.number, chunk: nil, what: what) }
-        let file = try directory.open(LayerFormat.name(layer.number))
-        let length = try file.length
+        let (file, length) = try openWithLength(directory, layer)
         guard length == layer.bytes, length >= UInt64(LayerFormat.headerBytes + LayerFormat.footerBytes) else {
             throw damaged("length \(length)")
         }
@@ -111,6 +111,19 @@ final class LayerFile: Sendable {
             let rows = LayerFormat.parseIndex(plain), rows.count == chunks
         else { throw damaged("index") }
         return (rows, writer, own)
+    }
+
+    /// Tries three times after an I/O error, like a read, because a failure condemns the layer.
+    private static func openWithLength(
+        _ directory: StoreDirectory, _ layer: LayerDescriptor, retries: Int = 2
+    ) throws(LayerStoreError) -> (StoreFile, UInt64) {
+        do {
+            let file = try directory.open(LayerFormat.name(layer.number))
+            return (file, try file.length)
+        } catch {
+            guard retries > 0, case .system(_, _, EIO) = error else { throw error }
+            return try openWithLength(directory, layer, retries: retries - 1)
+        }
     }
 
     // MARK: - Chunks
@@ -138,6 +151,7 @@ final class LayerFile: Sendable {
         do throws(LayerStoreError) {
             sealed = try file.read(at: row.offset, count: Int(row.length))
         } catch {
+            if let errno = error.shortage { throw .shortage(errno: errno) }
             throw .damaged(layer: number, chunk: UInt32(index), what: "\(error)")
         }
         guard let sealed,
