@@ -170,7 +170,7 @@ package final class VolumeBackup: Sendable {
         var point = RestorePoint(
             from: tail.lsn.value, lsn: tail.lsn.value, fromTime: time, time: time, first: first,
             bytes: groups.reduce(0) { $0 + $1.bytes }, groups: groups)
-        point.witness = reader.timestamp(before: tail.lsn).map { .init(lsn: $0.lsn.value, time: $0.microseconds) }
+        point.witness = try reader.timestamp(before: tail.lsn).map { .init(lsn: $0.lsn.value, time: $0.microseconds) }
         if let last, last.from == oldest.value {
             point.from = last.from
             point.date(time, after: last)

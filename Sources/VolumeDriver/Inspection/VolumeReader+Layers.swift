@@ -72,12 +72,14 @@ extension VolumeReader {
         return found.good.first ?? []
     }
 
-    /// The last timestamp before a durable LSN; nil if no node answers.
-    package func timestamp(before lsn: LSN) -> TimelinePoint? {
+    /// The last timestamp before a durable LSN, if there is one.
+    /// - Throws: if no node answers
+    package func timestamp(before lsn: LSN) throws -> TimelinePoint? {
         let nodes = transport.nodes
         let found = transport.answers(
             from: nodes, enough: Membership.readQuorum, atOnce: Membership.readQuorum,
             to: { .timeline(volume: volume, node: $0, around: lsn) }, read: { try TimelinePoint.decode($1) })
+        guard !found.good.isEmpty else { throw DriverError("no storage node answers") }
         return found.good.joined().filter { $0.lsn < lsn }.max { $0.lsn < $1.lsn }
     }
 
