@@ -118,6 +118,8 @@ extension Backups {
     {
         let moment = days.map { onlyNewest ? .max : Self.moment(daysAgo: $0) }
         func choose(_ points: [RestorePoint]) throws -> Set<UInt64> {
+            // A disk that was unmounted since the cleanup began lists as empty.
+            if points.isEmpty { try recogniseStore() }
             let needed = moment.map { Array(RestorePoint.needed(points, since: $0)) } ?? []
             // A new cluster's pin lasts longer than the cluster takes to appear in the metadata.
             let origins = try setup.metadata.clusters().filter { $0.state == .creating }.compactMap(\.origin)
