@@ -131,7 +131,9 @@ package final class LocalKeyring: KeyProvider {
             var next = keys
             // A change whose final fsync failed has left its key in the file, where another process may have read it.
             // Keep that key, so that its version number is not reused.
-            if let stored = try? Self.load(path), stored.hasAll(of: keys) { next = stored }
+            if !PrivateFile.isAbsent(path), case let stored = try Self.load(path), stored.hasAll(of: keys) {
+                next = stored
+            }
             let result = try body(&next)
             try Self.save(next, to: path)
             keys = next

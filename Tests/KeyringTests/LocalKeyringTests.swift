@@ -37,6 +37,20 @@ import Testing
 
     // MARK: - Processes
 
+    @Test func `a key ring that cannot be loaded is not overwritten`() throws {
+        defer { clean() }
+        let keyring = try LocalKeyring(path: path, create: true)
+        let (key, wrapped) = try {
+            let other = try LocalKeyring(path: path, create: false)
+            _ = try other.rotate()
+            return try other.createDataKey(context: "volume")
+        }()
+        try #require(chmod(path, 0o644) == 0)
+        #expect(throws: KeyringError.self) { try keyring.rotate() }
+        try #require(chmod(path, 0o600) == 0)
+        #expect(try LocalKeyring(path: path, create: false).unwrap(wrapped, context: "volume") == key)
+    }
+
     @Test func `a process started before a rotation can unwrap keys wrapped after it`() throws {
         defer { clean() }
         let supervisor = try LocalKeyring(path: path, create: true)
