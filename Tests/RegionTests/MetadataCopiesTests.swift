@@ -41,6 +41,18 @@ import Testing
         try wait(for: "zones", in: blocked)
     }
 
+    @Test func `a machine that cannot read its copy does not claim to know nothing`() throws {
+        let files = FileManager.default
+        let directory = DataDirectory(path: files.temporaryDirectory.path + "/data-\(UUID())")
+        defer { try? files.removeItem(atPath: directory.path) }
+        try directory.prepare()
+        try files.createDirectory(atPath: directory.storage("a"), withIntermediateDirectories: true)
+        let copies = MetadataCopies(directory: directory, logger: Logger(label: "test"))
+        #expect(try copies.knowledge() == Knowledge.none)
+        try Data(repeating: 1, count: 4096).write(to: URL(fileURLWithPath: "\(directory.storage("a"))/metadata.sqlite"))
+        #expect(throws: (any Error).self) { try copies.knowledge() }
+    }
+
     /// A retry that fails for the same reason is logged at debug level.
     @Test func `a failure to write a copy logs one warning per reason`() throws {
         let files = FileManager.default

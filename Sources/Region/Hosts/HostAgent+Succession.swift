@@ -57,7 +57,9 @@ extension HostAgent {
 
     /// Grants this host's vote to a machine that is taking over the region.
     func grant(_ claim: Succession.Claim) throws {
-        let own = MetadataCopies(directory: directory, logger: logger).newest()?.knowledge ?? .none
+        let copies = MetadataCopies(directory: directory, logger: logger)
+        // A damaged copy must not keep an operator from taking over.
+        let own = claim.isManual ? copies.newest()?.knowledge ?? .none : try copies.knowledge()
         try promise { try $0.grant(claim, knowing: own) }
         logger.notice("this host follows a new supervisor", metadata: ["address": "\(claim.term.holder)"])
     }

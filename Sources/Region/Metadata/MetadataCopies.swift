@@ -28,6 +28,7 @@ package final class MetadataCopies: Sendable {
     private let logger: Logger
     /// The storage processes whose copy is being written, each with whether the metadata has changed since it was read.
     private let changed = Mutex<[String: Bool]>([:])
+    private let listed = Mutex<[String]>([])
     /// Whether the last `save` failed, so that the copies may lack a change although none is being written.
     let hasFailed = Atomic(false)
     /// Signalled with each change.
@@ -56,7 +57,7 @@ package final class MetadataCopies: Sendable {
     ///
     /// This machine counts only with its own copy, which is all that it votes with once it is a host.
     var isOnMajority: Bool {
-        let own = storageRoles()
+        let own = lastingRoles()
         let isHere = changed.withLock { changed in own.contains { changed[$0] == nil } }
         return Succession.isEnough(isHere ? carried : carried - 1)
     }
@@ -70,7 +71,7 @@ package final class MetadataCopies: Sendable {
         defer { hasFailed.store(!isBegun, ordering: .releasing) }
         try metadata.set(Self.revision, to: "\(try Self.number(of: metadata) + 1)")
         isBegun = true
-        for role in storageRoles() + carriers.withLock({ Array($0.keys) }) {
+        for role in lastingRoles() + carriers.withLock({ Array($0.keys) }) {
             let isUnderWay = changed.withLock { $0.updateValue(true, forKey: role) != nil }
             if !isUnderWay { Thread.detachNewThread { [self] in writeChanges(of: metadata, for: role) } }
         }
@@ -123,16 +124,24 @@ package final class MetadataCopies: Sendable {
         for (place, content) in files { try PrivateFile.write(content, to: "\(directory.path)/\(place)") }
     }
 
-    /// The path and version of the newest copy on this machine.
+    /// The path and version of the newest readable copy on this machine.
     func newest() -> (path: String, knowledge: Knowledge)? {
-        let copies = storageRoles().compactMap { role -> (path: String, knowledge: Knowledge)? in
-            let path = "\(directory.path)/\(Self.place(of: role))"
-            guard let store = try? MetadataStore(path: path, isReadOnly: true), let number = try? Self.number(of: store)
-            else { return nil }
-            let term = try? store.setting(RegionSetup.termSetting).map { try MetadataStore.document($0) as Term }
-            return (path, Knowledge(term: term?.number ?? 0, revision: number))
-        }
-        return copies.max { $0.knowledge < $1.knowledge }
+        let copies = ((try? paths()) ?? []).compactMap { path in (try? Self.knowledge(in: path)).map { (path, $0) } }
+        return copies.max { $0.1 < $1.1 }
+    }
+
+    /// The version of the newest copy on this machine.
+    /// - Throws: if a copy cannot be read. It may hold a change that only one other machine has.
+    package func knowledge() throws -> Knowledge { try paths().map(Self.knowledge(in:)).max() ?? .none }
+
+    private func paths() throws -> [String] {
+        try storageRoles().map { "\(directory.path)/\(Self.place(of: $0))" }.filter { !PrivateFile.isAbsent($0) }
+    }
+
+    private static func knowledge(in path: String) throws -> Knowledge {
+        let store = try MetadataStore(path: path, isReadOnly: true)
+        let term = try store.setting(RegionSetup.termSetting).map { try MetadataStore.document($0) as Term }
+        return Knowledge(term: term?.number ?? 0, revision: try number(of: store))
     }
 
     /// Restores missing metadata from the newest copy.
@@ -149,8 +158,7 @@ package final class MetadataCopies: Sendable {
             try Self.put(MetadataStore(path: best.path, isReadOnly: true).database, in: directory.metadata)
             return best.path
         }
-        let roles = try Directory.namesIfPresent(in: "\(directory.path)/storage")
-        let used = roles.map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
+        let used = try storageRoles().map(directory.storage).first { !PrivateFile.isAbsent("\($0)/journal") }
         guard let used else { return nil }
         throw RegionError(
             "\(directory.metadata) is missing or empty, but \(used) holds volumes",
@@ -167,7 +175,18 @@ package final class MetadataCopies: Sendable {
     private static func place(of role: String, _ name: String = name) -> String { "storage/\(role)/\(name)" }
 
     /// The storage processes that have a directory here. Does not access the directories' content.
-    private func storageRoles() -> [String] { (try? Directory.names(in: "\(directory.path)/storage")) ?? [] }
+    private func storageRoles() throws -> [String] {
+        try Directory.namesIfPresent(in: "\(directory.path)/storage").filter { $0 != "lost+found" }
+    }
+
+    /// Like `storageRoles`, but repeats the last answer after an error, so that no copy passes for written.
+    private func lastingRoles() -> [String] {
+        let found = try? storageRoles()
+        return listed.withLock { listed in
+            listed = found ?? listed
+            return listed
+        }
+    }
 
     private static func number(of metadata: MetadataStore) throws -> Int {
         try metadata.setting(revision).flatMap { Int($0) } ?? 0
