@@ -4,6 +4,7 @@ internal import Engines
 internal import Foundation
 internal import Glibc
 internal import Logging
+internal import VolumeModel
 
 /// The machine that this process runs on, with the data directory that it has there.
 struct LocalMachine: Machine {
@@ -38,8 +39,8 @@ struct LocalMachine: Machine {
         return processes.count
     }
 
-    func hasFilledVolume(_ instance: RoleConfiguration.Instance) throws -> Bool {
-        try Milestone.volumeFilled.isReached(by: instance)
+    func hasFilled(_ volume: VolumeID, instance: String) throws -> Bool {
+        try Milestone.volumeFilled.volume(in: directory.instance(instance)) == "\(volume)"
     }
 
     /// The directory holds only a cache, configuration and logs. Everything else is in the volume.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import VolumeModel
 
 /// A machine of the region: this one (`LocalMachine`), or one where `borealis host` runs (`RemoteMachine`).
 ///
@@ -15,7 +16,7 @@ protocol Machine: Sendable {
     /// - Returns: the number of processes signalled
     func signal(_ number: Int32, engineOf instance: RoleConfiguration.Instance) throws -> Int
     /// Whether an instance has filled its volume, which may not be recorded anywhere else yet.
-    func hasFilledVolume(_ instance: RoleConfiguration.Instance) throws -> Bool
+    func hasFilled(_ volume: VolumeID, instance: String) throws -> Bool
     /// Removes all files of an instance whose process has exited.
     /// - Parameter engine: nil if the engine's settings are no longer known
     func removeInstance(_ id: String, _ engine: EngineSettings?) throws

@@ -6,6 +6,7 @@ internal import Glibc
 internal import Logging
 internal import StorageNode
 internal import Synchronization
+internal import VolumeModel
 
 /// The supervisor's view of a machine that runs `borealis host`, based on the reports that it sends twice a second.
 ///
@@ -154,15 +155,15 @@ final class RemoteMachine: Machine {
         try perform(.signalEngine(instance: instance.id, number: number)).required(\.count, "number")
     }
 
-    func hasFilledVolume(_ instance: RoleConfiguration.Instance) throws -> Bool {
+    func hasFilled(_ volume: VolumeID, instance: String) throws -> Bool {
         guard let report else {
             throw RegionError(
-                "only \(line.name) knows whether \(instance.id) has initialized its volume", remedy: "restart the host")
+                "only \(line.name) knows whether \(instance) has initialized its volume", remedy: "restart the host")
         }
         if let problem = report.instancesProblem {
             throw RegionError(problem, remedy: "check the disk of \(line.name)")
         }
-        return report.instances[instance.id] == instance.volume
+        return report.instances[instance] == "\(volume)"
     }
 
     /// On a lost host, removal is deferred until the host is back: see `Supervisor.tidy`.

@@ -294,16 +294,15 @@ extension Supervisor {
         try release(id)
         CrashPoint.pass("instance-released")
         guard !instances().contains(where: { $0.id == id }), hasEnded(id) else { return }
-        let role = try? setup.instance(stopped)
         // The directory may hold the only record that the volume is filled. Without that record, the next instance
         // would get a fresh volume. On a clone it would simply continue.
         let machine = machine(ofZone: record.zone)
-        if let role, role.mayCreate, role.isCloned != true || !isDown(zone: record.zone),
-            try machine.hasFilledVolume(role)
+        if let cluster = try setup.metadata.cluster(record.cluster), cluster.writer == id, cluster.state != .available,
+            cluster.state != .cloned || !isDown(zone: record.zone), try machine.hasFilled(cluster.volume, instance: id)
         {
             try setup.metadata.setState(.available, cluster: record.cluster)
         }
-        try machine.removeInstance(id, role?.engine)
+        try machine.removeInstance(id, (try? setup.instance(stopped))?.engine)
         CrashPoint.pass("instance-emptied")
         try setup.metadata.removeInstance(id)
         CrashPoint.pass("instance-forgotten")

@@ -258,7 +258,7 @@ extension Supervisor {
             guard let writer = try setup.metadata.instance(cluster.writer) else {
                 continue
             }
-            if try machine(ofZone: writer.zone).hasFilledVolume(setup.instance(writer)) {
+            if try machine(ofZone: writer.zone).hasFilled(cluster.volume, instance: writer.id) {
                 try setup.metadata.setState(.available, cluster: cluster.id)
             } else {
                 try setup.replaceIncompleteVolume(of: cluster.id)
