@@ -2,6 +2,7 @@
 
 internal import CBorealis
 package import Engines
+internal import Files
 internal import Foundation
 internal import Glibc
 package import Logging
@@ -110,11 +111,14 @@ package final class ActivityCollector: Sendable {
 
     private func read(_ state: inout State) throws {
         if state.file == nil {
-            guard access(source.path, F_OK) == 0 else { return }
+            guard !PrivateFile.isAbsent(source.path) else { return }
             let descriptor = try EngineFile.open(source.path, O_RDWR)
-            state.file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+            let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
             let start = bx_next_data(descriptor, 0)
-            state.offset = start < 0 ? Int64(lseek(descriptor, 0, SEEK_END)) : start
+            // What lies before the offset is deleted, so an error must not pass for a file without data.
+            guard start >= 0 || errno == ENXIO else { throw POSIXError(POSIXErrorCode(rawValue: errno) ?? .EIO) }
+            state.offset = start < 0 ? Int64(try file.seekToEnd()) : start
+            state.file = file
         }
         guard let file = state.file else { return }
         skipBacklog(of: file, &state)
