@@ -36,7 +36,9 @@ actor ActivityDelivery {
     func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { [store] in
-                while (try? await Task.sleep(for: .seconds(600))) != nil { try? await Blocking.run { store.expire() } }
+                while (try? await Task.sleep(for: .seconds(600))) != nil {
+                    try? await Blocking.run { store.expire(now: Timestamp.now.forExpiry.date) }
+                }
             }
             while !Task.isCancelled {
                 let seen = keeper.version

@@ -107,7 +107,7 @@ package final class StreamStore: Sendable {
     }
 
     /// Removes expired records, including those of streams that receive no new ones.
-    package func expire(now: Date = Date()) {
+    package func expire(now: Date) {
         current.withLock { _ in
             for stream in streams {
                 guard let last = try? parts(of: stream).last, last.isExpired(now: now) else { continue }
@@ -119,7 +119,7 @@ package final class StreamStore: Sendable {
     }
 
     /// Removes files whose newest record is too old, and those for which there is no room.
-    private func removeOldest(now: Date = Date()) {
+    private func removeOldest(now: Date = Timestamp.now.forExpiry.date) {
         var files = streams.flatMap { (try? parts(of: $0).dropLast()) ?? [] }.sorted { $0.changed < $1.changed }
         while let file = files.first, file.isExpired(now: now) {
             unlink(file.path)
