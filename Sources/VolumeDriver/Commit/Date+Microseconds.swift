@@ -6,5 +6,5 @@ package import Foundation
 extension Date {
     package init(microseconds: UInt64) { self.init(timeIntervalSince1970: Double(microseconds) / 1_000_000) }
 
-    package var microseconds: UInt64 { UInt64(timeIntervalSince1970 * 1_000_000) }
+    package var microseconds: UInt64 { UInt64(max(0, timeIntervalSince1970) * 1_000_000) }
 }
