@@ -22,6 +22,13 @@ extension Reconciler {
         let host = try await address(of: proxy)
         let endpoints = try await addresses(of: state.endpoints(of: proxy), proxy.family)
         guard let spec = try spec(proxy, host: host, endpoints: endpoints, observed) else {
+            // The supervisor reports no URL for an instance whose settings it cannot read just now.
+            let found = observed.first { $0.id == state.cluster(of: proxy)?.planeID }
+            if proxy.isSettled, state.endpoints(of: proxy).allSatisfy({ $0.status == .available }),
+                found?.instances.contains(where: { !$0.host.isEmpty && $0.url.isEmpty }) == true
+            {
+                return
+            }
             // With no target or no credentials yet, the desired state is to run no process.
             try await plane.removeProxy(proxy.resourceID)
             return try await settle(proxy, endpoints, isRunning: true)
