@@ -3,6 +3,7 @@
 internal import CBorealis
 internal import Glibc
 package import Keyring
+internal import LayerCore
 internal import Locks
 package import Logging
 internal import NIOCore
@@ -46,6 +47,7 @@ package final class VolumeDriver: Sendable {
         /// A mount's namespace, as of its read point or an earlier one.
         var view: (lsn: LSN, namespace: Namespace)?
         var counters = Counters()
+        var timestamper = Timestamper()
         var isGroupPending = false
         /// The `Counters.intake` above which fetches yield to eviction: by the free space, and by the limit during a
         /// sweep.
@@ -83,7 +85,6 @@ package final class VolumeDriver: Sendable {
         var evictedBytes: UInt64 = 0
         var prefetchedBytes: UInt64 = 0
         var hintedBytes: UInt64 = 0
-        var lastTimestamp: UInt64 = 0
 
         var readBytes: UInt64 { fetchedBytes + prefetchedBytes + hintedBytes }
         /// Bytes that have come into the cache from storage, less those evicted.

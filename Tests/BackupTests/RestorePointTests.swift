@@ -79,6 +79,41 @@ import VolumeModel
         #expect(timeline.place(of: 60_500_000, before: LSN(600)) == LSN(500))
     }
 
+    /// The timeline of a writer that looks at the clock five times a second. An LSN is the number of writes so far.
+    ///
+    /// - Parameter runs: the seconds that the clock runs through, and those at which there is a write
+    private static func stamped(_ runs: [(clock: Range<UInt64>, writes: [UInt64])]) -> [TimelinePoint] {
+        var (timestamper, timeline, end) = (Timestamper(), [TimelinePoint](), UInt64(0))
+        for run in runs {
+            for fifth in run.clock.lowerBound * 5..<run.clock.upperBound * 5 {
+                let (now, isWriting) = (fifth * 200_000, run.writes.contains { $0 * 5 == fifth })
+                if timestamper.isDue(at: now, isWriting: isWriting) {
+                    timestamper.record(now)
+                    timeline.append(TimelinePoint(microseconds: now, lsn: LSN(end)))
+                }
+                if isWriting { end += 1 }
+            }
+        }
+        return timeline
+    }
+
+    @Test func `an idle log gets no timestamps while the clock runs normally`() {
+        #expect(Self.stamped([(10..<100, [20, 50])]).map(\.microseconds) == [20_000_000, 50_000_000])
+    }
+
+    @Test(arguments: [40, 70] as [UInt64])
+    func `a clock that is set back while the log is idle hides no earlier writes`(mistake: UInt64) {
+        let timeline = Self.stamped([(10..<61, [20, 30, 50, 60]), (10..<80, [mistake])])
+        for moment in stride(from: 11_000_000, to: mistake * 1_000_000, by: 100_000) {
+            #expect(timeline.place(of: moment, before: LSN(5)) == LSN(4), "at \(moment)")
+        }
+    }
+
+    @Test func `a clock that is briefly behind while the log is idle shows no later writes`() {
+        let timeline = Self.stamped([(10..<61, [20, 30, 50, 60]), (10..<12, []), (63..<80, [])])
+        #expect(timeline.place(of: 40_000_000, before: LSN(4)) == LSN(2))
+    }
+
     @Test func `a clock that was briefly ahead does not hide later times`() {
         let timeline = Self.timeline([50: 100, 90: 200, 52: 300, 60: 400])
         #expect(timeline.place(of: 55_000_000, before: LSN(600)) == LSN(400))

@@ -154,24 +154,21 @@ extension VolumeDriver {
             if ring.head != before, core.inFlight.isEmpty { ring.publish(durable: ring.head) }
             return nil
         }
-        stamp(&core)
+        stampIfDue(&core, isWriting: true)
         return cut(builder, &core, ringPosition: ring.head)
     }
 
-    /// Logs a timestamp about once per second of activity.
-    private func stamp(_ core: inout Core) {
-        // Uses the wall clock, because the monotonic one stops during suspend. Setting the clock back also causes a
-        // timestamp.
+    private func stampIfDue(_ core: inout Core, isWriting: Bool) {
+        // Uses the wall clock, because the monotonic one stops during suspend.
         let now = Date().microseconds
-        guard now &- core.counters.lastTimestamp > TimelinePoint.spacing else { return }
-        stamp(&core, at: now)
+        if core.timestamper.isDue(at: now, isWriting: isWriting) { stamp(&core, at: now) }
     }
 
     /// Logs a timestamp at the current end while no engine runs, so that no later time maps to an earlier position.
     package func markTime() { core.withLock { stamp(&$0, at: Date().microseconds) } }
 
     private func stamp(_ core: inout Core, at microseconds: UInt64) {
-        core.counters.lastTimestamp = microseconds
+        core.timestamper.record(microseconds)
         core.builder?.timestamp(microseconds: microseconds)
     }
 
@@ -215,6 +212,7 @@ extension VolumeDriver {
         let nodes = transport.nodes
         let actions = core.withLock { core -> [WriterAction] in
             guard core.phase == .attached, core.writer != nil else { return [] }
+            stampIfDue(&core, isWriting: false)
             var actions = core.writer!.tick()
             actions += growIfNeeded(&core)
             actions += core.replacements.pursue(in: &core.writer)
