@@ -51,12 +51,14 @@ void bx_unlock(uint32_t index) {
 static BX_THREAD unsigned names_depth;
 
 void bx_lock_names(void) {
+    bx_hold_signals();
     if (names_depth++ == 0) bx_lock(0);
 }
 
 void bx_unlock_names(void) {
     if (names_depth == 1) bx_unlock(0);
     names_depth--;
+    bx_release_signals();
 }
 
 void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64_t to) {
@@ -71,6 +73,7 @@ void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64
             set->bits[index / 64] |= 1ull << (index % 64);
         }
     }
+    bx_hold_signals();
     for (uint32_t i = 0; i < BX_LOCKS / 64; i++)
         for (uint64_t bits = set->bits[i]; bits; bits &= bits - 1) bx_lock(i * 64 + __builtin_ctzll(bits));
 }
@@ -78,4 +81,5 @@ void bx_lock_span(struct bx_lock_set *set, uint64_t inode, uint64_t from, uint64
 void bx_unlock_span(const struct bx_lock_set *set) {
     for (uint32_t i = 0; i < BX_LOCKS / 64; i++)
         for (uint64_t bits = set->bits[i]; bits; bits &= bits - 1) bx_unlock(i * 64 + __builtin_ctzll(bits));
+    bx_release_signals();
 }

@@ -85,18 +85,18 @@ static int wait_for_space(uint64_t total) {
 
 // A process that dies with an unfinished entry blocks all later entries and forces an engine restart. The engine's own
 // processes have signal handlers, but a program that it runs gets the SIGINT of a cancelled query. Such programs block
-// signals until the entry is finished.
+// signals until the entry is finished and its locks are released, which a handler that writes would wait for.
 static BX_THREAD sigset_t former_signals;
 static BX_THREAD unsigned holds;
 
-static void hold_signals(void) {
+void bx_hold_signals(void) {
     if (BX_LIKELY(bx.is_engine) || holds++ > 0) return;
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &former_signals);
 }
 
-static void release_signals(void) {
+void bx_release_signals(void) {
     if (BX_UNLIKELY(holds > 0) && --holds == 0) pthread_sigmask(SIG_SETMASK, &former_signals, NULL);
 }
 
@@ -117,9 +117,9 @@ bx_entry *bx_reserve(uint16_t op, uint32_t body) {
             tail = bx_load(&ring->tail);
             continue;
         }
-        hold_signals();
+        bx_hold_signals();
         if (__atomic_compare_exchange_n(&ring->tail, &tail, tail + pad + size, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) break;
-        release_signals();
+        bx_release_signals();
     }
     if (pad) {
         bx_entry *filler = (bx_entry *)(bx.log + (tail & mask));
@@ -148,7 +148,7 @@ void bx_finish(bx_entry *entry, uint32_t state) {
     uint32_t asleep = bx_load(&ring->consumer_asleep);
     if (BX_UNLIKELY(asleep != 0) && (asleep == 2 || bx_load(&ring->tail) - bx_load(&ring->head) > ring->log_bytes / 4))
         ring_doorbell_if_asleep();
-    release_signals();
+    bx_release_signals();
 }
 
 int bx_begin(bx_entry **entry, uint16_t op, uint64_t file, uint64_t offset, const char *path, const char *other) {

@@ -212,6 +212,9 @@ static inline uint64_t bx_new_file_id(void) { return __atomic_fetch_add(&bx.ring
 
 static inline bool bx_shipping(void) { return !(__atomic_load_n(&bx.ring->mode, __ATOMIC_RELAXED) & BX_MODE_LOCAL); }
 static inline bool bx_failed(void) { return __atomic_load_n(&bx.ring->state, __ATOMIC_RELAXED) == BX_FAILED; }
+// Defer signals, except in the engine's own processes. May be nested.
+void bx_hold_signals(void);
+void bx_release_signals(void);
 // Claims room for an entry with `body` bytes after the header. NULL with errno EIO when the volume has failed.
 bx_entry *bx_reserve(uint16_t op, uint32_t body);
 void bx_publish(bx_entry *entry);

@@ -277,21 +277,29 @@ static int copy_standard_streams(const char *to) {
     return 0;
 }
 
-// An interrupted writer must leave no entry unfinished, or the next sync would wait forever.
+static int interrupted_fd;
+
+static void write_last_words(int number) {
+    alarm(20);
+    MUST(pwrite(interrupted_fd, "farewell", 8, 0) == 8 && signal(number, SIG_DFL) != SIG_ERR && raise(number) == 0);
+}
+
+// An interrupted writer must leave no entry unfinished, or the next sync would wait forever. Its handler can write.
 static void check_interruptions(void) {
-    int fd = open("interrupted", O_WRONLY | O_CREAT, 0600);
+    const int fd = interrupted_fd = open("interrupted", O_WRONLY | O_CREAT, 0600);
     for (int round = 0; round < 20; round++) {
         int begun[2], status;
         MUST(pipe(begun) == 0);
         pid_t pid = fork();
         if (pid == 0) {
+            if (round % 2) signal(SIGTERM, write_last_words);
             for (int i = 1;; i++) {
                 memset(other, i, 100000);
                 MUST(pwrite(fd, other, 100000, 0) == 100000 && (i > 1 || write(begun[1], "", 1) == 1));
             }
         }
         MUST(read(begun[0], &status, 1) == 1 && usleep(round * 37) == 0 && kill(pid, SIGTERM) == 0);
-        MUST(waitpid(pid, &status, 0) == pid && WIFSIGNALED(status) && fsync(fd) == 0);
+        MUST(waitpid(pid, &status, 0) == pid && WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM && fsync(fd) == 0);
         close(begun[0]);
         close(begun[1]);
     }
