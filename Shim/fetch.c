@@ -3,7 +3,6 @@
 // Fetching absent blocks from the driver: on demand, and ahead of a scan.
 #include "shim.h"
 
-#include <signal.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -24,7 +23,7 @@ static bx_fetch *claim_free_slot(uint64_t count) {
 static bx_fetch *claim_abandoned_slot(void) {
     for (bx_fetch *slot = bx.fetches; slot < bx.fetches + bx.ring->fetch_slots; slot++) {
         uint32_t pid = bx_load(&slot->pid);
-        if (kill((pid_t)pid, 0) == 0 || errno != ESRCH) continue;
+        if (!bx_has_ended(pid)) continue;
         // A requester stores its pid first, so the answer belongs to the dead process if the pid is unchanged.
         uint32_t state = bx_load(&slot->state);
         if ((state == BX_FETCH_DONE || state == BX_FETCH_ERROR) &&

@@ -12,8 +12,7 @@
 
 #define CONTENDED 0x80000000u
 
-// A zombie counts as ended: in a container without init, an orphan is never reaped.
-static bool has_ended(uint32_t owner) {
+bool bx_has_ended(uint32_t owner) {
     if (kill((pid_t)owner, 0) != 0) return errno == ESRCH;
     struct pollfd process = {.fd = (int)syscall(SYS_pidfd_open, owner, 0), .events = POLLIN};
     if (process.fd < 0) return false;
@@ -31,7 +30,7 @@ void bx_lock(uint32_t index) {
         seen = bx_load(word);
         uint32_t owner = seen & ~CONTENDED;
         // Acquire with CONTENDED set, so that the unlock still wakes other waiters.
-        if (owner == 0 || has_ended(owner)) {
+        if (owner == 0 || bx_has_ended(owner)) {
             if (__atomic_compare_exchange_n(word, &seen, self | CONTENDED, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) break;
             continue;
         }

@@ -256,6 +256,8 @@ void bx_enlarge_program_pages(void);
 struct bx_lock_set {
     uint64_t bits[BX_LOCKS / 64];
 };
+// Takes a thread or process id. A zombie counts as ended: in a container without init, an orphan is never reaped.
+bool bx_has_ended(uint32_t owner);
 void bx_lock(uint32_t index);
 void bx_unlock(uint32_t index);
 // Orders changes to names, and appends. Taken before any range lock. May be nested, also by a signal handler.

@@ -309,7 +309,8 @@ static void check_interruptions(void) {
 // Processes that die holding a fetched block, for example at the file size limit, must not leak fetch slots.
 static void check_deserters(void) {
     enum { PROGRAMS = 40 };
-    int fd = open("mapped", O_RDWR), status;
+    int fd = open("mapped", O_RDWR);
+    siginfo_t end;
     MUST(fd >= 0 && setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}) == 0);
     for (int i = 0; i < PROGRAMS; i++) {
         pid_t pid = fork();
@@ -317,7 +318,8 @@ static void check_deserters(void) {
             alarm(20);
             _exit(setrlimit(RLIMIT_FSIZE, &(struct rlimit){1 << 20, 1 << 20}) || pread(fd, other, 1, 2 << 20));
         }
-        MUST(waitpid(pid, &status, 0) == pid && WIFSIGNALED(status) && WTERMSIG(status) == SIGXFSZ);
+        // They stay zombies.
+        MUST(waitid(P_PID, (id_t)pid, &end, WEXITED | WNOWAIT) == 0 && end.si_status == SIGXFSZ);
     }
     MUST(pread(fd, other, 1, 2 << 20) == 1 && other[0] == mapped_at(2 << 20));
 }
