@@ -458,6 +458,22 @@ def test_a_role_does_not_outlive_its_client(maria):
     assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {"NONE" if IS_MYSQL else None}
 
 
+@mariadb_only
+@pytest.mark.parametrize("statements", [
+    ["IF 1 THEN SET ROLE teller; END IF"], ["IF 1 THEN SET ROLE teller; SET @a = 1; END IF"], ["CALL become()"],
+    ["CALL become_and_assign()"], ["BEGIN", "CALL become()"]], ids=" ".join)
+def test_a_hidden_role_does_not_outlive_its_client(maria, statements):
+    maria.primary.run(
+        "CREATE ROLE IF NOT EXISTS teller", "GRANT teller TO app@'%'",
+        "CREATE OR REPLACE PROCEDURE app.become() SQL SECURITY INVOKER SET ROLE teller",
+        "CREATE OR REPLACE PROCEDURE app.become_and_assign() SQL SECURITY INVOKER BEGIN SET ROLE teller; SET @a = 1; END")
+    with maria.connect() as c:
+        run(c, *statements)
+        assert one(c, "SELECT CURRENT_ROLE()") == "teller"
+    assert maria.no_pins()
+    assert seen_by_others(maria, "SELECT CURRENT_ROLE()") == {None}
+
+
 def test_set_transaction_applies_to_the_next_transaction(maria):
     with maria.connect() as c, maria.connect() as other:
         run(c, "CREATE TABLE written (x int)", "SET TRANSACTION READ ONLY", "SELECT 1")

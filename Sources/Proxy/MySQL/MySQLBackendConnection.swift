@@ -182,7 +182,7 @@ extension MySQLBackendConnection {
     /// A single command rolls back an open transaction and clears the other session state.
     func reset(rollBack: Bool, discard: Bool) {
         guard let session else { return }
-        if session.hasRole { close() } else { send(session.beginReset()) }
+        if session.mayHaveRole { close() } else { send(session.beginReset()) }
     }
 
     func teach(_ common: MySQLPoolCommon) {

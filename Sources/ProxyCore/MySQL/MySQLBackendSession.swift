@@ -108,8 +108,8 @@ public final class MySQLBackendSession {
     public var countBackends: () -> Int = { 1 }
     /// The client whose last insert id the server has.
     var insertOwner: ObjectIdentifier?
-    /// A client has set a role, which outlives a reset.
-    public internal(set) var hasRole = false
+    /// A client may have set a role, which outlives a reset.
+    public internal(set) var mayHaveRole = false
     var client: MySQLClientSession?
     /// Sequence number of the last packet sent to the client, for an error in the middle of a response.
     private(set) var lastSequence: UInt8 = 0

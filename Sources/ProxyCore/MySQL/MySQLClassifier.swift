@@ -82,6 +82,12 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("get") { effects.flags.insert(.readsDiagnostics) }
         default: break
         }
+        // MariaDB runs these outside routines too.
+        if scanner.isWord("if") || scanner.isWord("case") || scanner.isWord("loop") || scanner.isWord("while")
+            || scanner.isWord("repeat") || scanner.isWord("for")
+        {
+            effects.flags.insert(.calls)
+        }
         body(&scanner, &effects, returns: returns)
     }
 

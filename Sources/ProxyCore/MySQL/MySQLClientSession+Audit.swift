@@ -42,7 +42,9 @@ extension MySQLClientSession {
         if hasCalled {
             text += """
                  UNION ALL SELECT 't','','','','' FROM information_schema.SESSION_STATUS \
-                WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0
+                WHERE VARIABLE_NAME='COM_CREATE_TEMPORARY_TABLE' AND VARIABLE_VALUE>0 \
+                UNION ALL SELECT 't','','','','' FROM DUAL WHERE NOT (CURRENT_ROLE()<=>\
+                (SELECT MAX(ROLE_NAME) FROM information_schema.APPLICABLE_ROLES WHERE IS_DEFAULT='YES'))
                 """
         }
         if hasCallFailed {

@@ -22,7 +22,7 @@ extension MySQLClientSession {
         if effects.flags.contains(.setsTransaction), succeeded || effects.isScript { pin(.nextTransaction) }
         let hasUnknownStatements = effects.flags.contains(.definesRoutine) && report.hasSeveralResults
         if effects.flags.contains(.setsRole) || hasUnknownStatements {
-            backend.hasRole = true
+            backend.mayHaveRole = true
             // Always pins, regardless of `excusedPins`: the next client would inherit the role's privileges.
             if !pins.contains(.unknownSetting) { pin(.processState) }
         }
@@ -150,6 +150,8 @@ extension MySQLClientSession {
         let reasons = reasons.subtracting(excusedPins)
         if reasons.isEmpty { return }
         if pins.isEmpty { pinnedBy = frontFingerprint }
+        // These stand for changes that the proxy could not see.
+        if !reasons.isDisjoint(with: [.processState, .largeStatement]) { backend?.mayHaveRole = true }
         pins.formUnion(reasons)
     }
 

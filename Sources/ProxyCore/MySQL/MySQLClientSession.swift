@@ -295,6 +295,7 @@ public final class MySQLClientSession {
 
     /// Forgets the session's server-side state, when the backend is reset or lost.
     func forgetHolds() {
+        skipAudit()
         pins = []
         pinnedBy = ""
         oneShot = false
@@ -311,10 +312,14 @@ public final class MySQLClientSession {
 
     /// Unlinks without recording settings on the backend, which is lost, unchanged or about to be reset.
     public func abandonBackend() {
+        skipAudit()
         backend?.client = nil
         backend = nil
         phase = .unlinked
     }
+
+    /// Only the audit would have shown whether a routine has set a role.
+    private func skipAudit() { if hasCalled || suspicious { backend?.mayHaveRole = true } }
 
     // MARK: Loss
 
