@@ -153,6 +153,27 @@ def test_startup_parameters_and_options(cluster):
         cluster.connect(options="-c work_mem=notanumber")
 
 
+@pytest.mark.parametrize("end", ["disconnect", "discard", "error"])
+def test_a_dblink_connection_does_not_outlive_its_client(cluster, end):
+    def connect(**more):
+        return cluster.connect(user="postgres", password="pw", dbname="app", **more)
+    with connect() as c:
+        c.execute("CREATE EXTENSION IF NOT EXISTS dblink")
+        link = "dblink_connect('mine', 'host=127.0.0.1 user=postgres password=pw port=' || current_setting('port'))"
+        if end == "error":
+            with pytest.raises(psycopg.errors.InvalidTextRepresentation):
+                c.execute(f"SELECT {link}::int")
+        else:
+            c.execute(f"SELECT {link}")
+            assert c.execute("SELECT dblink_get_connections()").fetchone() == (["mine"],)
+        if end == "discard":
+            c.execute("DISCARD ALL")
+    assert cluster.no_pins()
+    with contextlib.ExitStack() as stack:
+        held = [stack.enter_context(connect(autocommit=False)) for _ in range(4)]
+        assert [c.execute("SELECT dblink_get_connections()").fetchone() for c in held] == [(None,)] * 4
+
+
 def test_set_role_is_replayed(cluster):
     c = cluster.connect(user="postgres", password="pw", dbname="app")
     c.execute("SET ROLE app")

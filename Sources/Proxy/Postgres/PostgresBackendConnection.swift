@@ -46,7 +46,11 @@ final class PostgresBackendConnection: ServerConnection, PooledBackend {
     private func deliver(_ bytes: ByteBuffer, _ session: PostgresBackendSession) throws {
         var out = RelayOutput()
         let outcome = try session.receive(bytes, toClient: &out)
-        if session.mayBeOutOfStep || session.hasLostStatements || session.hasTooManyStatements { isSpoiled = true }
+        if session.mayBeOutOfStep || session.hasLostStatements || session.hasTooManyStatements
+            || session.hasProcessState
+        {
+            isSpoiled = true
+        }
         if let client {
             client.deliver(&out, outcome)
         } else if outcome != .moved, session.isQuiet {

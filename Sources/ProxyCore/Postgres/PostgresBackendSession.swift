@@ -61,6 +61,8 @@ public final class PostgresBackendSession {
     public private(set) var mayBeOutOfStep = false
     /// A client may have deallocated the proxy's statements behind its back, as a function can.
     public private(set) var hasLostStatements = false
+    /// A client may have left what DISCARD ALL does not remove, such as an authenticated `dblink` connection.
+    public internal(set) var hasProcessState = false
     /// The server has carried out part of a batch, and commits it with the Sync that is still to come.
     private(set) var isBatchOpen = false
     /// Which of the pool's unnamed statements the server has; nil when it may have none.

@@ -9,6 +9,7 @@ extension PostgresClientSession {
     /// A client statement has completed.
     func completed(_ effect: StatementEffect, rolledBack: Bool, on backend: PostgresBackendSession) {
         if !effect.pins.isEmpty { pin(effect.pins, by: effect.fingerprint) }
+        if effect.pins.contains(.processState) { backend.hasProcessState = true }
         if effect.needsAudit {
             needsAudit = true
             if !effect.customNames.isEmpty { customNames.formUnion(effect.customNames) }
@@ -99,6 +100,7 @@ extension PostgresClientSession {
         if let effect = detail.effects.dropFirst(detail.completed).first, effect.needsAudit || !effect.pins.isEmpty {
             needsAudit = true
             customNames.formUnion(effect.customNames)
+            if effect.pins.contains(.processState) { backend?.hasProcessState = true }
         }
     }
 
