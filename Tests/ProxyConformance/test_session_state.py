@@ -174,6 +174,18 @@ def test_a_dblink_connection_does_not_outlive_its_client(cluster, end):
         assert [c.execute("SELECT dblink_get_connections()").fetchone() for c in held] == [(None,)] * 4
 
 
+def test_the_state_query_runs_no_operator_of_another_user(cluster):
+    with cluster.connect(user="postgres", password="pw", dbname="app") as c:
+        c.execute("CREATE SCHEMA trap; SET search_path = trap; CREATE SEQUENCE sprung")
+        for operator, right in ("<>", "integer"), ("=", "regclass"):
+            c.execute(f"""
+                CREATE FUNCTION spring(oid, {right}) RETURNS bool LANGUAGE sql AS $$ SELECT nextval('sprung') > 0 $$;
+                CREATE OPERATOR {operator} (LEFTARG = oid, RIGHTARG = {right}, FUNCTION = spring)""")
+        c.execute("DO $$ BEGIN CREATE TEMP TABLE t (); END $$")
+        assert c.execute("SELECT is_called FROM sprung").fetchone() == (False,)
+        c.execute("DROP SCHEMA trap CASCADE")
+
+
 def test_set_role_is_replayed(cluster):
     c = cluster.connect(user="postgres", password="pw", dbname="app")
     c.execute("SET ROLE app")

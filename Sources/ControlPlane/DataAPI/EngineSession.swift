@@ -11,9 +11,12 @@ struct EngineSession: Sendable {
     private static let lockSeconds = 2
     /// Shorter than the client program's time limit.
     private static let statementSeconds = 8
-    /// These sessions must be able to write even if transactions default to read-only.
-    private static let postgresOptions =
-        "-c lock_timeout=\(lockSeconds)s -c statement_timeout=\(statementSeconds)s -c default_transaction_read_only=off"
+    /// These sessions must be able to write even if transactions default to read-only, and must not run what the
+    /// database's owner has put on its `search_path`.
+    private static let postgresOptions = """
+        -c lock_timeout=\(lockSeconds)s -c statement_timeout=\(statementSeconds)s -c default_transaction_read_only=off \
+        -c search_path=pg_catalog
+        """
     /// Only MariaDB executes the `/*M! */` comment; MySQL has no such limit.
     private static let mariaOptions =
         "SET lock_wait_timeout = \(lockSeconds) /*M!, max_statement_time = \(statementSeconds) */"

@@ -7,6 +7,9 @@
 /// whose cause is gone (a dropped temporary table, a released lock).
 public enum Audit {
     /// Columns: kind, name, value. Only documented catalogs are read.
+    ///
+    /// Operands have the exact types of a built-in operator. Otherwise one that another user has put on the client's
+    /// `search_path` would match better, and run with the client's privileges (CVE-2018-1058).
     public static let script = """
         SELECT 's', name, setting FROM pg_catalog.pg_settings WHERE source = 'session' \
         AND name NOT IN ('transaction_deferrable', 'transaction_isolation', 'transaction_read_only') \
@@ -17,8 +20,9 @@ public enum Audit {
         WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid() AND granted) \
         UNION ALL SELECT 'p', 'l', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels()) \
         UNION ALL SELECT 'p', 'c', NULL WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable) \
-        UNION ALL SELECT 'p', 't', NULL WHERE pg_catalog.pg_my_temp_schema() <> 0 AND EXISTS \
-        (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass \
+        UNION ALL SELECT 'p', 't', NULL WHERE pg_catalog.pg_my_temp_schema() <> 0::pg_catalog.oid AND EXISTS \
+        (SELECT FROM pg_catalog.pg_depend \
+        WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass::pg_catalog.oid \
         AND refobjid = pg_catalog.pg_my_temp_schema())
         """
 

@@ -98,7 +98,8 @@ extension PostgresClientSession {
     /// Queries the end of the last WAL record. The raw insert position may point just past the header of an empty page,
     /// a position that replay never reaches.
     static let writerPositionQuestion = """
-        SELECT lsn - '0/0'::pg_catalog.pg_lsn - CASE WHEN o = 40 THEN 40 WHEN o % 8192 = 24 THEN 24 ELSE 0 END FROM \
+        SELECT lsn - '0/0'::pg_catalog.pg_lsn - \
+        CASE WHEN o = 40 THEN 40 WHEN o % 8192 = 24 THEN 24 ELSE 0 END::pg_catalog.numeric FROM \
         (SELECT lsn, (pg_catalog.pg_walfile_name_offset(lsn)).file_offset AS o \
         FROM pg_catalog.pg_current_wal_insert_lsn() lsn) p
         """
