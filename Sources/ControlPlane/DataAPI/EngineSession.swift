@@ -61,7 +61,9 @@ struct EngineSession: Sendable {
                 FileManager.default.isExecutableFile(atPath: "\(offer.binaries)/mariadb")
                     ? "\(offer.binaries)/mariadb" : "/usr/bin/mariadb",
                 arguments: [
-                    "--no-defaults", "--batch", "--skip-column-names", "--connect-timeout=\(Self.connectSeconds)",
+                    // Binary mode disables the client's own commands, one of which runs a shell.
+                    "--no-defaults", "--binary-mode", "--batch", "--skip-column-names",
+                    "--connect-timeout=\(Self.connectSeconds)",
                     "--init-command=\(Self.mariaOptions)", "--protocol=tcp", "--host=\(host)", "--port=\(port)",
                     "--ssl", "--user=\(parts.user ?? "")",
                 ],
@@ -109,7 +111,8 @@ struct EngineSession: Sendable {
     func setPassword(_ password: String, of user: String) throws {
         switch kind {
         case .postgres:
-            try run("ALTER ROLE \"\(user)\" PASSWORD \(Self.literal(PostgresEngine.passwordVerifier(of: password)));")
+            let verifier = Self.literal(PostgresEngine.passwordVerifier(of: password))
+            try run("ALTER ROLE \(user.quoted(by: "\"")) PASSWORD \(verifier);")
         case .mariadb:
             // The health check account shares the password. The master user is changed last, because
             // `accepts(password:)` tests that account.
@@ -120,7 +123,7 @@ struct EngineSession: Sendable {
                 """
                 SET sql_mode = 'NO_BACKSLASH_ESCAPES';
                 ALTER USER IF EXISTS '\(MariaEngine.watcher)'@'localhost' IDENTIFIED \(proof);
-                ALTER USER '\(user)'@'%' IDENTIFIED \(proof);
+                ALTER USER \(Self.literal(user))@'%' IDENTIFIED \(proof);
                 """)
         }
     }
