@@ -241,4 +241,10 @@ import Testing
         let text = MariaConfiguration(overrides: ["innodb_doublewrite": "1"]).file(local: [])
         #expect(text.contains("innodb_doublewrite = 1") && !text.contains("innodb_doublewrite = 0"))
     }
+
+    @Test func `a long value cannot add a setting to the option file`() throws {
+        let value = "DO 1" + String(repeating: " ", count: 4200) + "skip_grant_tables"
+        #expect(throws: EngineError.self) { try EngineKind.mariadb.parseSetting("init_connect=\(value)") }
+        #expect(try EngineKind.mariadb.parseSetting("init_connect=\(value.prefix(3000))").value.count == 3000)
+    }
 }
