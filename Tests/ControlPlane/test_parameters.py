@@ -102,3 +102,15 @@ def test_a_parameter_is_applied_once_the_engines_files_can_be_written(api):
         api.region.wait_logged("region", str(obstacle))
         obstacle.rmdir()
         until("it is applied", lambda: client.execute("SHOW work_mem").fetchone() == ("7MB",), 20)
+
+
+@pytest.mark.parametrize("family, parameter", [
+    ("aurora-postgresql15", "archive_cleanup_command"), ("aurora-postgresql15", "session_preload_libraries"),
+    ("aurora-mysql10.11", "plugin_dir"), ("aurora-mysql10.11", "init_slave"), ("aurora-mysql10.11", "wsrep_notify_cmd")])
+def test_a_group_cannot_make_an_engine_run_a_command(api, family, parameter):
+    group = {"DBClusterParameterGroupName": api.name("commands")}
+    api.rds.create_db_cluster_parameter_group(**group, DBParameterGroupFamily=family, Description="d")
+    with pytest.raises(api.rds.exceptions.ClientError, match="cannot be modified|not paths"):
+        api.rds.modify_db_cluster_parameter_group(**group, Parameters=[
+            {"ParameterName": parameter, "ParameterValue": "/tmp/mine", "ApplyMethod": "pending-reboot"}])
+    api.rds.delete_db_cluster_parameter_group(**group)

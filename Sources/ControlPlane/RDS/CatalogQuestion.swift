@@ -5,7 +5,7 @@ internal import Engines
 /// The query that lists an engine's parameters, and the interpretation of its rows.
 struct CatalogQuestion {
     /// Incremented when the interpretation of the rows changes, so that engines are queried again.
-    static let revision = 3
+    static let revision = 4
 
     let kind: EngineKind
 
@@ -86,13 +86,24 @@ struct CatalogQuestion {
         var value: String? = value.isEmpty ? nil : value
         if type == "boolean", value != nil { value = kind.isOn(value) ? "1" : "0" }
         // The engine adapter rejects settings that durability depends on, whatever their value.
-        let isModifiable = (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil
+        let isModifiable =
+            (try? kind.parseSetting("\(name)=\(Self.unlikely)")) != nil && !Self.isCommand(name.lowercased())
         return ParameterCatalogRecord.Parameter(
             name: name, value: value, dataType: type, allowed: allowed, isDynamic: isDynamic,
             isModifiable: isModifiable)
     }
 
     private static let unlikely = "borealis"
+
+    /// Whether the engine may run or load the value with all its privileges. Permission to edit a group must not
+    /// amount to those.
+    private static func isCommand(_ name: String) -> Bool {
+        let others = [
+            "init_slave", "plugin_dir", "dynamic_library_path", "extension_control_path", "jit_provider",
+            "archive_library",
+        ]
+        return name.hasSuffix("_command") || name.hasPrefix("wsrep_") || others.contains(name)
+    }
 }
 
 extension ParameterCatalogRecord {

@@ -164,7 +164,10 @@ extension RDSService {
             }
             for change in changes {
                 let name = try change.required("ParameterName").lowercased()
-                let waits = try applyMethod(change, of: modifiable(name, catalog), in: group) == "pending-reboot"
+                // A value may predate the parameter's becoming unmodifiable.
+                let stored = group.values[name] == nil ? nil : catalog.parameters.first { $0.name == name }
+                let waits =
+                    try applyMethod(change, of: stored ?? modifiable(name, catalog), in: group) == "pending-reboot"
                 if !waits || group.values[name] != nil { state.setPendingReset(waits, of: name, in: group) }
                 group.values[name] = nil
             }
@@ -250,6 +253,12 @@ extension RDSService {
             do { _ = try engine.parseSetting("\(parameter.name)=\(value)") } catch {
                 throw AWSError.invalidValue("\(error)")
             }
+        }
+        guard
+            !parameter.name.hasSuffix("_libraries")
+                || !value.replacing("$libdir/", with: "").utf8.contains(UInt8(ascii: "/"))
+        else {
+            throw AWSError.invalidValue("\(parameter.name) takes the names of installed libraries, not paths.")
         }
         switch parameter.dataType {
         case "boolean":
