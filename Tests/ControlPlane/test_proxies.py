@@ -279,6 +279,15 @@ def secret(api, user, password):
     return made["ARN"]
 
 
+def test_no_password_invalidates_a_proxys_configuration(api, postgres):
+    arn = secret(api, "odd", "\x00\x1b\x7f\x80\x85\u2028\ufeff\uffff\U0001f511\\/'\"")
+    name = create(api, Auth=[{"AuthScheme": "SECRETS", "SecretArn": one} for one in (arn, secret(api, "app", PASSWORD))])["DBProxyName"]
+    api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[postgres])
+    wait_registered(api, name)
+    assert answers(available(api, name)["Endpoint"])
+    api.rds.delete_db_proxy(DBProxyName=name)
+
+
 def test_a_proxy_accepts_a_secret_that_has_no_value_yet(api):
     secrets = api.client("secretsmanager")
     arn = secrets.create_secret(Name=api.name("db/user"))["ARN"]

@@ -70,7 +70,19 @@ extension Supervisor {
         group["targets"] = [Any]()
         group["targets_file"] = targetsFile(role)
         whole["groups"] = [group]
-        return try JSONSerialization.data(withJSONObject: whole, options: [.sortedKeys, .prettyPrinted])
+        return Self.yaml(try JSONSerialization.data(withJSONObject: whole, options: [.sortedKeys, .prettyPrinted]))
+    }
+
+    /// JSON is YAML except for a few characters, which YAML forbids or takes for line breaks (YAML 1.1, 4.1). One of
+    /// them in a password would make the proxy refuse every later change, including revocations.
+    private static func yaml(_ json: Data) -> Data {
+        let text = String(decoding: json, as: UTF8.self).unicodeScalars.map { scalar in
+            switch scalar.value {
+            case 0x7F...0x9F, 0x2028, 0x2029, 0xFEFF, 0xFFFE, 0xFFFF: String(format: "\\u%04X", scalar.value)
+            default: String(scalar)
+            }
+        }
+        return Data(text.joined().utf8)
     }
 
     /// Duplicates a proxy's listeners at their network addresses. Skips addresses that this machine does not have yet,
