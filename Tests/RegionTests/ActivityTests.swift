@@ -226,6 +226,22 @@ import Testing
         #expect(events.contains("genuine") && !events.contains("forged"))
     }
 
+    @Test func `a client's message is not believed because its context was skipped`() throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let source = try source(.postgres)
+        let collector = ActivityCollector(source, of: identity, to: spool, backlogMax: 1000, logger: logger)
+        let start = Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,forged,<none>,1") + "\n" + Self.line("CONTEXT:  ")
+        #expect(FileManager.default.createFile(atPath: source.path, contents: Data(start.utf8)))
+        collector.collect()
+        let file = try #require(FileHandle(forWritingAtPath: source.path))
+        try file.seekToEnd()
+        let genuine = Self.line("LOG:  AUDIT: SESSION,1,1,READ,SELECT,,,genuine,<none>,1")
+        try file.write(contentsOf: Data((String(repeating: "x", count: 2000) + "\n\(genuine)\n").utf8))
+        collector.stop()
+        let events = try spooled()
+        #expect(events.contains("genuine") && !events.contains("forged"))
+    }
+
     @Test func `a record that spans many reads makes one event`() throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let source = try source(.postgres)

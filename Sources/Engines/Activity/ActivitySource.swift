@@ -18,6 +18,8 @@ package protocol ActivityReader: Sendable {
     mutating func read(_ record: ArraySlice<UInt8>, into text: inout ActivityText)
     /// Called when the engine has been quiet for a moment, so the last record can be considered complete.
     mutating func finish(into text: inout ActivityText)
+    /// Called when records are skipped, which might have shown that the last one is not what it claims to be.
+    mutating func skip()
     /// The number of trailing bytes read but not yet emitted as an event, because related records may follow.
     var waitingBytes: Int { get }
 }

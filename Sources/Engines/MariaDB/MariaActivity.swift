@@ -54,6 +54,7 @@ struct MariaActivity: ActivityReader {
         text.add(event, of: server)
     }
 
+    func skip() {}
     func finish(into text: inout ActivityText) {}
 
     /// Whether the session is the region's own, over the local socket, or a reader's. A failed login is neither.

@@ -110,6 +110,8 @@ struct PostgresActivity: ActivityReader {
         return String(decoding: text, as: UTF8.self).boundingMarks[...]
     }
 
+    mutating func skip() { claimed = nil }
+
     mutating func finish(into text: inout ActivityText) {
         waitingBytes = 0
         if let failed = failed.take() { text.add(failed, of: server) }

@@ -195,6 +195,7 @@ package final class ActivityCollector: Sendable {
             "dropped activity events: they arrive faster than they can be read", metadata: ["bytes": "\(skipped)"])
         // The new offset may be inside a client's text, which must not pass for the start of a record.
         (state.held, state.searched) = (Array("[truncated] ".utf8), 0)
+        state.reader.skip()
         state.offset += skipped
         bx_punch_hole(file.fileDescriptor, 0, state.offset)
     }
