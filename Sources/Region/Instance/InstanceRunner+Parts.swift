@@ -191,7 +191,10 @@ extension InstanceRunner {
             signs.contains { line.contains($0) } && !summaries.contains { line.hasSuffix($0) }
         }
         // PostgreSQL prints prompts in single-user mode.
-        return (telling ?? lines.last).map { String($0).replacing("backend> ", with: "") }
+        guard let line = (telling ?? lines.last)?.replacing("backend> ", with: "") else { return nil }
+        // It may quote a client that has not logged in, and ends up on a terminal.
+        return String(
+            line.unicodeScalars.filter { $0 == "\t" || $0.properties.generalCategory != .control }.map(Character.init))
     }
 }
 
