@@ -36,7 +36,9 @@ package struct AdminClient: Sendable {
     package func send(
         _ request: AdminRequest, timeoutSeconds: Int = 30, intermediate: (AdminReply) throws -> Void = { _ in }
     ) throws -> AdminReply {
-        try exchange(request, on: connect(timeoutSeconds: timeoutSeconds), intermediate)
+        var request = request
+        if case .host = place { request.timeoutSeconds = timeoutSeconds }
+        return try exchange(request, on: connect(timeoutSeconds: timeoutSeconds), intermediate)
     }
 
     /// Sends requests in sequence on one connection until `next` returns nil.

@@ -91,6 +91,8 @@ package struct AdminRequest: Codable, Sendable {
     package var role: String?
     /// To a host: the files that the request's settings refer to.
     package var parcel: Parcel?
+    /// To a host: how long the sender waits for each reply. Waiting longer would only hold a thread.
+    package var timeoutSeconds: Int?
 
     package init(
         _ command: Command, fault: FaultCommand? = nil, volume: VolumeCommand? = nil, node: NodeCommand? = nil

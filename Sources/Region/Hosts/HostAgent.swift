@@ -276,7 +276,9 @@ package final class HostAgent: Sendable {
             request.adoption?.instance = instance
         }
         (request.role, request.parcel) = (nil, nil)
-        return try AdminClient(path: directory.socket(role)).send(request, timeoutSeconds: 3600) { reply in
+        // The sender must time out first, or it would take the silence for a refusal.
+        let seconds = min(request.timeoutSeconds.take() ?? .max, 3600) + 5
+        return try AdminClient(path: directory.socket(role)).send(request, timeoutSeconds: seconds) { reply in
             guard emit(reply) else { throw RegionError("the client has disconnected", remedy: "try again") }
         }
     }
