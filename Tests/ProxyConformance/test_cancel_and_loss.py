@@ -183,6 +183,18 @@ def test_failover_to_the_standby(failover_cluster):
     assert clients[0].execute("SELECT count(*) FROM f").fetchone()[0] == 5
 
 
+def test_a_pinned_client_of_a_reader_endpoint_cannot_write_after_a_promotion(failover_cluster):
+    cluster = failover_cluster
+    reader = cluster.connect(port=cluster.reader_port)
+    reader.execute("SELECT pg_advisory_lock(1)")
+    cluster.primary.stop("immediate")
+    cluster.standby.promote()
+    with cluster.connect() as c:
+        c.execute("CREATE TABLE f (x int)")
+    with pytest.raises(psycopg.OperationalError):
+        reader.execute("INSERT INTO f VALUES (1)")
+
+
 def test_a_writer_that_was_down_during_the_promotion_stays_deposed(failover_cluster):
     cluster = failover_cluster
     cluster.primary.kill()

@@ -460,7 +460,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         let topology = group.topology
         switch key.role {
         case .readWrite: return topology.writer.map { $0 != target && !topology.contains(target) } ?? false
-        case .readOnly: return topology.silent.contains(target)
+        // A pinned client could write once its reader is promoted.
+        case .readOnly: return topology.silent.contains(target) || (!key.isSplit && topology.writer == target)
         }
     }
 
