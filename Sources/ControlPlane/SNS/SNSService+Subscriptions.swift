@@ -5,7 +5,7 @@ internal import Foundation
 internal import PostgresWire
 
 /// Subscriptions. A new receiver gets only a confirmation token until it returns that token, so callers cannot make the
-/// region send arbitrary content to an unwilling server.
+/// region send arbitrary content to an unwilling URL. Where its host name leads later is not checked.
 extension SNSService {
     /// Needs no signature: the token is the proof.
     static let confirmation = "ConfirmSubscription"
