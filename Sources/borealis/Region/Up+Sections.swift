@@ -222,8 +222,8 @@ extension Up {
         @Option(
             help: ArgumentHelp(
                 """
-                The IPv4 address at which the region's other machines reach this one, and the first of about 20 ports \
-                to use. Remembered. Default port: 14500.
+                The IPv4 address at which the region's other machines reach this one, and the first port to use: four, \
+                and one per instance. Remembered. Default port: 14500.
                 """,
                 valueName: "address[:port]"))
         var address: MachineAddress?
