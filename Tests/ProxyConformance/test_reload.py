@@ -208,6 +208,35 @@ def test_clients_stay_when_passwords_change(cluster):
             assert until(lambda: gets_in(cluster), 10)
 
 
+def test_a_password_that_the_server_does_not_know_gets_no_pooled_backend(cluster):
+    text = cluster.config.read_text()
+    with cluster.connect() as stays:
+        stays.execute("SELECT 1")
+        try:
+            cluster.reconfigure(text.replace("password: app", "password: mine"))
+            with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
+                cluster.connect(password="mine").execute("SELECT 1")
+        finally:
+            cluster.reconfigure(text)
+    assert until(lambda: gets_in(cluster), 10)
+
+
+def test_a_former_password_does_not_get_its_backends_back(cluster):
+    text = cluster.config.read_text()
+    with cluster.primary.connect() as direct, cluster.connect() as stays:
+        stays.execute("SELECT 1")
+        try:
+            direct.execute("ALTER ROLE app PASSWORD 'next'")
+            cluster.reconfigure(text.replace("password: app", "password: next"))
+            cluster.reconfigure(text)
+            with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
+                cluster.connect().execute("SELECT 1")
+        finally:
+            direct.execute("ALTER ROLE app PASSWORD 'app'")
+            cluster.reconfigure(text)
+    assert until(lambda: gets_in(cluster), 10)
+
+
 def test_busy_clients_leave_pool_slots_for_clients_with_other_flags(maria):
     stop = threading.Event()
 

@@ -121,8 +121,11 @@ extension Reconciler {
                     endpoint.resourceID, host, proxy, endpoint.securityGroups, isReadOnly: endpoint.isReadOnly)
             }
         let logins = users(of: proxy, master: (name, password))
+        // The console needs no backend, so no server would catch a secret with an invented master password.
+        let isImitated = logins.contains { $0.name == name && $0.backendPassword != password }
         let settings = ProxySettings(
-            name: proxy.id, metrics: ProxySettings.Address(host: host, port: Self.metricsPort), adminUsers: [name],
+            name: proxy.id, metrics: ProxySettings.Address(host: host, port: Self.metricsPort),
+            adminUsers: isImitated ? [] : [name],
             groups: [
                 ProxySettings.Group(
                     engine: proxy.family.rawValue, targetTls: targetTLS(proxy.family, members), listeners: listeners,

@@ -17,6 +17,9 @@ package struct FileAuthenticator: Sendable {
     }
 
     private var entries: [String: Entry] = [:]
+    /// Sorted by proxy user name.
+    let allCredentials: [BackendCredentials]
+    private let byBackendUser: [String: [BackendCredentials]]
     private let iam: ProxyConfiguration.IAM
     private let iamUsers: Set<String>
 
@@ -47,6 +50,8 @@ package struct FileAuthenticator: Sendable {
                     user: user.backendUser ?? user.name, password: user.backendPassword ?? user.password),
                 password: user.password, mysql: Self.mysqlMethod(user))
         }
+        allCredentials = entries.sorted { $0.key < $1.key }.map(\.value.credentials)
+        byBackendUser = Dictionary(grouping: allCredentials, by: \.user)
     }
 
     package func method(user: String, tls: Bool) -> AuthenticationMethod {
@@ -102,12 +107,9 @@ package struct FileAuthenticator: Sendable {
 
     /// Returns `credentials` with the user's current password, or unchanged if the user is no longer configured.
     func current(_ credentials: BackendCredentials) -> BackendCredentials {
-        let known = allCredentials.filter { $0.user == credentials.user }
+        let known = byBackendUser[credentials.user] ?? []
         return known.contains(credentials) ? credentials : known.first ?? credentials
     }
-
-    /// Sorted by proxy user name.
-    var allCredentials: [BackendCredentials] { entries.sorted { $0.key < $1.key }.map(\.value.credentials) }
 
     /// The client's own password, for logging in to another proxy on its behalf.
     package func password(user: String) -> Secret? { entries[user]?.password }

@@ -25,6 +25,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
     private var capabilities = MySQLCapabilities()
     private var flags = MySQLCapabilities()
     private var credentials: BackendCredentials?
+    /// From the configuration that the login was checked against. A reload may replace that before the login ends.
+    private var loginCredentials: BackendCredentials?
     private var pool: BackendPool<MySQLBackendConnection>?
     /// The pool of the current or requested backend: `pool` or its reader pool.
     private var lender: BackendPool<MySQLBackendConnection>?
@@ -135,6 +137,7 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         case .authenticate:
             user = login?.response?.user ?? ""
             let method = group.authenticator.mysqlMethod(user: user, tls: usesTLS)
+            loginCredentials = group.authenticator.backendCredentials(user: user)
             if let action = login?.begin(method) { perform(action) }
         case .check(let secret, let check): runCheck(secret, check)
         case .accepted(let bytes):
@@ -173,10 +176,10 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         }
     }
 
-    /// After authentication, finds the pool and has a server check access to the database.
+    /// After authentication, finds the pool and has a server check the password and access to the database.
     private func enter() {
         guard let response = login?.response, let greeting = group.shared.greeting else { return close() }
-        guard let known = group.authenticator.backendCredentials(user: user) else {
+        guard let known = loginCredentials.take(), group.authenticator.backendCredentials(user: user) != nil else {
             reject(
                 MySQLServerError(
                     code: 1045, state: "28000", message: "The proxy has no credentials for the user '\(user)'"),
@@ -200,9 +203,8 @@ final class MySQLClientConnection: ClientConnection, BackendBorrower {
         session.splitsReads = listener.splitsReads && greeting.version.contains("MariaDB")
         if group.configuration.pool.excludesVariableSets { session.excusedPins = .variableSets }
         self.session = session
-        guard let database = settings.content.database, !pool.common.knows(database, now: Clock.now()) else {
-            return sendWelcome()
-        }
+        let knowsDatabase = settings.content.database.map { pool.common.knows($0, now: Clock.now()) } ?? true
+        if knowsDatabase, group.shared.wasAccepted(known) { return sendWelcome() }
         isWelcoming = true
         isWaiting = true
         borrow(from: pool, settings: settings)

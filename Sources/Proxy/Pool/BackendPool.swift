@@ -294,7 +294,10 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         machine.willOpen()
         var login = key
-        login.credentials = group.authenticator.current(key.credentials)
+        // Clients stay connected when their password is replaced, provided that it was ever right.
+        if group.shared.wasAccepted(key.credentials) {
+            login.credentials = group.authenticator.current(key.credentials)
+        }
         let connection = Backend(id: nextID, target: target, group: group, owner: self, key: login)
         connections[nextID] = connection
         connection.open(on: group.loop.eventLoop)
@@ -302,6 +305,7 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
     }
 
     func backendOpened(_ connection: Backend) {
+        if connection.openedAt >= renewedAt { group.shared.noteAccepted(key.credentials) }
         if key.role == .readWrite, connection.isReadOnly {
             // The target was the writer a moment ago.
             group.alarm()
@@ -434,7 +438,8 @@ final class BackendPool<Backend: PooledBackend>: BackendOwner, ConnectionPool {
         }
         // A reader pool's `clients` includes the writer's pool, which lives as long as the reader pool has connections.
         if (writers ?? self).clients == 0 {
-            if group.shared.isVacated(key.database, now: now) { closeIdle { _ in true } }
+            let isSuperseded = group.authenticator.current(key.credentials) != key.credentials
+            if isSuperseded || group.shared.isVacated(key.database, now: now) { closeIdle { _ in true } }
         } else if machine.total < group.configuration.pool.minConnections {
             _ = openOne()
         }

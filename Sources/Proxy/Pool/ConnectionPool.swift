@@ -15,10 +15,11 @@ struct PoolKey: Hashable {
     /// statements.
     var isSplit = false
 
-    /// Ignores the password, which may change while clients stay connected.
+    /// The password counts, or whoever can configure a new one for a user would get the backends of the real one.
     static func == (left: PoolKey, right: PoolKey) -> Bool {
         (left.role, left.credentials.user.exact, left.database.exact, left.flags, left.isSplit)
             == (right.role, right.credentials.user.exact, right.database.exact, right.flags, right.isSplit)
+            && left.credentials.password == right.credentials.password
     }
 
     func hash(into hasher: inout Hasher) {

@@ -15,6 +15,8 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
     private(set) var session: PostgresClientSession?
     private(set) var database = ""
     private var login: PostgresClientLogin?
+    /// From the configuration that the login was checked against. A reload may replace that before the login ends.
+    private var loginCredentials: BackendCredentials?
     private var secret: [UInt8] = []
     private var pool: BackendPool<PostgresBackendConnection>?
     /// The pool of the current or requested backend: `pool` or its reader pool.
@@ -123,6 +125,7 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             negotiate(parameters)
         }
         let method = group.authenticator.method(user: user, tls: usesTLS)
+        loginCredentials = group.authenticator.backendCredentials(user: user)
         let salt = secret.map { _ in UInt8.random(in: 0...255) }
         guard let action = login?.begin(method, salt: salt) else { return }
         perform(action)
@@ -160,7 +163,8 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
             enterAdmin()
             return
         }
-        guard let credentials = group.authenticator.backendCredentials(user: user) else {
+        guard let credentials = loginCredentials.take(), group.authenticator.backendCredentials(user: user) != nil
+        else {
             reject(.fatal("28000", "the proxy has no credentials for the role \"\(user)\""))
             return
         }

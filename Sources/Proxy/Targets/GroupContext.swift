@@ -34,8 +34,13 @@ final class GroupContext {
 
     func configure(_ settings: GroupSettings) {
         let isInitialisedOtherwise = settings.configuration.pool.initQuery != configuration.pool.initQuery
+        // A former password that returns must be accepted by a server again.
+        let added = Set(settings.authenticator.allCredentials).subtracting(authenticator.allCredentials)
+        shared.forgetAccepted(added)
         self.settings = settings
-        for pool in pools.values { pool.configure(renewing: isInitialisedOtherwise) }
+        for pool in pools.values {
+            pool.configure(renewing: isInitialisedOtherwise || added.contains(pool.key.credentials))
+        }
         monitor?.configure()
     }
 

@@ -17,6 +17,8 @@ final class GroupShared: Sendable {
     /// For MySQL clients that send a password without TLS; generated on first use.
     private let knownKeyPair = Mutex<PasswordEncryption.KeyPair?>(nil)
     private let salted = Mutex<[SaltKey: [UInt8]]>([:])
+    /// Credentials with which a pool has logged in to a server.
+    private let accepted = Mutex<Set<BackendCredentials>>([])
     /// Databases that should have no unused backends, and until when.
     private let vacated = Mutex<[String: Int64]>([:])
     private static let vacatedMost = 100
@@ -36,6 +38,12 @@ final class GroupShared: Sendable {
     func learn(_ greeting: MySQLGreeting) { knownGreeting.withLock { $0 = greeting } }
 
     func learn(status: MySQLStatus) { knownGreeting.withLock { $0?.status = status } }
+
+    func noteAccepted(_ credentials: BackendCredentials) { accepted.withLock { _ = $0.insert(credentials) } }
+
+    func forgetAccepted(_ credentials: Set<BackendCredentials>) { accepted.withLock { $0.subtract(credentials) } }
+
+    func wasAccepted(_ credentials: BackendCredentials) -> Bool { accepted.withLock { $0.contains(credentials) } }
 
     /// Makes the pools of all loops close their backends on a database, unless they have clients.
     func vacate(_ database: String, now: Int64) {
