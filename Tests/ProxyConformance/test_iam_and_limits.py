@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tokens of `aws rds generate-db-auth-token` as passwords, and limits on log-ins, for both engines."""
-import datetime, hashlib, hmac, pathlib, shutil, socket, tempfile, time, urllib.parse
+import base64, datetime, hashlib, hmac, pathlib, shutil, socket, struct, tempfile, time, urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -113,3 +113,17 @@ def test_slow_and_oversized_logins_are_cut_off(maria_impatient):
         large.recv(1000)
         large.sendall(b"\xff\xff\xff\x01" + b"x" * 1000)
         assert b"Bad handshake" in large.recv(1000)
+
+
+@pytest.mark.parametrize("user", [b"app", b"nobody"])
+def test_the_salt_does_not_show_whether_a_user_exists(cluster, user):
+    def salt():
+        with socket.create_connection(("127.0.0.1", cluster.port), timeout=30) as client, client.makefile("rb") as answers:
+            def ask(kind, body):
+                client.sendall(kind + struct.pack("!i", len(body) + 4) + body)
+                return answers.read(struct.unpack("!ci", answers.read(5))[1] - 4)
+            ask(b"", b"\0\3\0\0user\0" + user + b"\0\0")
+            first = b"n,,n=,r=abcdefgh"
+            return base64.b64decode(ask(b"p", b"SCRAM-SHA-256\0" + struct.pack("!i", len(first)) + first).split(b",")[1][2:])
+    one = salt()
+    assert one == salt() and len(one) == 16 and one[:4] != one[4:8]

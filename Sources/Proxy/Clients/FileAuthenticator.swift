@@ -22,6 +22,7 @@ package struct FileAuthenticator: Sendable {
     private let byBackendUser: [String: [BackendCredentials]]
     private let iam: ProxyConfiguration.IAM
     private let iamUsers: Set<String>
+    private let decoyKey = (0..<16).map { _ in UInt8.random(in: 0...255) }
 
     package init(users: [ProxyConfiguration.User], iam: ProxyConfiguration.IAM) {
         self.iam = iam
@@ -58,6 +59,9 @@ package struct FileAuthenticator: Sendable {
         if iamUsers.contains(user) { return tls ? .cleartext(check: tokenCheck(user)) : .needsTLS }
         return entries[user]?.method ?? .refuse
     }
+
+    /// A SCRAM salt for an unknown user. Like a real one, it is the same at each attempt.
+    func decoySalt(user: String) -> [UInt8] { Array(PasswordDigests.hmac(decoyKey, user.utf8).prefix(16)) }
 
     /// Tokens are for TLS connections only.
     private func tokenCheck(_ user: String) -> @Sendable (Secret) async -> Bool {

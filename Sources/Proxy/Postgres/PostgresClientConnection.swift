@@ -126,7 +126,10 @@ final class PostgresClientConnection: ClientConnection, BackendBorrower {
         }
         let method = group.authenticator.method(user: user, tls: usesTLS)
         loginCredentials = group.authenticator.backendCredentials(user: user)
-        let salt = secret.map { _ in UInt8.random(in: 0...255) }
+        let salt =
+            if case .refuse = method { group.authenticator.decoySalt(user: user) } else {
+                secret.map { _ in UInt8.random(in: 0...255) }
+            }
         guard let action = login?.begin(method, salt: salt) else { return }
         perform(action)
     }

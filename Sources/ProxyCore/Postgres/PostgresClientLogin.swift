@@ -146,7 +146,7 @@ public struct PostgresClientLogin {
         return .fail(error)
     }
 
-    /// The method is chosen; `salt` is for md5.
+    /// The method is chosen; `salt` is 4 random bytes for md5, or what `refuse` shows as the user's.
     public mutating func begin(_ method: AuthenticationMethod, salt: [UInt8]) -> Action {
         guard case .choosing = state else { return .more }
         var reply = ByteBuffer()
@@ -171,8 +171,7 @@ public struct PostgresClientLogin {
         case .refuse:
             // Not worth a key derivation: the exchange only has to look like any other.
             refused = true
-            let fake = SCRAMVerifier(password: Secret(""), salt: salt + salt + salt + salt, iterations: 1)
-            var verifier = fake
+            var verifier = SCRAMVerifier(password: Secret(""), salt: salt, iterations: 1)
             verifier.iterations = 4096
             state = .scramFirst(SCRAMServer(verifier: verifier))
         }
