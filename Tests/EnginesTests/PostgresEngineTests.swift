@@ -225,4 +225,24 @@ import Testing
         #expect(!EngineKind.postgres.hasTLS(["ssl": "off"], isPublic: true))
         #expect(EngineKind.mariadb.hasTLS([:]))
     }
+
+    @Test(arguments: [
+        (
+            "[7] FATAL:  could not receive data from WAL stream: ERROR:  segment 1 has already been removed",
+            true
+        ),
+        ("  [7]:   FATAL:  08P01: could not start WAL streaming: ERROR:  0/0 is not in this server's history", true),
+        ("[7] FATAL:  highest timeline 1 of the primary is behind recovery timeline 2", true),
+        (
+            "[7] LOG:  new timeline 2 forked off current database system timeline 1 before current recovery point 0/A0",
+            true
+        ),
+        ("[7] FATAL:  could not receive data from WAL stream: server closed the connection unexpectedly", false),
+        ("[7] FATAL:  password authentication failed for user \"has already been removed\"", false),
+        ("[7] ERROR:  x FATAL:  could not start WAL streaming: has already been removed", false),
+        ("\t[7] FATAL:  could not start WAL streaming: has already been removed", false),
+    ])
+    func `only the server can say that its stream is lost for good`(line: String, isLost: Bool) {
+        #expect(PostgresEngine.endsStreaming(line) == isLost)
+    }
 }

@@ -126,6 +126,22 @@ def test_a_secondary_that_was_down_too_long_is_reseeded(regions):
 
 
 @pytest.mark.long
+def test_a_client_cannot_get_a_secondary_reseeded(regions):
+    volume = regions.status(AWAY)["volume"]
+    with regions.connect(HOME) as primary, regions.connect(AWAY) as forger, contextlib.closing(regions.connect(AWAY)) as holder:
+        holder.execute("BEGIN; SELECT FROM heard")
+        primary.execute("BEGIN; LOCK TABLE heard; COMMIT")
+
+        def is_held():
+            with contextlib.suppress(psycopg.errors.InvalidTextRepresentation):
+                forger.execute("SELECT 'FATAL has already been removed'::int")
+            return forger.execute("SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").fetchone()[0]
+        until("replay waits for the client", is_held, 30)
+        until("replay has ended the client's session", lambda: not is_held(), 60)
+    assert regions.status(AWAY)["volume"] == volume
+
+
+@pytest.mark.long
 def test_a_manually_promoted_secondary_is_reseeded(regions):
     volume = regions.status(AWAY)["volume"]
     with regions.connect(AWAY) as connection, contextlib.suppress(psycopg.OperationalError):

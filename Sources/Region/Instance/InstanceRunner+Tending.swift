@@ -27,11 +27,6 @@ extension InstanceRunner {
     private static let failuresThatCount = 3
     /// A reader is remounted if it gets no stream for this long although its source is listening.
     private static let deafPatience: Duration = .seconds(10)
-    /// PostgreSQL messages that mean streaming can never resume: the WAL is gone, or was never the primary cluster's.
-    private static let hopeless = [
-        "has already been removed", "is not in this server's history", "before current recovery point",
-        "ahead of the WAL flush position", "is behind recovery timeline",
-    ]
 
     func tend(_ process: ChildProcess) {
         var link: (any EngineLink)?
@@ -270,12 +265,13 @@ extension InstanceRunner {
             restartEngine("restarting: \(divergence)")
         } else if let dead = found.dead {
             restartEngine("restarting: \(dead)")
-        } else if tending.moved.duration(to: .now) > Self.deafPatience,
+        } else if engine.settings.engine == .postgres, !found.isReceiving,
+            tending.moved.duration(to: .now) > Self.deafPatience,
             let said = tellingLine(of: engine.logFile, from: tending.logBytes),
-            Self.hopeless.contains(where: said.contains), let source = engine.settings.replication?.source,
+            PostgresEngine.endsStreaming(said), let source = engine.settings.replication?.source,
             Ports.isListening(source.port, host: source.host)
         {
-            // Only while the primary is reachable: any client can get such text logged, and this may be the last copy.
+            // Only while the primary is reachable: this may be the last copy.
             fillAnew(process, said)
         }
     }
