@@ -234,16 +234,19 @@ struct PostgresActivity: ActivityReader {
 
     /// pgaudit does not log statements that fail.
     private mutating func complete(with statement: Substring) {
-        let command = statement.drop(while: \.isWhitespace).prefix(while: \.isLetter).uppercased()
+        // Searching more than is kept would let a client stall the collector until it skips records.
+        let text = String(decoding: statement.utf8.prefix(2 * ActivityEvent.textBytesMax), as: UTF8.self)
+        let command = text.drop(while: \.isWhitespace).prefix(while: \.isLetter).uppercased()
         failed?.command = command
         failed?.kind = Self.classes[command] ?? "MISC"
         // Redact passwords, as pgaudit does for successful statements.
         // The statement that sets one may follow a comment or another statement.
-        let text = String(statement)
         let start = text.firstRange(of: /(?i)\b(?:create|alter)\b/.wordBoundaryKind(.simple))?.upperBound
         let keyword = start.flatMap { text[$0...].firstRange(of: /(?i)password\b/.wordBoundaryKind(.simple)) }
         failed?.text = keyword.map { "\(text[..<$0.upperBound]) <REDACTED>" } ?? text
         // A syntax error quotes the offending token, which may be the password.
-        if keyword != nil, failed?.exitCode == "42601" { failed?.error = "syntax error" }
+        if keyword != nil || text.utf8.count < statement.utf8.count, failed?.exitCode == "42601" {
+            failed?.error = "syntax error"
+        }
     }
 }
