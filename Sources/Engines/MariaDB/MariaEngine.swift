@@ -15,8 +15,10 @@ package struct MariaEngine: EngineAdapter {
     package init(_ settings: EngineSettings) { self.settings = settings }
 
     /// Temporary tables and warm-start files, which are useless to another server. User tables and databases cannot
-    /// match: dots and `#` are encoded in their file names, and `ibtmp1` always exists while a server runs.
-    package let localNames = ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1", "#innodb_temp"]
+    /// match: dots are encoded in their file names, as is `#` in MySQL, and `ibtmp1` always exists while a server runs.
+    package var localNames: [String] {
+        ["*.err", "*.pid", "\(MariaConfiguration.bufferPoolDump)*", "ibtmp1"] + (isMySQL ? ["#innodb_temp"] : [])
+    }
     /// None: InnoDB's log file is permanent, and binlogs are long-lived.
     package let logPaths: [String] = []
     package let logHoldPaths: [String] = []
