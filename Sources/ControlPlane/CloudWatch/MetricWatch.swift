@@ -148,7 +148,8 @@ extension EngineSession {
             case .postgres:
                 """
                 SELECT count(*) FROM pg_stat_activity
-                WHERE backend_type = 'client backend' AND application_name <> 'borealis' AND pid <> pg_backend_pid();
+                WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()
+                    AND \(PostgresLink.isForeignSession);
                 """
             case .mariadb:
                 """

@@ -137,12 +137,15 @@ package final class PostgresLink: EngineLink {
             dead: dead)
     }
 
+    /// A condition on `pg_stat_activity` that leaves out the region's own sessions. Any user can take their name.
+    package static let isForeignSession = "(application_name, usename) IS DISTINCT FROM ('borealis', current_user)"
+
     package func users(besides readers: ReplicationAccount) throws -> Int {
         let row = try query(
             """
             SELECT count(*) FROM pg_stat_activity
             WHERE backend_type SIMILAR TO 'client backend|walsender|logical replication %worker|autovacuum worker'
-                AND pid <> pg_backend_pid() AND application_name IS DISTINCT FROM 'borealis'
+                AND pid <> pg_backend_pid() AND \(Self.isForeignSession)
                 AND usename IS DISTINCT FROM \(Self.literal(readers.user))
             """)
         guard let count = row.first.flatMap({ $0 }).flatMap({ Int($0) }) else {
@@ -156,7 +159,7 @@ package final class PostgresLink: EngineLink {
         try rows(
             """
             SELECT wait_event_type, wait_event, usename, host(client_addr), datname, application_name, query
-            FROM pg_stat_activity WHERE state = 'active' AND application_name <> 'borealis'
+            FROM pg_stat_activity WHERE state = 'active' AND \(Self.isForeignSession)
                 AND backend_type IN ('client backend', 'parallel worker', 'autovacuum worker')
             """
         ).compactMap { row in
