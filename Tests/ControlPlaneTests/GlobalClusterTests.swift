@@ -202,6 +202,17 @@ import Testing
         #expect(known.peers.map(\.region) == [Self.there] && known.invitations.isEmpty)
     }
 
+    @Test func `an invitation does not replace an established peer`() {
+        var known = KnownRegions()
+        let peer = KnownRegions.Peer(
+            region: Self.there, endpoint: "https://10.0.0.2:4566", authority: "", key: "old", hasAnswered: true)
+        known.peers = [peer]
+        var impostor = peer
+        impostor.key = known.invite(from: Self.here, endpoint: "https://10.0.0.1:4566", authority: "").key
+        let isAdmitted = known.admit(impostor)
+        #expect(!isAdmitted && known.peers == [peer])
+    }
+
     @Test func `a cluster that is still being copied does not take over`() async throws {
         let fixture = try await ServiceFixture()
         var global = try await global(Self.there)

@@ -77,7 +77,10 @@ package struct KnownRegions: Codable, Sendable, Equatable {
             peers[index] = peer
             return true
         }
-        guard let index = invitations.firstIndex(where: { Self.isSame($0, peer.key) }) else { return false }
+        // The holder of an invitation chooses its name, and must not take that of an established peer.
+        guard let index = invitations.firstIndex(where: { Self.isSame($0, peer.key) }),
+            !peers.contains(where: { $0.region == peer.region && $0.hasAnswered })
+        else { return false }
         invitations.remove(at: index)
         peers.removeAll { $0.region == peer.region }
         peers.append(peer)

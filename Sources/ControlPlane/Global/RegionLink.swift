@@ -146,7 +146,7 @@ package actor RegionLink {
         guard answer.status == 200 else {
             throw ControlError(
                 "the peer region returned status \(answer.status)",
-                remedy: "if it does not know this region, invite it again")
+                remedy: "if it does not know this region's key, remove the peer in both regions and invite it again")
         }
         if !peer.hasAnswered {
             try KnownRegions.change(path) { known in

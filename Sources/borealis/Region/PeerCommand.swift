@@ -45,7 +45,7 @@ struct PeerCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "invite",
             abstract: "Write an invitation file that lets one other region peer with this one.",
-            discussion: "Keep the file secret: anyone who has it can impersonate that region. It can be used once.")
+            discussion: "Keep the file secret, and delete it after use: anyone who has it can impersonate that region.")
 
         @Argument(help: "The file to write.") var file: String
         @OptionGroup var region: RegionOptions
