@@ -12,6 +12,7 @@ import pytest
 
 from conftest import PASSWORD, running
 from harness.region import kill, until
+from test_clusters import ask
 from test_token_logins import may_connect, role
 
 ROLE = "arn:aws:iam::123456789012:role/proxy"
@@ -432,6 +433,22 @@ def test_users_of_mariadb_come_from_secrets_and_tokens(api, maria):
     finally:
         rds.delete_db_proxy(DBProxyName=name)
     until("the proxy is gone", lambda: gone(api, name), 30)
+
+
+def test_the_initial_query_does_not_run_as_the_master_user(api, maria):
+    name = create(api, EngineFamily="MYSQL", Auth=[{"AuthScheme": "SECRETS", "SecretArn": secret(api, "nobody", "x")}])["DBProxyName"]
+    available(api, name)
+    api.rds.modify_db_proxy_target_group(
+        DBProxyName=name, TargetGroupName="default", ConnectionPoolConfig={"InitQuery": "SET @@autocommit = 0; CREATE DATABASE planted"})
+    api.rds.register_db_proxy_targets(DBProxyName=name, DBClusterIdentifiers=[maria])
+    wait_registered(api, name)
+    # The greeting comes from the monitor's connection.
+    client = pymysql.connect(host=available(api, name)["Endpoint"], port=3306, user="nobody", password="x", defer_connect=True)
+    with pytest.raises(pymysql.err.OperationalError, match="1045"):
+        client.connect()
+    assert not client.get_autocommit()
+    api.rds.delete_db_proxy(DBProxyName=name)
+    assert ask(api, maria, "SELECT count(*) FROM information_schema.schemata WHERE schema_name = 'planted'") == 0
 
 
 @pytest.mark.long

@@ -45,6 +45,9 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     private(set) var isReadOnly = false
     private var setup = Setup.session
     private let isSplit: Bool
+    /// What to run once per group for the greeting's sake. Whoever configures the initial query must not get the
+    /// privileges of the monitor's account, so all of it runs only under a login that clients have.
+    private let trialQuery: String?
     private var login: MySQLBackendLogin
     private var handshake: MySQLHandshake?
 
@@ -56,6 +59,10 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
     ) {
         self.owner = owner
         isSplit = key.isSplit
+        let initQuery = group.shared.greeting == nil ? group.configuration.pool.initQuery : nil
+        trialQuery = initQuery.flatMap {
+            group.authenticator.allCredentials.contains(key.credentials) ? $0 : MySQLGreeting.statusSettings(in: $0)
+        }
         login = MySQLBackendLogin(
             credentials: key.credentials, tls: group.configuration.targetTLS,
             flags: MySQLCapabilities(rawValue: key.flags), verifiesServer: group.configuration.targetCA != nil)
@@ -89,7 +96,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
             if group.shared.greeting == nil {
                 setup = .greeting
                 run(MySQLGreeting.collationQuestion)
-                if let initQuery = group.configuration.pool.initQuery { run(initQuery) }
+                if let trialQuery { run(trialQuery) }
             } else {
                 opened()
             }
@@ -100,7 +107,7 @@ final class MySQLBackendConnection: ServerConnection, PooledBackend {
                         version: handshake.serverVersion, status: session.variableStatus,
                         collations: session.internalRows))
             }
-            guard group.configuration.pool.initQuery != nil else { return opened() }
+            guard trialQuery != nil else { return opened() }
             setup = .reset
             send(session.beginReset())
         case (.loggingIn, .reset): opened()

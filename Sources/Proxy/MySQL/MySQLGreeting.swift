@@ -14,6 +14,13 @@ struct MySQLGreeting: Sendable {
     static let collationQuestion =
         "SELECT ID, CHARACTER_SET_NAME, COLLATION_NAME FROM information_schema.COLLATIONS WHERE ID < 256"
 
+    /// A statement with only the constants that `query` gives the variables behind the status flags, if there are any.
+    static func statusSettings(in query: String) -> String? {
+        let assignment = /(?i)\b(autocommit|sql_mode)\s*:?=\s*('[\w,]*'|"[\w,]*"|\w+)\s*(?:[,;]|$)/
+        let found = query.matches(of: assignment.wordBoundaryKind(.simple).asciiOnlyWordCharacters())
+        return found.isEmpty ? nil : "SET " + found.map { "SESSION \($0.1) = \($0.2)" }.joined(separator: ", ")
+    }
+
     init(version: String, status: MySQLStatus, collations: [[String?]]) {
         self.version = version
         self.status = status
