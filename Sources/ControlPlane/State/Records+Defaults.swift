@@ -45,7 +45,8 @@ extension DesiredState {
     func planeID(for name: String, taken: some Sequence<String>) -> String {
         let taken = Set(taken)
         let short = String(name.prefix(30))
-        guard short != name || taken.contains(short) else { return name }
+        // The data plane accepts a volume's id in place of its cluster's name.
+        guard short != name || taken.contains(short) || name.hasPrefix("vol-") else { return name }
         while true {
             let candidate = "\(short.prefix(22))-\(String(UInt32.random(in: .min ... .max), radix: 16))"
             if !taken.contains(candidate) { return candidate }
