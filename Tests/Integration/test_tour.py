@@ -198,6 +198,15 @@ def test_wrong_volume_commands(region, arguments, says):
     assert [n["id"] for n in region.status()["nodes"]] == ["a1", "a2", "b1", "b2", "c1", "c2"]
 
 
+@pytest.mark.parametrize("command, arguments, says", [
+    ("failover", ["demo", "--cluster", "other"], "not both"),
+    ("backup", ["create", ""], "empty"),
+    *(("backtrack", ["--to", time], "--to") for time in ["2026-02-30T10:00:00Z", "2026-01-01T46:00:00Z", "2026-01-01T10:00:00Zjunk"]),
+])
+def test_wrong_cluster_commands(region, command, arguments, says):
+    refuse(region, *arguments, command=command, says=says)
+
+
 @pytest.mark.parametrize("name", ["..", "reader/2", "Reader"])
 def test_wrong_names_of_instances(region, name):
     refuse(region, "add", name, command="instance", says=name)

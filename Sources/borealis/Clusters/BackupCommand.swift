@@ -81,6 +81,8 @@ struct BackupCommand: ParsableCommand {
         @Argument(help: "The snapshot's name.") var name: String
         @OptionGroup var target: ClusterTarget
 
+        func validate() throws { if name.isEmpty { throw ValidationError("the snapshot's name is empty") } }
+
         func run() throws {
             let cluster = try target.find()
             // Wait for a snapshot that is still being created, and retry one that failed.

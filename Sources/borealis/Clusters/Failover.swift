@@ -24,6 +24,11 @@ struct Failover: ParsableCommand {
             valueName: "id"))
     var target: String?
 
+    func validate() throws {
+        guard let named, let other = common.cluster, named != other else { return }
+        throw ValidationError("name one cluster, not both \(named) and \(other)")
+    }
+
     func run() throws {
         var common = self.common
         common.cluster = named ?? common.cluster

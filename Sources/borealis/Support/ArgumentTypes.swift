@@ -73,11 +73,23 @@ struct Moment: ExpressibleByArgument {
     init?(argument: String) {
         if let span = TimeSpan(argument: argument) {
             date = Date(timeIntervalSinceNow: -span.seconds)
-        } else if let found = try? Date(argument.replacing(" ", with: "T"), strategy: .iso8601) {
+        } else if Self.isWellFormed(argument),
+            let found = try? Date(argument.replacing(" ", with: "T"), strategy: .iso8601)
+        {
             date = found
         } else {
             return nil
         }
+    }
+
+    /// Foundation's parser ignores trailing text, and carries hour 46 or February 30 over into another day.
+    private static func isWellFormed(_ text: String) -> Bool {
+        let form = /(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d):(\d\d)(?:\.\d+)?(?:[Zz]|[+-]\d\d(?::?\d\d)?)/
+        guard let parts = text.wholeMatch(of: form) else { return false }
+        return DateComponents(
+            calendar: Calendar(identifier: .gregorian), timeZone: .gmt, year: Int(parts.1), month: Int(parts.2),
+            day: Int(parts.3), hour: Int(parts.4), minute: Int(parts.5), second: Int(parts.6)
+        ).isValidDate
     }
 }
 

@@ -15,6 +15,9 @@ struct RegionOptions: ParsableArguments {
             """,
             valueName: "dir")) var data: String?
 
+    /// An unset shell variable would otherwise select the current directory.
+    func validate() throws { if data == "" { throw ValidationError("--data is empty") } }
+
     var directory: DataDirectory {
         let environment = ProcessInfo.processInfo.environment
         return DataDirectory(path: DataDirectory.resolve(data ?? DataDirectory.standard(environment: environment)))
