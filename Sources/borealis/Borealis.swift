@@ -3,6 +3,7 @@
 internal import ArgumentParser
 internal import Foundation
 internal import Glibc
+internal import Region
 
 /// The single executable: every process of a deployment runs one of its subcommands.
 struct Borealis: ParsableCommand {
@@ -57,6 +58,10 @@ enum Program {
         do {
             var command = try Borealis.parseAsRoot()
             try command.run()
+            guard fflush(nil) == 0 || errno == EPIPE else {
+                throw RegionError(
+                    "cannot write the output: \(String(cString: strerror(errno)))", remedy: "send it elsewhere")
+            }
         } catch let code as ExitCode {
             exit(code.rawValue)
         } catch {

@@ -145,6 +145,13 @@ def test_second_up_is_refused(region):
         assert connection.execute("SELECT 1").fetchone() == (1,)
 
 
+def test_output_that_cannot_be_written_is_an_error(region):
+    with open("/dev/full", "w") as full:
+        result = subprocess.run(
+            [BOREALIS, "status", "--json", "--data", region.directory], stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
+    assert result.returncode == 1 and "No space left" in result.stderr
+
+
 def test_help_everywhere():
     for command in ["", "up", "down", "host", "status", "fault", "volume", "fault kill-az", "fault kill-node", "fault heal",
                     "fault slow-disk", "fault corrupt", "fault partition", "fault crash-writer", "volume dump",
