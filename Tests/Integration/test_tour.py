@@ -575,6 +575,11 @@ def test_a_setting_that_the_engine_refuses_is_reverted(region):
     region.up("--unset", "no_such")
 
 
+def test_a_reader_whose_setting_the_engine_refuses_is_reported(region):
+    refuse(region, "add", "odd", "--set", "shared_buffers=banana", command="instance", says=["banana", "instance remove odd"])
+    region.command("instance", "remove", "odd")
+
+
 def test_no_demo(make_region):
     region = make_region()
     region.command("up", "--detach", "--no-demo")

@@ -63,13 +63,13 @@ struct ClusterTarget: ParsableArguments {
     /// Polls the status until `look` returns a result.
     /// - Returns: nil if the timeout is 0
     func wait<Found>(
-        for what: String, in cluster: String, _ look: (StatusReport.Cluster) -> Found?
+        for what: String, in cluster: String, _ look: (StatusReport.Cluster) throws -> Found?
     ) throws -> Found? {
         let end = ContinuousClock.now + .seconds(timeout)
         let pacer = StatusPacer()
         while ContinuousClock.now < end {
             let found = try region.status().clusters.first { $0.id == cluster }
-            if let found, let result = look(found) { return result }
+            if let found, let result = try look(found) { return result }
             pacer.pause()
         }
         guard timeout == 0 else {

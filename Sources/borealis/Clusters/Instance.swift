@@ -75,8 +75,13 @@ extension Instance {
             }
             let began = ContinuousClock.now
             _ = try target.send(command)
-            let found = try target.wait(for: name, in: cluster.id) { cluster in
-                cluster.members.first { $0.id == name && $0.state == .available }
+            let found = try target.wait(for: name, in: cluster.id) { cluster -> StatusReport.Instance? in
+                guard let added = cluster.members.first(where: { $0.id == name }) else { return nil }
+                if added.state == .available { return added }
+                guard !settings.isEmpty, added.endedByItself == true, added.restarts ?? 0 >= 3 else { return nil }
+                throw RegionError(
+                    "\(name) does not start: \(added.reason ?? "see its log")",
+                    remedy: "run `borealis instance remove \(name)`, and add it with a corrected --set")
             }
             let milliseconds = Int(began.duration(to: .now) / .milliseconds(1))
             if target.json {
