@@ -35,7 +35,8 @@ extension VolumeReader {
             from: nodes, enough: enough, atOnce: nodes.count, to: { .tail(volume: volume, node: $0) },
             read: VolumeTail.init)
         guard found.good.count >= enough, let newest = found.good.max(by: { $0.lsn < $1.lsn }) else {
-            throw DriverError("too few storage nodes answer: \(found.failures.joined(separator: "; "))")
+            let failures = found.failures.joined(separator: "; ")
+            throw DriverError("too few storage nodes answer: \(failures) (see `borealis status`, and try again)")
         }
         return newest
     }

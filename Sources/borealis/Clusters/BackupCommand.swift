@@ -43,9 +43,10 @@ struct BackupCommand: ParsableCommand {
             Terminal.table(
                 ["CLUSTER", "EARLIEST", "LATEST", "SIZE", "VOLUME", ""],
                 report.clusters.map { cluster in
-                    [
-                        // Round up: an earlier time cannot be restored.
-                        cluster.cluster, text(cluster.earliest?.rounded(.up)), text(cluster.latest),
+                    // Round up: an earlier time cannot be restored.
+                    let earliest = cluster.earliest?.rounded(.up)
+                    return [
+                        cluster.cluster, text(earliest), text(cluster.latest.map { max($0, earliest ?? 0) }),
                         "\(cluster.bytes >> 20) MB", cluster.volume, Self.remark(cluster, among: report.clusters),
                     ]
                 })
@@ -55,7 +56,8 @@ struct BackupCommand: ParsableCommand {
                 ["SNAPSHOT", "CLUSTER", "STATE", "TIME", "SIZE", ""],
                 report.snapshots.sorted { $0.name < $1.name }.map { snapshot in
                     [
-                        snapshot.name, snapshot.cluster, snapshot.state.rawValue, text(snapshot.time),
+                        snapshot.name, snapshot.cluster, snapshot.reason == nil ? snapshot.state.rawValue : "failed",
+                        text(snapshot.time),
                         "\(snapshot.bytes >> 20) MB", snapshot.reason ?? "",
                     ]
                 })
@@ -107,7 +109,7 @@ struct BackupCommand: ParsableCommand {
             guard let made else {
                 return target.json
                     ? try ["name": name, "state": "creating"].printJSON()
-                    : print("\(name) is being created: see `borealis backup list`")
+                    : print("\(name) is being created, unless the region stops first: see `borealis backup list`")
             }
             target.json ? try made.printJSON() : print("\(name) contains \(cluster.id) as of \(text(made.time))")
         }
