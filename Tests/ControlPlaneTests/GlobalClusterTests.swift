@@ -197,9 +197,25 @@ import Testing
             KnownRegions.Peer(region: region, endpoint: "https://10.0.0.2:4566", authority: "", key: key)
         }
         let tries = [(Self.there, "guess"), (Self.there, invitation.key), (Self.far, invitation.key)]
-        let verdicts = tries.map { known.admit(peer($0, key: $1)) }
+        let verdicts = tries.map { known.admit(peer($0, key: "key of \($0)"), invitation: $1) }
         #expect(verdicts == [false, true, false])
         #expect(known.peers.map(\.region) == [Self.there] && known.invitations.isEmpty)
+    }
+
+    @Test func `a used invitation is no credential, even if the first answer is lost`() throws {
+        var (inviter, joiner) = (KnownRegions(), KnownRegions())
+        let invitation = inviter.invite(from: Self.here, endpoint: "https://10.0.0.1:4566", authority: "")
+        func caller(_ key: String) -> KnownRegions.Peer {
+            KnownRegions.Peer(
+                region: Self.there, endpoint: "https://10.0.0.2:4566", authority: "", key: key, hasAnswered: true)
+        }
+        for _ in 1...2 {
+            try joiner.join(invitation)
+            let isAdmitted = inviter.admit(caller(joiner.peers[0].key), invitation: invitation.key)
+            #expect(isAdmitted)
+        }
+        let isFinderAdmitted = inviter.admit(caller(invitation.key), invitation: invitation.key)
+        #expect(!isFinderAdmitted)
     }
 
     @Test func `an invitation does not replace an established peer`() {
@@ -208,8 +224,9 @@ import Testing
             region: Self.there, endpoint: "https://10.0.0.2:4566", authority: "", key: "old", hasAnswered: true)
         known.peers = [peer]
         var impostor = peer
-        impostor.key = known.invite(from: Self.here, endpoint: "https://10.0.0.1:4566", authority: "").key
-        let isAdmitted = known.admit(impostor)
+        impostor.key = "new"
+        let invitation = known.invite(from: Self.here, endpoint: "https://10.0.0.1:4566", authority: "")
+        let isAdmitted = known.admit(impostor, invitation: invitation.key)
         #expect(!isAdmitted && known.peers == [peer])
     }
 

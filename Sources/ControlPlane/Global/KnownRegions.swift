@@ -15,6 +15,8 @@ package struct KnownRegions: Codable, Sendable, Equatable {
         /// The CA certificate that verifies the region's certificate, in PEM.
         package var authority: String
         package var key: String
+        /// The key of the invitation that this region accepted. It is sent along, for a peer that lacks `key` yet.
+        package var invitation: String?
         /// Whether it has ever answered.
         package var hasAnswered: Bool
 
@@ -58,27 +60,50 @@ package struct KnownRegions: Codable, Sendable, Equatable {
         }
     }
 
-    /// Creates an invitation for another region. Anyone who holds it can impersonate that region.
+    /// Creates an invitation for another region. Until it is accepted, anyone who holds it can become a peer.
     package mutating func invite(from region: String, endpoint: String, authority: String) -> Peer {
         let key = RandomText.letters(40)
         invitations.append(key)
         return Peer(region: region, endpoint: endpoint, authority: authority, key: key)
     }
 
+    /// Accepts another region's invitation. The pair gets a new key, so that the file is worthless afterwards.
+    /// Idempotent.
+    package mutating func join(_ inviter: Peer) throws {
+        if let index = peers.firstIndex(where: { $0.region == inviter.region }) {
+            let old = peers[index]
+            guard old.invitation != inviter.key else {
+                peers[index].hasAnswered = false
+                return
+            }
+            // A stale invitation must not replace a key that works.
+            guard !old.hasAnswered else {
+                throw ControlError(
+                    "\(old.region) is already a peer",
+                    remedy: "to replace its key, first run `borealis peer remove \(old.region)`")
+            }
+        }
+        var peer = inviter
+        (peer.key, peer.invitation, peer.hasAnswered) = (RandomText.letters(40), inviter.key, false)
+        peers.removeAll { $0.region == peer.region }
+        peers.append(peer)
+    }
+
     /// Whether a region, or an invitation, has the key.
     func isGood(_ key: String) -> Bool { (peers.map(\.key) + invitations).contains { Self.isSame($0, key) } }
 
-    /// Records the address that a region reports for itself, if its key is valid.
+    /// Records the address that a region reports for itself, if its key is known or comes with an open invitation.
     ///
-    /// - Returns: whether the key is valid
-    package mutating func admit(_ peer: Peer) -> Bool {
+    /// - Returns: whether it is a peer now
+    package mutating func admit(_ peer: Peer, invitation: String) -> Bool {
         if let index = peers.firstIndex(where: { Self.isSame($0.key, peer.key) }) {
             guard peers[index].region == peer.region else { return false }
-            peers[index] = peer
+            (peers[index].endpoint, peers[index].authority) = (peer.endpoint, peer.authority)
+            peers[index].hasAnswered = true
             return true
         }
         // The holder of an invitation chooses its name, and must not take that of an established peer.
-        guard let index = invitations.firstIndex(where: { Self.isSame($0, peer.key) }),
+        guard let index = invitations.firstIndex(where: { Self.isSame($0, invitation) }),
             !peers.contains(where: { $0.region == peer.region && $0.hasAnswered })
         else { return false }
         invitations.remove(at: index)

@@ -140,8 +140,9 @@ package actor RegionLink {
         configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(Array(peer.authority.utf8)))
         let call = HTTPCall(
             url: peer.endpoint + RegionMessage.path, tls: configuration, answerBytesMax: Self.answerBytesMax)
+        let keys = [peer.key, peer.invitation].compactMap { $0 }.joined(separator: " ")
         let answer = try await call.post(
-            headers: [("authorization", RegionMessage.scheme + peer.key), ("content-type", "application/json")],
+            headers: [("authorization", RegionMessage.scheme + keys), ("content-type", "application/json")],
             body: try JSONEncoder().encode(message))
         guard answer.status == 200 else {
             throw ControlError(
@@ -168,20 +169,23 @@ package actor RegionLink {
     // MARK: - Answering
 
     /// - Parameters:
-    ///   - authorization: the `Authorization` header
+    ///   - authorization: the `Authorization` header, with the pair's key and perhaps an invitation's
     ///   - address: the client's address
     /// - Returns: nil if the client is not a known region
     func answer(_ body: Data, _ authorization: String, from address: String) async throws -> Data? {
-        let key = String(authorization.dropFirst(RegionMessage.scheme.count))
-        guard authorization.hasPrefix(RegionMessage.scheme), known.current.isGood(key),
+        let keys = authorization.dropFirst(RegionMessage.scheme.count).split(separator: " ").prefix(2).map(String.init)
+        guard authorization.hasPrefix(RegionMessage.scheme), keys.contains(where: known.current.isGood),
             let message = try? JSONDecoder().decode(RegionMessage.self, from: body), message.region != region
         else { return nil }
         let peer = KnownRegions.Peer(
             region: message.region, endpoint: message.endpoint, authority: message.authority,
-            key: key, hasAnswered: true)
-        guard try known.current.peers.contains(peer) || KnownRegions.change(path, { $0.admit(peer) }) else {
-            return nil
-        }
+            key: keys[0], hasAnswered: true)
+        // Most messages change nothing, and need no lock on the file.
+        var updated = known.current
+        guard updated.admit(peer, invitation: keys[keys.count - 1]),
+            try updated == known.current
+                || KnownRegions.change(path, { $0.admit(peer, invitation: keys[keys.count - 1]) })
+        else { return nil }
         for (global, progress) in message.progress {
             followers[global, default: [:]][peer.region] = Heard(progress: progress, at: .now)
         }

@@ -45,7 +45,7 @@ struct PeerCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "invite",
             abstract: "Write an invitation file that lets one other region peer with this one.",
-            discussion: "Keep the file secret, and delete it after use: anyone who has it can impersonate that region.")
+            discussion: "Keep the file secret until it is used: anyone who has it can become a peer. It works once.")
 
         @Argument(help: "The file to write.") var file: String
         @OptionGroup var region: RegionOptions
@@ -89,20 +89,10 @@ struct PeerCommand: ParsableCommand {
                     "this region is not reachable from other machines",
                     remedy: "start it with `borealis up --network RANGE`")
             }
-            try KnownRegions.change(region.directory.peers) { known in
-                // A stale invitation must not replace a key that works.
-                if let old = known.peers.first(where: { $0.region == peer.region }), old.hasAnswered == true,
-                    old.key != peer.key
-                {
-                    throw RegionError(
-                        "\(peer.region) is already a peer",
-                        remedy: "to replace its key, first run `borealis peer remove \(peer.region)`")
-                }
-                known.peers.removeAll { $0.region == peer.region }
-                known.peers.append(peer)
-            }
+            try KnownRegions.change(region.directory.peers) { try $0.join(peer) }
             let end = ContinuousClock.now + Self.patience
-            while try KnownRegions.load(region.directory.peers).peers.first(where: { $0.key == peer.key })?.hasAnswered
+            while try KnownRegions.load(region.directory.peers).peers.first(where: { $0.region == peer.region })?
+                .hasAnswered
                 != true
             {
                 guard ContinuousClock.now < end else {
