@@ -231,8 +231,8 @@ def test_usage(api):
     own = api.instance("demo-1")["DBInstanceClass"]
     hours = until("a minute of usage is recorded", lambda: used("--from", "2020-01-01").get(own), SAMPLED, 1)
     # Each started minute counts exactly once.
-    assert hours["unit"] == "hours" and 1 <= round(hours["amount"] * 60) <= len(datapoints(
-        api.client("cloudwatch"), "VolumeBytesUsed", [{"Name": "DBClusterIdentifier", "Value": "demo"}])) + 1
+    first, last = (time.timestamp() // 60 for time in (api.cluster("demo")["ClusterCreateTime"], datetime.datetime.now()))
+    assert hours["unit"] == "hours" and 1 <= round(hours["amount"] * 60) <= last - first + 1
     assert used("--to", "2020-02-29") == {}
     assert own in api.region.command("usage", "--from", "2020-01-01").stdout
     for wrong in (["--from", "2026-02-30"], ["--from", "2020-03-01", "--to", "2020-02-01"]):
