@@ -69,7 +69,14 @@ class Regions:
         rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name, WaiterConfig={"Delay": 0.2, "MaxAttempts": 600})
 
     def switch_over(self, name):
-        self.rds[name].switchover_global_cluster(GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name))
+        def is_accepted():
+            try:
+                return self.rds[name].switchover_global_cluster(
+                    GlobalClusterIdentifier="world", TargetDbClusterIdentifier=self.arn(name))
+            except self.rds[name].exceptions.InvalidGlobalClusterStateFault as error:
+                # The primary's region may learn of a secondary's restart only after that is over.
+                assert "not currently replicating" in str(error), error
+        until(f"a switchover to {name} is accepted", is_accepted, 30, context=self.context)
         self.wait_primary(name)
 
     def fail_over(self, name):
