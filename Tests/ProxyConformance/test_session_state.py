@@ -163,6 +163,8 @@ def test_a_dblink_connection_does_not_outlive_its_client(cluster, end):
         if end == "error":
             with pytest.raises(psycopg.errors.InvalidTextRepresentation):
                 c.execute(f"SELECT {link}::int")
+            # Leaving during the state query would close the backend anyway.
+            c.execute("SELECT 1")
         else:
             c.execute(f"SELECT {link}")
             assert c.execute("SELECT dblink_get_connections()").fetchone() == (["mine"],)
