@@ -112,7 +112,7 @@ struct EngineSession: Sendable {
         switch kind {
         case .postgres:
             let verifier = Self.literal(PostgresEngine.passwordVerifier(of: password))
-            try run("ALTER ROLE \(user.quoted(by: "\"")) PASSWORD \(verifier);")
+            try run("ALTER ROLE \(PostgresLink.identifier(user)) PASSWORD \(verifier);")
         case .mariadb:
             // The health check account shares the password. The master user is changed last, because
             // `accepts(password:)` tests that account.

@@ -187,7 +187,7 @@ package final class PostgresLink: EngineLink {
     }
 
     static func literal(_ text: String) -> String { text.quoted(by: "'") }
-    static func identifier(_ text: String) -> String { text.quoted(by: "\"") }
+    package static func identifier(_ text: String) -> String { text.quoted(by: "\"") }
 
     static func startupMessage(user: String, database: String = "postgres", majorVersion: Int?) -> ByteBuffer {
         var pairs = [("user", user), ("database", database)] + settings.map { ($0.key, $0.value) }
