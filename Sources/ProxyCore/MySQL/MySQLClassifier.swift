@@ -50,11 +50,18 @@ public struct MySQLClassifier: Sendable {
                 effects.flags.formUnion([.changesInsertID, .calls])
                 returns = true
             }
+            // MariaDB runs CASE, FOR, IF, LOOP, REPEAT and WHILE outside routines too.
+            if scanner.isWord("case") { effects.flags.insert(.calls) }
+        case UInt8(ascii: "i"):
+            if scanner.isWord("if") { effects.flags.insert(.calls) }
+        case UInt8(ascii: "w"):
+            if scanner.isWord("while") { effects.flags.insert(.calls) }
         case UInt8(ascii: "e"):
             if scanner.isWord("execute") { return execute(&scanner, &effects) }
         case UInt8(ascii: "r"):
             if scanner.isWord("rollback") { return transactionEnd(.rollback, &scanner, &effects) }
             if scanner.isWord("rename") { effects.flags.formUnion([.definition, .renames]) }
+            if scanner.isWord("repeat") { effects.flags.insert(.calls) }
         case UInt8(ascii: "d"):
             if scanner.isWord("drop") { return drop(&scanner, &effects) }
             if scanner.isWord("deallocate") { return deallocate(&scanner, &effects) }
@@ -62,11 +69,13 @@ public struct MySQLClassifier: Sendable {
             if scanner.isWord("alter") { alter(scanner, &effects) }
         case UInt8(ascii: "l"):
             if scanner.isWord("lock") { return lock(&scanner, &effects) }
+            if scanner.isWord("loop") { effects.flags.insert(.calls) }
             returns = scanner.isWord("load")
         case UInt8(ascii: "u"):
             if scanner.isWord("unlock") { unlock(scanner, &effects) }
         case UInt8(ascii: "f"):
             if scanner.isWord("flush") { return flush(&scanner, &effects) }
+            if scanner.isWord("for") { effects.flags.insert(.calls) }
         case UInt8(ascii: "h"):
             if scanner.isWord("handler") { effects.pins.insert(.processState) }
         case UInt8(ascii: "b"):
@@ -81,12 +90,6 @@ public struct MySQLClassifier: Sendable {
         case UInt8(ascii: "g"):
             if scanner.isWord("get") { effects.flags.insert(.readsDiagnostics) }
         default: break
-        }
-        // MariaDB runs these outside routines too.
-        if scanner.isWord("if") || scanner.isWord("case") || scanner.isWord("loop") || scanner.isWord("while")
-            || scanner.isWord("repeat") || scanner.isWord("for")
-        {
-            effects.flags.insert(.calls)
         }
         body(&scanner, &effects, returns: returns)
     }
