@@ -76,13 +76,15 @@ extension Supervisor {
     /// JSON is YAML except for a few characters, which YAML forbids or takes for line breaks (YAML 1.1, 4.1). One of
     /// them in a password would make the proxy refuse every later change, including revocations.
     private static func yaml(_ json: Data) -> Data {
-        let text = String(decoding: json, as: UTF8.self).unicodeScalars.map { scalar in
+        var text = String.UnicodeScalarView()
+        for scalar in String(decoding: json, as: UTF8.self).unicodeScalars {
             switch scalar.value {
-            case 0x7F...0x9F, 0x2028, 0x2029, 0xFEFF, 0xFFFE, 0xFFFF: String(format: "\\u%04X", scalar.value)
-            default: String(scalar)
+            case 0x7F...0x9F, 0x2028, 0x2029, 0xFEFF, 0xFFFE, 0xFFFF:
+                text += String(format: "\\u%04X", scalar.value).unicodeScalars
+            default: text.append(scalar)
             }
         }
-        return Data(text.joined().utf8)
+        return Data(String(text).utf8)
     }
 
     /// Duplicates a proxy's listeners at their network addresses. Skips addresses that this machine does not have yet,
