@@ -174,18 +174,17 @@ package actor RegionLink {
     /// - Returns: nil if the client is not a known region
     func answer(_ body: Data, _ authorization: String, from address: String) async throws -> Data? {
         let keys = authorization.dropFirst(RegionMessage.scheme.count).split(separator: " ").prefix(2).map(String.init)
-        guard authorization.hasPrefix(RegionMessage.scheme), keys.contains(where: known.current.isGood),
+        let current = known.current
+        guard authorization.hasPrefix(RegionMessage.scheme), keys.contains(where: current.isGood),
             let message = try? JSONDecoder().decode(RegionMessage.self, from: body), message.region != region
         else { return nil }
         let peer = KnownRegions.Peer(
             region: message.region, endpoint: message.endpoint, authority: message.authority,
             key: keys[0], hasAnswered: true)
+        func admit(to regions: inout KnownRegions) -> Bool { regions.admit(peer, invitation: keys[keys.count - 1]) }
         // Most messages change nothing, and need no lock on the file.
-        var updated = known.current
-        guard updated.admit(peer, invitation: keys[keys.count - 1]),
-            try updated == known.current
-                || KnownRegions.change(path, { $0.admit(peer, invitation: keys[keys.count - 1]) })
-        else { return nil }
+        var updated = current
+        guard admit(to: &updated), try updated == current || KnownRegions.change(path, admit) else { return nil }
         for (global, progress) in message.progress {
             followers[global, default: [:]][peer.region] = Heard(progress: progress, at: .now)
         }

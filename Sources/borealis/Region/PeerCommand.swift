@@ -91,10 +91,12 @@ struct PeerCommand: ParsableCommand {
             }
             try KnownRegions.change(region.directory.peers) { try $0.join(peer) }
             let end = ContinuousClock.now + Self.patience
-            while try KnownRegions.load(region.directory.peers).peers.first(where: { $0.region == peer.region })?
-                .hasAnswered
-                != true
-            {
+            func hasAnswered() throws -> Bool {
+                try KnownRegions.load(region.directory.peers).peers.contains {
+                    $0.region == peer.region && $0.hasAnswered
+                }
+            }
+            while try !hasAnswered() {
                 guard ContinuousClock.now < end else {
                     throw RegionError(
                         "\(peer.region) does not answer at \(peer.endpoint)",
