@@ -22,6 +22,8 @@ public struct SafetyRules: Hashable, Sendable {
     public var tenureHonoursPromise = true
     /// A VDL counts only at a segment whose truncations are as new as the sender's.
     public var vdlNeedsTenure = true
+    /// A VDL is journaled only once those truncations are on disk.
+    public var tenureBeforeJournaledVDL = true
     /// A recovering driver's repairs are refused once a newer driver has claimed.
     public var fenceRepairs = true
     /// During a change of members a quorum is needed in both sets.
@@ -43,5 +45,6 @@ public struct SafetyRules: Hashable, Sendable {
         ("tenureHonoursPromise", \.tenureHonoursPromise), ("vdlNeedsTenure", \.vdlNeedsTenure),
         ("fenceRepairs", \.fenceRepairs), ("bothSetsDuringChange", \.bothSetsDuringChange),
         ("catchUpBeforeFinish", \.catchUpBeforeFinish), ("forgetfulNodesStayOut", \.forgetfulNodesStayOut),
+        ("tenureBeforeJournaledVDL", \.tenureBeforeJournaledVDL),
     ]
 }

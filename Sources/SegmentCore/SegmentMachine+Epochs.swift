@@ -38,7 +38,7 @@ extension SegmentMachine {
         }
         if offered.stamp > tenure.stamp {
             adopt(offered)
-            persist(.tenure(offered), into: &actions)
+            tenureToken = persist(.tenure(offered), into: &actions)
             annul(into: &actions)
         }
         if fromDriver { answer(.installed, to: peer, into: &actions) }

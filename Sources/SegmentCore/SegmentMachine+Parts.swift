@@ -88,6 +88,10 @@ extension SegmentMachine {
         if vdl > knownVDL, epoch <= tenure.epoch || !rules.vdlNeedsTenure { knownVDL = vdl }
     }
 
+    /// The VDL for a part's record. A torn write could keep that record and lose the tenure's, and the parts that the
+    /// tenure annuls would then be replayed as history.
+    private var journaledVDL: LSN { tenureToken <= flushedToken || !rules.tenureBeforeJournaledVDL ? knownVDL : .zero }
+
     // MARK: - The store
 
     /// Stores a part in the chain or in `loose`. O(1) if parts arrive in order.
@@ -101,7 +105,7 @@ extension SegmentMachine {
         if header.epoch < tenure.epoch, isAnnulled(header) { return .refused }
         let end = chainEnd
         if header.previous == end {
-            let token = isOnDisk ? 0 : persist(.batch(header, vdl: knownVDL), into: &actions)
+            let token = isOnDisk ? 0 : persist(.batch(header, vdl: journaledVDL), into: &actions)
             if !lost.isEmpty { lost.removeAll { $0.end == header.end } }
             chain.append(Entry(header: header, token: token))
             if !loose.isEmpty { absorb(into: &actions) }
@@ -118,7 +122,7 @@ extension SegmentMachine {
         if index < loose.count, loose[index].header.end == header.end {
             return isDurable(loose[index]) ? .durable : .underWay(loose[index].token)
         }
-        let token = isOnDisk ? 0 : persist(.batch(header, vdl: knownVDL), into: &actions)
+        let token = isOnDisk ? 0 : persist(.batch(header, vdl: journaledVDL), into: &actions)
         if !lost.isEmpty { lost.removeAll { $0.end == header.end } }
         loose.insert(Entry(header: header, token: token), at: index)
         return .underWay(token)

@@ -13,9 +13,10 @@ public import VolumeModel
 /// 4. *History.* What ends at or below min(SCL, `knownVDL`) is the volume's history for ever. `knownVDL` is taken only
 ///    from a sender whose tenure is not newer than ours, because under older truncations an annulled part looks alive.
 ///
-/// Everything that answers "it is on disk" waits in a queue for `flushed`; records reach the disk in token order. The
-/// host calls one method at a time and performs the actions in order. Sources: Verbitski et al., SIGMOD 2017 section 3
-/// (SCL, gossip) and SIGMOD 2018 sections 2 to 4 (epochs, truncation, membership).
+/// Everything that answers "it is on disk" waits in a queue for `flushed`. Records are flushed in token order, but a
+/// crash may keep any subset of the unflushed ones. The host calls one method at a time and performs the actions in
+/// order. Sources: Verbitski et al., SIGMOD 2017 section 3 (SCL, gossip) and SIGMOD 2018 sections 2 to 4 (epochs,
+/// truncation, membership).
 public struct SegmentMachine: Sendable {
     public let volume: VolumeID
     public let group: GroupID
@@ -48,6 +49,8 @@ public struct SegmentMachine: Sendable {
 
     var lastToken: UInt64 = 0
     var flushedToken: UInt64 = 0
+    /// The token of the tenure's record.
+    var tenureToken: UInt64 = 0
     /// What `flushedToken` was at the last tick and at the one before.
     var tickTokens: (last: UInt64, previous: UInt64) = (0, 0)
     /// For how many more ticks the writer is assumed to be appending to this segment.

@@ -7,7 +7,7 @@ internal import VolumeModel
 
 /// A segment's host: its journal, its payloads and its layers.
 ///
-/// A crash loses a suffix of the journal's unflushed records. A record can rot, which is detected when it is read at
+/// A crash loses any of the journal's unflushed records. A record can rot, which is detected when it is read at
 /// start-up or for a peer. Control records do not rot, because a real disk stores them twice.
 final class SimulatedSegment {
     struct Record {
@@ -54,9 +54,15 @@ final class SimulatedSegment {
         }
     }
 
-    /// Simulates a power failure in which only `kept` of the unflushed records reached the disk.
-    func crash(keeping kept: Int) {
-        journal.removeLast(journal.count - flushed - kept)
+    var hasPartsAfterUnflushedTenure: Bool {
+        journal[flushed...].drop { if case .tenure = $0.record { false } else { true } }
+            .contains { if case .batch = $0.record { true } else { false } }
+    }
+
+    /// Simulates a power failure in which only some of the unflushed records reached the disk.
+    /// - Parameter kept: their positions among the unflushed ones, ascending
+    func crash(keeping kept: [Int]) {
+        journal[flushed...] = kept.map { journal[flushed + $0] }[...]
         flushed = journal.count
         flushing = flushed
     }

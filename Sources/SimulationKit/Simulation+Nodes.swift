@@ -144,7 +144,9 @@ extension Simulation {
         mix(2, UInt64(index))
         let node = nodes[index]
         guard node.life == life, node.isUp else { return }
-        if !isHealed, random.chance(1, in: 4000) {
+        // A write is most dangerous to tear if it has a tenure and parts that rely on it.
+        let isDelicate = node.segments.contains { $0?.hasPartsAfterUnflushedTenure == true }
+        if !isHealed, random.chance(1, in: isDelicate ? 8 : 4000) {
             // It is unknown what a failed flush wrote, so the host restarts and rereads its disk.
             totals.failedFlushes += 1
             return crash(index, for: random.pick(2000...60000))
@@ -177,8 +179,10 @@ extension Simulation {
         for (place, segment) in node.segments.enumerated() {
             guard let segment else { continue }
             let open = segment.journal.count - segment.flushed
-            let kept = open > 0 && !losingAll ? random.pick(0...open) : 0
-            totals.tornRecords += open - kept
+            var kept = Array(0..<(open > 0 && !losingAll ? random.pick(0...open) : 0))
+            // A device may store the blocks of one write in any order.
+            if kept.count > 1, random.chance(1, in: 2) { kept.removeAll { _ in random.chance(1, in: 2) } }
+            totals.tornRecords += open - kept.count
             if case .written = segment.compaction { totals.crashedSteps += 1 }
             segment.crash(keeping: kept)
             segment.restart()

@@ -214,6 +214,22 @@ private typealias F = SegmentFixture
         #expect(segment.machine.complete == LSN(0))
     }
 
+    @Test(arguments: [true, false])
+    func `a torn write that loses a tenure does not make its annulled parts history`(ruleIsOn: Bool) {
+        var rules = SafetyRules.all
+        rules.tenureBeforeJournaledVDL = ruleIsOn
+        var segment = F(rules: rules)
+        _ = segment.append(F.part(1, 0, 10))
+        _ = segment.append(F.part(1, 10, 20), vdl: 10)
+        _ = segment.flush()
+        let tenure = F.tenure(2, from: 10, bound: 100, after: F.tenure(1).truncations)
+        _ = segment.tell(.install(tenure))
+        _ = segment.append(F.part(2, 100, 110, previous: 10), vdl: 110)
+        var restarted = SegmentMachine(volume: F.volume, group: .namespace, node: F.nodes[0], rules: rules)
+        for record in segment.journal where record != .tenure(tenure) { restarted.replay(record) }
+        #expect(restarted.complete == LSN(ruleIsOn ? 10 : 20))
+    }
+
     @Test(arguments: [
         Tenure(membership: Membership(epoch: MembershipEpoch(9), sets: []), revision: 9),
         F.tenure(5, from: 10, bound: 5),

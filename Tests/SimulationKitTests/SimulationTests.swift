@@ -65,11 +65,12 @@ private func options(_ rule: String? = nil, _ value: String = "off") -> Simulati
         ("stopAtHoles", "off"), ("repairBeforeTruncation", "off"), ("jumpOverAllocations", "off"),
         ("vdlNeedsTenure", "off"), ("cutBelowVDL", "off"), ("collectionHonoursPins", "off"),
         ("discardOvertakenSteps", "off"), ("refuseLatePins", "off"), ("graceAfterRestart", "off"),
-        ("readNeedsSCL", "off"),
+        ("readNeedsSCL", "off"), ("tenureBeforeJournaledVDL", "off"),
     ])
     func `disabling a safety rule causes a detected violation`(rule: String, value: String) {
-        // Without this rule, only one seed in a thousand loses data, so the search starts at a known one.
-        let seeds: ClosedRange<UInt64> = rule == "repairBeforeTruncation" ? 937...6000 : 1...500
+        // Without one of these rules, only about one seed in a thousand fails, so the search starts at a known one.
+        let known: [String: UInt64] = ["repairBeforeTruncation": 217, "tenureBeforeJournaledVDL": 504]
+        let seeds = known[rule].map { $0...6000 } ?? 1...500
         let isUnsafe = seeds.lazy.map { Simulation.run(seed: $0, options: options(rule, value)) }
             .contains { $0.violation != nil && !$0.isStalled }
         #expect(isUnsafe, "no safety violation in seeds \(seeds) without \(rule)")
