@@ -161,27 +161,33 @@ package final class StorageHost: Sendable {
     package func append(_ parts: [AppendedPart], vdl: LSN, connection: UInt64) {
         awaitLayers()
         state.withLock { state in
-            for part in parts {
-                // The nodes' shared tail takes the payload once.
-                var taker: HostedSegment?
-                for node in part.nodes where state.hears(node) {
-                    let id = SegmentID(volume: part.header.volume, group: part.header.group, node: node)
-                    guard let segment = state.segments[id] else {
-                        state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.noSegment)))
-                        continue
-                    }
-                    if segment.passesOver(part.header) { continue }
-                    if taker == nil { state.keep(part.payload, of: part.header, in: segment.tail) }
-                    taker = segment
-                    withMachine(segment, payload: part.payload, in: &state) { machine, actions in
-                        machine.append(
-                            part.header, vdl: vdl, under: part.membership, from: .driver(connection), into: &actions)
-                    }
-                }
-                if let taker { state.release(part.header, of: taker) }
-            }
+            for part in parts { accept(part, vdl: vdl, connection: connection, in: &state) }
         }
         settle()
+    }
+
+    /// Like `append`, but for callers with several messages: they call `awaitLayers` before, and `settle` after.
+    func take(_ part: AppendedPart, vdl: LSN, connection: UInt64) {
+        state.withLock { state in accept(part, vdl: vdl, connection: connection, in: &state) }
+    }
+
+    private func accept(_ part: AppendedPart, vdl: LSN, connection: UInt64, in state: inout State) {
+        // The nodes' shared tail takes the payload once.
+        var taker: HostedSegment?
+        for node in part.nodes where state.hears(node) {
+            let id = SegmentID(volume: part.header.volume, group: part.header.group, node: node)
+            guard let segment = state.segments[id] else {
+                state.answers.append(SegmentAnswer(driver: connection, id: id, reply: .refused(.noSegment)))
+                continue
+            }
+            if segment.passesOver(part.header) { continue }
+            if taker == nil { state.keep(part.payload, of: part.header, in: segment.tail) }
+            taker = segment
+            withMachine(segment, payload: part.payload, in: &state) { machine, actions in
+                machine.append(part.header, vdl: vdl, under: part.membership, from: .driver(connection), into: &actions)
+            }
+        }
+        if let taker { state.release(part.header, of: taker) }
     }
 
     /// Any other message to a segment. `create`: a driver's install makes the segment if the node has none.
@@ -400,7 +406,7 @@ package final class StorageHost: Sendable {
     package func disconnect(_ connection: UInt64) { state.withLock { $0.sinks[connection] = nil } }
 
     /// Holds an appender back while the layers are behind.
-    private func awaitLayers() {
+    func awaitLayers() {
         while tailBytes.load(ordering: .relaxed) > configuration.tailBytesMax,
             !isLayeringStuck.load(ordering: .relaxed),
             !isStopping.load(ordering: .relaxed)

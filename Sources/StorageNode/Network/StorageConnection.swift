@@ -27,10 +27,10 @@ final class StorageConnection {
         self.link = link
     }
 
-    /// Handles the frames with a single journal flush. Returns false if the connection must be closed.
+    /// Handles the frames in order, with a single journal flush. Returns false if the connection must be closed.
     func take(_ frames: [Frame]) -> Bool {
-        var parts: [StorageHost.AppendedPart] = []
-        var (latest, hasMessages) = (LSN.zero, false)
+        var (hasParts, hasMessages) = (false, false)
+        defer { if hasParts || hasMessages { host.settle() } }
         for frame in frames {
             switch frame {
             case .hello(let version, let role):
@@ -45,9 +45,12 @@ final class StorageConnection {
                 guard host.awaitWitnesses() else { return false }
                 connect()
             case .append(let nodes, let header, let vdl, let membership, let payload):
-                guard payload.checksum == header.payloadCRC else { continue }
-                parts.append(.init(header: header, payload: payload.compacted, membership: membership, nodes: nodes))
-                latest = max(latest, vdl)
+                guard let driver, payload.checksum == header.payloadCRC else { continue }
+                if !hasParts { host.awaitLayers() }
+                hasParts = true
+                host.take(
+                    .init(header: header, payload: payload.compacted, membership: membership, nodes: nodes), vdl: vdl,
+                    connection: driver)
             case .message(let volume, let group, let to, let from, let create, let message, let received):
                 let payload = received?.compacted
                 let id = SegmentID(volume: volume, group: group, node: to)
@@ -60,11 +63,6 @@ final class StorageConnection {
             case .call(let request, let call): answer(request, call)
             case .reply, .result, .piece: return false
             }
-        }
-        if !parts.isEmpty, let driver {
-            host.append(parts, vdl: latest, connection: driver)
-        } else if hasMessages {
-            host.settle()
         }
         return true
     }

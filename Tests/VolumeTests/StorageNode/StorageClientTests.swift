@@ -5,8 +5,10 @@ import Glibc
 import InMemoryLogging
 import Logging
 import NIOCore
+import SegmentCore
 import StorageNode
 import StorageWire
+import Synchronization
 import Testing
 import VolumeModel
 
@@ -158,6 +160,36 @@ import VolumeModel
             try #require(isConnected.wait(.seconds(30)))
             client.send(Frame.hello(version: 99, .tool))
             try until { log.entries.contains { $0.metadata["version"]?.description == "99" } }
+        }
+    }
+
+    @Test func `a claim does not overtake the append that was sent with it`() throws {
+        let (listener, port) = try Self.listen()
+        close(listener)
+        try HostFixture.run(port: port) { fixture in
+            let (volume, node) = (HostFixture.volume, HostFixture.a1)
+            fixture.install(HostFixture.both, on: node)
+            let address = PeerAddress(nodes: HostFixture.both, host: "127.0.0.1", port: port)
+            let isConnected = Latch()
+            let report = Mutex<SegmentReport?>(nil)
+            let client = try StorageClient(
+                address, role: .driver, security: .plain, onConnect: { if $0 { isConnected.open() } },
+                onReply: { answers in
+                    for case .report(let found) in answers.map(\.reply) { report.withLock { $0 = found } }
+                })
+            client.start()
+            defer { client.close() }
+            try #require(isConnected.wait(.seconds(30)))
+            let part = fixture.part(after: .zero, to: [node])
+            let frames: [Frame] = [
+                .append(nodes: [node], part.header, vdl: .zero, membership: part.membership, payload: part.payload),
+                .message(
+                    volume, fixture.group, to: node, from: nil, create: false, .claim(VolumeEpoch(2), claimant: 7),
+                    payload: nil),
+            ]
+            client.send { buffer in for frame in frames { frame.write(to: &buffer) } }
+            try until { report.withLock { $0 != nil } }
+            #expect(report.withLock { $0?.headers } == [part.header])
         }
     }
 

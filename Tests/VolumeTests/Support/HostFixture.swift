@@ -86,6 +86,16 @@ struct HostFixture {
         after previous: LSN, from start: LSN? = nil, vdl: LSN? = nil, membership: UInt32 = 1,
         participants: [GroupID] = [], to nodes: [NodeID]
     ) throws -> LSN {
+        let part = part(after: previous, from: start, membership: membership, participants: participants, to: nodes)
+        host.append([part], vdl: vdl ?? previous, connection: connection)
+        return part.header.end
+    }
+
+    /// The part that `append` would send.
+    func part(
+        after previous: LSN, from start: LSN? = nil, membership: UInt32 = 1, participants: [GroupID] = [],
+        to nodes: [NodeID]
+    ) -> StorageHost.AppendedPart {
         let start = start ?? previous
         var encoder = RecordEncoder(reusing: ByteBuffer())
         let end = Self.write(&encoder, at: start)
@@ -95,10 +105,7 @@ struct HostFixture {
         let payload = PartSealer(group: group, dataKey: Self.key).seal(encoder.buffer, header)
         header.payloadBytes = UInt32(payload.readableBytes)
         header.payloadCRC = payload.checksum
-        host.append(
-            [.init(header: header, payload: payload, membership: header.membershipEpoch, nodes: nodes)],
-            vdl: vdl ?? previous, connection: connection)
-        return end
+        return .init(header: header, payload: payload, membership: header.membershipEpoch, nodes: nodes)
     }
 
     /// Appends several parts and then declares them all durable.
