@@ -2,8 +2,31 @@
 
 internal import Glibc
 
-/// Directory listings that are complete or throw. Foundation mistakes a disk error for the end of the directory.
+/// What Foundation cannot do with directories: make them durable, and tell a disk error from the end of a listing.
 package enum Directory {
+    /// Creates a directory durably, unless it exists. Its parent must exist.
+    package static func make(_ path: String, mode: UInt32 = 0o700) throws(FileError) {
+        guard mkdir(path, mode) == 0 else {
+            if errno == EEXIST { return }
+            throw FileError("create", path)
+        }
+        do { try sync(path + "/..") } catch {
+            // The parent may be unreadable, or on a network file system that cannot sync directories.
+            if error.errno == EACCES || error.errno == EINVAL { return }
+            // A retry would take it for durable.
+            rmdir(path)
+            throw error
+        }
+    }
+
+    /// Makes the names in a directory durable.
+    package static func sync(_ path: String) throws(FileError) {
+        let fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard fd >= 0 else { throw FileError("open", path) }
+        defer { close(fd) }
+        guard fsync(fd) == 0 else { throw FileError("sync", path) }
+    }
+
     /// The names in a directory, sorted, without `.` and `..`.
     package static func names(in path: String) throws(FileError) -> [String] {
         guard let stream = opendir(path) else { throw FileError("list", path) }

@@ -59,14 +59,6 @@ package enum PrivateFile {
         return try body()
     }
 
-    /// Makes the names in a directory durable.
-    package static func syncDirectory(_ path: String) throws {
-        let fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard fd >= 0 else { throw FileError("open", path) }
-        defer { close(fd) }
-        guard fsync(fd) == 0 else { throw FileError("sync", path) }
-    }
-
     private static func writeAll(_ bytes: UnsafeRawBufferPointer, to fd: Int32, path: String) throws {
         var rest = bytes
         while let base = rest.baseAddress, !rest.isEmpty {

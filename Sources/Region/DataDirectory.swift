@@ -166,9 +166,10 @@ package struct DataDirectory: Sendable {
         if access(path, F_OK) != 0 {
             let parent = (path as NSString).deletingLastPathComponent
             if parent.count > 1, access(parent, F_OK) != 0 { try make(parent, mode: 0o711) }
-            guard mkdir(path, mode) == 0 || errno == EEXIST else {
+            do { try Directory.make(path, mode: mode) } catch {
+                if error.errno == ENOSPC { throw error }
                 throw RegionError(
-                    "cannot create \(path): \(String(cString: strerror(errno)))",
+                    "cannot create \(path): \(String(cString: strerror(error.errno)))",
                     remedy: "choose another directory with --data")
             }
         }

@@ -95,13 +95,13 @@ package final class StreamStore: Sendable {
     /// Creates a stream's next file. After a crash, the previous file may end in a partial record.
     private func begin(_ stream: String, after last: Part?) throws -> String {
         let folder = "\(directory)/\(stream)"
-        try FileManager.default.createDirectory(
-            atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+        try Directory.make(directory)
+        try Directory.make(folder)
         let start = last?.end ?? Int(Timestamp.now.milliseconds) * 1000
         let path = "\(folder)/\(start)"
         // An empty last file is reused.
         guard last?.path != path else { return path }
-        if last == nil { try PrivateFile.syncDirectory(directory) }
+        if last == nil { try Directory.sync(directory) }
         try PrivateFile.write(Data(), to: path)
         return path
     }

@@ -38,7 +38,7 @@ package struct AuditWriter: Sendable {
     @discardableResult
     package mutating func append(_ records: [AuditRecord]) throws -> Bool {
         guard let day = records.first?.day else { return false }
-        mkdir(log.directory, 0o700)
+        try Directory.make(log.directory)
         var end = try findEnd() ?? End(file: AuditFile(day: day, number: 1), bytes: 0)
         if end.file.day < day {
             end.file = AuditFile(day: day, number: 1)
@@ -105,7 +105,7 @@ package struct AuditWriter: Sendable {
         do {
             try handle.write(contentsOf: lines)
             try handle.synchronize()
-            if offset == 0 { try PrivateFile.syncDirectory(log.directory) }
+            if offset == 0 { try Directory.sync(log.directory) }
         } catch {
             // The whole batch is retried later.
             try? handle.truncate(atOffset: UInt64(offset))

@@ -183,13 +183,19 @@ package final class Journal {
     package func makeRoom(checkpoint: [JournalEntry], released: (SegmentID) -> LSN?) throws(StorageFailure) {
         closeFile()
         guard let oldest = older.first, Self.isReleased(oldest.ends, released) else { return }
-        do { try startFile(checkpoint: checkpoint, made: createEmptyFile) } catch {
+        do { try startFile(checkpoint: checkpoint, made: Self.createEmptyFile) } catch {
             // Otherwise each retry would leave a file.
             if current.take() != nil { unlink(path(of: sequence)) }
             throw error
         }
         closeFile()
         recycle(released: released)
+    }
+
+    private static func createEmptyFile(_ path: String) throws(StorageFailure) {
+        let fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard fd >= 0 else { throw StorageFailure("create", path: path, errno: errno) }
+        close(fd)
     }
 
     private func closeFile() {
@@ -211,9 +217,9 @@ package final class Journal {
         var header = ByteBuffer()
         header.writeMultipleIntegers(JournalEntry.magic, UInt32(1), next, endianness: .little)
         header.writeRepeatingByte(0, count: Self.headerBytes - header.readableBytes)
-        var failure = write(checkpoint ?? [], after: header, to: file)
-        if failure == 0 { failure = syncDirectory(directory) }
+        let failure = write(checkpoint ?? [], after: header, to: file)
         guard failure == 0 else { throw StorageFailure("start journal file \(next)", path: path, errno: failure) }
+        do { try Directory.sync(directory) } catch { throw StorageFailure(file: error) }
         if checkpoint != nil { self.checkpoint = (next, UInt64(offset), bytesWritten) }
     }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+internal import Files
 internal import Locks
 internal import Logging
 internal import NIOCore
@@ -22,8 +23,7 @@ extension StorageHost {
     func loadLineage() throws {
         guard let file = try LineageFile.read(from: lineagePath) else { return }
         // The last process may have died between the file's rename and this sync.
-        let error = syncDirectory(configuration.directory)
-        guard error == 0 else { throw StorageFailure("sync", path: configuration.directory, errno: error) }
+        try Directory.sync(configuration.directory)
         lineageFile.withLock { $0 = file }
         state.withLock { $0.rolledBack = file.rolledBack }
     }

@@ -39,3 +39,12 @@ extension Disk {
         } ?? false
     }
 }
+
+/// Creates a directory and its missing parents, durably.
+func makeDirectory(_ path: String) throws(StorageFailure) {
+    var parent = path.hasPrefix("/") ? "/" : "./"
+    for part in path.split(separator: "/") {
+        do { try Directory.make(parent + part) } catch { throw StorageFailure(file: error) }
+        parent += part + "/"
+    }
+}

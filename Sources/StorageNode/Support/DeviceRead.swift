@@ -4,28 +4,6 @@ internal import Files
 internal import Glibc
 internal import NIOCore
 
-// Small POSIX helpers; each reports errno rather than throwing where a caller wants to go on.
-
-/// Creates a directory and its missing parents, durably.
-func makeDirectory(_ path: String) throws(StorageFailure) {
-    var parent = path.hasPrefix("/") ? "/" : "./"
-    for part in path.split(separator: "/") {
-        let child = parent + part
-        let isNew = mkdir(child, 0o700) == 0
-        let error = isNew ? syncDirectory(parent) : errno
-        // A retry would take it for durable.
-        if isNew, error != 0 { rmdir(child) }
-        guard error == 0 || error == EEXIST else { throw StorageFailure("create directory", path: child, errno: error) }
-        parent = child + "/"
-    }
-}
-
-func createEmptyFile(_ path: String) throws(StorageFailure) {
-    let fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-    guard fd >= 0 else { throw StorageFailure("create", path: path, errno: errno) }
-    close(fd)
-}
-
 /// How many of the blocks that a device cannot read are replaced with zeros. More are an error.
 package enum Patching {
     case never
@@ -112,10 +90,3 @@ private func readDevice(
 
 /// The size of the block that is zero-filled around an unreadable byte.
 private let unreadableBytes = 4096
-
-func syncDirectory(_ path: String) -> Int32 {
-    let fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-    guard fd >= 0 else { return errno }
-    defer { close(fd) }
-    return fsync(fd) == 0 ? 0 : errno
-}
