@@ -12,7 +12,8 @@ package final class SQLiteStateStore: StateStore {
         do {
             var configuration = Configuration()
             configuration.busyMode = .timeout(5)
-            configuration.prepareDatabase { db in try db.execute(sql: "PRAGMA synchronous = FULL") }
+            // A commit removes the rollback journal, and FULL would not sync that: sqlite.org/pragma.html.
+            configuration.prepareDatabase { db in try db.execute(sql: "PRAGMA synchronous = EXTRA") }
             let fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
             if fd >= 0 { close(fd) }
             database = try DatabaseQueue(path: path, configuration: configuration)
