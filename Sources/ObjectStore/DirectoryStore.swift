@@ -70,6 +70,9 @@ package struct DirectoryStore: ObjectStore {
 
     package func remove(_ name: String) throws {
         guard unlink(path(name)) == 0 || errno == ENOENT else { throw ObjectStoreError.system("remove", path(name)) }
+        // Otherwise it could reappear, without the objects that it refers to. A concurrent removal may take the folder.
+        let parent = Self.folder(of: path(name))
+        do { try sync(parent) } catch  where PrivateFile.isAbsent(parent) {}
         // Remove directories that have become empty.
         var folder = name[...]
         while let end = folder.lastIndex(of: "/") {

@@ -58,7 +58,8 @@ package struct DataDirectory: Sendable {
     package var ownInvitation: String { "\(path)/host.json" }
     var heartbeat: String { "\(path)/supervisor.json" }
     var probe: String { "\(path)/probe" }
-    package var keyring: String { "\(path)/keys/keyring.json" }
+    var keys: String { "\(path)/keys" }
+    package var keyring: String { "\(keys)/keyring.json" }
     package var tls: String { "\(path)/tls" }
     package var run: String { "\(path)/run" }
     package var lock: String { "\(path)/lock" }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 internal import Engines
+internal import Files
 package import Foundation
 
 /// The files that accompany settings sent to another machine.
@@ -34,8 +35,10 @@ package struct Parcel: Codable, Hashable, Sendable {
                     "\(place) is outside the data directory", remedy: "use the same borealis version on both machines")
             }
             let path = "\(directory.path)/\(place)"
-            try directory.make((path as NSString).deletingLastPathComponent, mode: 0o700)
-            try ConfigurationFile.write(content, to: path)
+            let parent = (path as NSString).deletingLastPathComponent
+            try directory.make(parent, mode: 0o700)
+            // An earlier attempt may have failed after its rename.
+            if try !ConfigurationFile.write(content, to: path) { try Directory.sync(parent) }
         }
     }
 }

@@ -20,7 +20,7 @@ package enum ConfigurationFile {
         try write(try encoder.encode(settings), to: path)
     }
 
-    /// Skips the write if the content is unchanged and thus already durable: a failover waits for all processes' files.
+    /// Skips the write if the content is unchanged: a failover waits for all processes' files.
     /// - Returns: whether the content changed
     @discardableResult
     static func write(_ data: Data, to path: String) throws -> Bool {

@@ -67,6 +67,8 @@ struct RegionSetup {
         try directory.prepare()
         if let old = options.keyring { try Self.take(keyring: old, into: directory, isNew: isNew) }
         keyring = try LocalKeyring(path: directory.keyring, create: isNew)
+        // The last supervisor may have died before a rotated ring was durable, and this one will rewrap under it.
+        try Directory.sync(directory.keys)
         metadata = try MetadataStore(path: directory.metadata)
         try CopyCheck(directory: directory, metadata: metadata).run(backups: options.backups)
         // Discard clones that were in progress when the region stopped.
