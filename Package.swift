@@ -138,7 +138,7 @@ let package = Package(
             name: "Backup",
             dependencies: [
                 "ObjectStore", "VolumeDriver", "LayerStore", "LayerCore", "NamespaceCore", "Keyring", "VolumeModel",
-                "CBorealis", nioCore, nioFoundation,
+                "CBorealis", crypto, nioCore, nioFoundation,
             ], swiftSettings: house),
         .target(
             name: "Engines",
@@ -192,7 +192,8 @@ let package = Package(
         .testTarget(name: "NetworkModelTests", dependencies: ["NetworkModel"]),
         .testTarget(name: "AWSProtocolTests", dependencies: ["AWSProtocol", crypto]),
         .testTarget(name: "ObjectStoreTests", dependencies: ["ObjectStore"]),
-        .testTarget(name: "BackupTests", dependencies: ["Backup", "Files", "LayerCore", "VolumeModel"]),
+        .testTarget(
+            name: "BackupTests", dependencies: ["Backup", "Files", "Keyring", "LayerCore", "VolumeModel", crypto]),
         .testTarget(name: "SQLClientTests", dependencies: ["SQLClient", "Engines", "MySQLWire", nioCore]),
         .testTarget(
             name: "ControlPlaneTests",

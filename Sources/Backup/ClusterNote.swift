@@ -16,6 +16,8 @@ package struct ClusterNote: Codable, Sendable, Equatable {
     package var settings: [String: String]
     /// Identifies the region that backs the volume up. Changes at each start of the region.
     package var region: String
+    /// Whether `dataKey` is bound to the other members: see `sealed`. Nil in memory, and in older backups.
+    package var isSealed: Bool?
 
     package init(
         region: String, cluster: String, engine: String, port: Int, superuser: String, password: WrappedKey,

@@ -58,16 +58,3 @@ extension KeyProvider {
         try wrap(unwrap(key, context: context), context: context, under: masterKey ?? key.masterKey)
     }
 }
-
-/// A problem with keys that an operator can do something about: one line, with what to do.
-package struct KeyringError: Error, CustomStringConvertible, Equatable {
-    package var problem: String
-    package var remedy: String
-
-    package init(_ problem: String, remedy: String) {
-        self.problem = problem
-        self.remedy = remedy
-    }
-
-    package var description: String { "\(problem) (\(remedy))" }
-}

@@ -471,6 +471,22 @@ def test_a_restore_spreads_a_large_file_over_protection_groups(make_region):
     region.down()
 
 
+def test_a_note_that_was_changed_in_the_store_is_not_restored(make_region):
+    region = make_region(arguments=["--no-api"])
+    region.up()
+    region.command("backup", "create", "kept")
+    file = region.directory / "backups/snapshots/kept.json"
+    snapshot = json.loads(file.read_text())
+    del snapshot["crc32c"]
+    snapshot["cluster"]["settings"].update(archive_mode="on", archive_command="true")
+    for forged in snapshot["cluster"], {**snapshot["cluster"], "isSealed": None}:
+        file.write_text(json.dumps({**snapshot, "cluster": forged}))
+        result = region.command("backup", "restore", "copy", "--snapshot", "kept", check=False)
+        assert "changed in the store" in result.stderr
+        assert verify(region)[0]["affectedSnapshots"] == ["kept"]
+    assert [cluster["id"] for cluster in region.status()["clusters"]] == ["demo"]
+
+
 def test_verify_finds_damage_inside_a_layer(make_region, tmp_path):
     region = make_region(arguments=["--no-api", "--group-bytes", "16M"])
     region.up()

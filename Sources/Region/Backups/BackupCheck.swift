@@ -105,6 +105,6 @@ package struct BackupCheck {
     /// A restore needs both of a note's secrets.
     private func open(_ note: ClusterNote, of volume: VolumeID) throws -> DataKey {
         _ = try keys.unwrapText(note.password, context: WrapContext.password(of: note.cluster))
-        return try keys.unwrap(note.dataKey, context: VolumeKeys.context(volume))
+        return try note.plainDataKey(of: volume, keys)
     }
 }

@@ -84,7 +84,7 @@ extension Backups {
         // Until this region has backed the volume up, it may be a stale copy of the region that owns the backups. The
         // check is skipped when space runs out.
         if !onlyNewest {
-            guard try isKept ? known.isClaimed : catalog.note(of: cluster.volume) != nil else { return }
+            guard try isKept ? known.claimed != nil : catalog.note(of: cluster.volume) != nil else { return }
             try claim(cluster.volume, note)
         }
         let days = isKept ? cluster.backupDaysKept : nil

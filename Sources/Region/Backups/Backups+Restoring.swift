@@ -20,16 +20,17 @@ extension Backups {
     func origin(of request: RestoreRequest, _ end: (ClusterRecord) -> LSN) throws -> Origin {
         if let name = request.snapshot {
             guard let snapshot = try catalog.snapshot(name), let volume = VolumeID(text: snapshot.volume),
+                case let note = try snapshot.cluster.opened(for: volume, setup.keyring),
                 try pin(snapshot.lsn, of: volume)
             else { throw RegionError("there is no snapshot \(name)", remedy: "see `borealis backup list`") }
-            return origin(volume, snapshot.lsn, snapshot.moment, snapshot.cluster)
+            return origin(volume, snapshot.lsn, snapshot.moment, note)
         }
         let source = request.source ?? ""
         let live = try setup.metadata.clusters().first { $0.id == source || "\($0.volume)" == source }
         let time = try request.time.map(Self.pastMoment)
         guard let volume = try live?.volume ?? lostVolume(source, at: time),
             // For a live cluster, the stored note would be as stale as the newest backup.
-            let note = try live.map(note(of:)) ?? catalog.note(of: volume)
+            let note = try live.map(note(of:)) ?? catalog.note(of: volume)?.opened(for: volume, setup.keyring)
         else { throw RegionError("there are no backups of \(source)", remedy: "see `borealis backup list`") }
         // A cluster that has since been backtracked had a different volume at that time.
         if let time, let live, let then = try setup.metadata.history(of: live).last(where: { $0.contains(time) }),

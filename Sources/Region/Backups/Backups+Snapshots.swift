@@ -77,7 +77,8 @@ extension Backups {
         let (cluster, volume) = (request.cluster, request.cluster.volume)
         let point = try backUp(cluster, atLeast: lsn)
         defer { unpin(point.lsn, of: volume) }
-        let snapshot = Snapshot(name: name, volume: volume, point: point, cluster: try note(of: cluster))
+        let note = try note(of: cluster).sealed(for: volume, setup.keyring)
+        let snapshot = Snapshot(name: name, volume: volume, point: point, cluster: note)
         try listing.withLock { _ in
             // The snapshot may have been deleted by now.
             guard state.withLock({ $0.requests[name]?.number == request.number }) else { return }
@@ -118,10 +119,7 @@ extension Backups {
             try request.snapshot.flatMap(catalog.snapshot)
             ?? Snapshot(name: name, volume: volume, point: point, moment: source.time, cluster: origin.note)
         copy.name = name
-        if let masterKey {
-            copy.cluster.dataKey = try setup.keyring.rewrap(
-                copy.cluster.dataKey, context: VolumeKeys.context(volume), under: masterKey)
-        }
+        copy.cluster = try origin.note.sealed(for: volume, setup.keyring, under: masterKey)
         try listing.withLock { [copy] _ in try save(copy) }
     }
 

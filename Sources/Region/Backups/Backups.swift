@@ -34,8 +34,8 @@ final class Backups: Sendable {
         /// The restore points as of the newest backup.
         var points: [RestorePoint] = []
         var backup: VolumeBackup?
-        /// Whether this process has written the volume's `ClusterNote`.
-        var isClaimed = false
+        /// The volume's note as this process last wrote it, before and after sealing.
+        var claimed: (note: ClusterNote, sealed: ClusterNote)?
         /// The number of running or queued backups.
         var running = 0
         var sentBytes: UInt64 = 0
@@ -234,7 +234,7 @@ final class Backups: Sendable {
 
     func backup(of id: VolumeID, _ note: ClusterNote) throws -> VolumeBackup {
         if let known = state.withLock({ $0.volumes[id]?.backup }) { return known }
-        let key = try setup.keyring.unwrap(note.dataKey, context: VolumeKeys.context(id))
+        let key = try note.plainDataKey(of: id, setup.keyring)
         return state.withLock { state in
             let backup =
                 state.volumes[id]?.backup
@@ -275,14 +275,16 @@ final class Backups: Sendable {
     /// volumes, and would overwrite our layers. The region that started last wins, unless it is behind.
     func claim(_ id: VolumeID, _ note: ClusterNote) throws {
         let found = try catalog.note(of: id)
-        if let found, found.region != region, state.withLock({ $0.volumes[id]?.isClaimed }) == true {
+        let claimed = state.withLock { $0.volumes[id]?.claimed }
+        if let found, found.region != region, claimed != nil {
             throw RegionError(
                 "a copy of this region is also backing up \(note.cluster) to \(store.address)",
                 remedy: "give one of them another location with `borealis up --backups`")
         }
-        // An earlier attempt may have saved it and then failed.
-        if found != note { try catalog.save(note, of: id) }
-        state.withLock { $0.volumes[id]?.isClaimed = true }
+        if let claimed, claimed.note == note, claimed.sealed == found { return }
+        let sealed = try note.sealed(for: id, setup.keyring)
+        try catalog.save(sealed, of: id)
+        state.withLock { $0.volumes[id]?.claimed = (note, sealed) }
     }
 
     func note(of cluster: ClusterRecord) throws -> ClusterNote {

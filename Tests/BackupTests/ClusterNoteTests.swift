@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Backup
+import Crypto
+import Foundation
+import Keyring
+import Testing
+import VolumeModel
+
+@Suite final class ClusterNoteTests {
+    private let volume = VolumeID(7)
+    private let path = FileManager.default.temporaryDirectory.path + "/ring-\(UUID())"
+    private let keys: LocalKeyring
+    private let dataKey: DataKey
+    private let note: ClusterNote
+
+    init() throws {
+        keys = try LocalKeyring(path: path, create: true)
+        let made = try keys.createDataKey(context: VolumeKeys.context(volume))
+        dataKey = made.plain
+        note = ClusterNote(
+            region: "r", cluster: "shop", engine: "postgres", port: 5432, superuser: "ada",
+            password: try keys.createDataKey(context: "password").wrapped, dataKey: made.wrapped, chunkBytes: 1 << 20,
+            settings: ["work_mem": "8MB"])
+    }
+
+    deinit { try? FileManager.default.removeItem(atPath: path) }
+
+    @Test func `a sealed note and one from an older version both open`() throws {
+        for stored in [try note.sealed(for: volume, keys), note] {
+            let opened = try stored.opened(for: volume, keys)
+            #expect(try keys.unwrap(opened.dataKey, context: VolumeKeys.context(volume)) == dataKey)
+            #expect(opened.settings == note.settings && opened.isSealed == nil)
+        }
+    }
+
+    @Test func `a sealed note that was changed does not open`() throws {
+        let password = try keys.createDataKey(context: "password").wrapped
+        let changes: [(inout ClusterNote) -> Void] = [
+            { $0.settings["archive_command"] = "id" }, { $0.settings = ["work_me": "m8MB"] }, { $0.settings = [:] },
+            { $0.password = password }, { $0.superuser = "eve" }, { $0.cluster = "other" }, { $0.engine = "mariadb" },
+            { $0.majorVersion = 16 }, { $0.port = 1 }, { $0.chunkBytes = 1 }, { $0.isSealed = nil },
+        ]
+        for change in changes {
+            var stored = try note.sealed(for: volume, keys)
+            change(&stored)
+            let error = #expect(throws: (any Error).self) { try stored.opened(for: volume, keys) }
+            #expect("\(error as Any)".contains("changed in the store"))
+        }
+    }
+}
