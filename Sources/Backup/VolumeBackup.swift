@@ -45,6 +45,8 @@ package final class VolumeBackup: Sendable {
     }
 
     private static let attempts = 3
+    /// A volume has one backup at a time.
+    private static let leaseHolder: UInt64 = 1
 
     private let volume: VolumeID
     private let catalog: BackupCatalog
@@ -162,7 +164,7 @@ package final class VolumeBackup: Sendable {
             return last
         }
         // The upload may take hours. This LSN must stay readable while the storage nodes merge layers.
-        let groups = try reader.holding(tail.lsn) {
+        let groups = try reader.holding(tail.lsn, as: Self.leaseHolder) {
             try archive(tail, after: last, reader, &state.unfinished, progress)
         }
         let first = last?.first ?? tail.lsn.value

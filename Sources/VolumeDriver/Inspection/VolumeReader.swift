@@ -39,8 +39,10 @@ package final class VolumeReader: Sendable {
     package var nodes: [NodeID] { transport.nodes }
 
     /// Keeps an LSN readable while `body` runs, for a day at most.
-    package func holding<T>(_ lsn: LSN, _ body: () throws -> T) rethrows -> T {
-        let holder = UInt64.random(in: 1 ... .max)
+    /// - Parameter holder: a holder has one lease per volume, so a fixed one replaces the lease of a killed process
+    package func holding<T>(
+        _ lsn: LSN, as holder: UInt64 = .random(in: 1 ... .max), _ body: () throws -> T
+    ) rethrows -> T {
         pin(lsn, holder: holder, seconds: 86_400)
         defer { pin(lsn, holder: holder, seconds: 0) }
         return try body()
