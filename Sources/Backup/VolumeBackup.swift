@@ -254,6 +254,8 @@ package final class VolumeBackup: Sendable {
 
     private static func tail(_ reader: VolumeReader, atLeast lsn: LSN) throws -> VolumeTail {
         do { return try reader.tail(reaching: lsn) } catch {
+            // Only nodes that answer can have been rolled back.
+            _ = try reader.tail()
             throw ObjectStoreError(
                 "cannot read \(reader.volume) from the storage nodes: \(error)", remedy: rollbackRemedy)
         }
