@@ -31,6 +31,9 @@ package struct VolumeArchive: Sendable {
         items = view.namespace.items.filter { ($0.path + "/").utf8.starts(with: "\(directory)/".utf8) }.reversed()
     }
 
+    /// Whether no member is left. From the start, if the volume did not have the directory yet.
+    package var isEmpty: Bool { open == nil && items?.isEmpty != false }
+
     /// The next piece, a few megabytes at most; nil at the end. Blocks on reads from the storage nodes.
     package mutating func next() throws -> [UInt8]? {
         var piece: [UInt8] = []

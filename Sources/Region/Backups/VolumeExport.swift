@@ -30,7 +30,9 @@ package final class VolumeExport: Sendable {
         let reader = try place.configuration.reader(of: RoleConfiguration.volume(place.volume))
         do {
             let view = try VolumeView(reader, at: LSN(place.lsn), chunkBytes: place.chunkBytes)
-            archive = Mutex(VolumeArchive(view, directory: place.engine.dataDirectory, time: UInt64(time(nil))))
+            let archive = VolumeArchive(view, directory: place.engine.dataDirectory, time: UInt64(time(nil)))
+            guard !archive.isEmpty else { throw DriverError("the cluster had no files yet at \(view.lsn)") }
+            self.archive = Mutex(archive)
             lsn = "\(view.lsn)"
         } catch {
             reader.close()
