@@ -35,6 +35,9 @@ package struct DataDirectory: Sendable {
     /// Characters that the dynamic loader or an engine's configuration would not treat as part of a path.
     private static let special = #":,#$\'""#
 
+    /// What a new ext4 file system has in its root.
+    private static let recoveredFiles = "lost+found"
+
     package let path: String
 
     package init(path: String) { self.path = path }
@@ -128,16 +131,30 @@ package struct DataDirectory: Sendable {
     /// Creates the directory itself. An existing directory may be unrelated, so nothing is changed, not even its mode,
     /// until that is ruled out.
     package func make() throws {
-        if exists { try checkFormat() } else { try Self.checkCharacters(of: path, option: "--data") }
+        if exists {
+            try checkFormat()
+            try checkOwner()
+        } else {
+            try Self.checkCharacters(of: path, option: "--data")
+        }
         if !exists, access(path, F_OK) == 0 {
             guard let names = try? Directory.names(in: path) else {
-                throw RegionError("cannot list \(path)", remedy: "run as its owner, or choose another --data")
+                throw RegionError("cannot list \(path)", remedy: "give --data a directory that this account owns")
             }
-            guard names.allSatisfy(isOfFirstStart) else {
+            guard names.allSatisfy({ $0 == Self.recoveredFiles || isOfFirstStart($0) }) else {
                 throw RegionError("\(path) holds other files", remedy: "give --data an empty or a new directory")
             }
         }
         try make(path, mode: 0o711)
+    }
+
+    /// Root would follow the links in another account's region, and leave files that the account cannot use.
+    private func checkOwner() throws {
+        let marker = try? FileManager.default.attributesOfItem(atPath: "\(path)/format")
+        guard let id = marker?[.ownerAccountID] as? UInt, id != geteuid(), id != 0 else { return }
+        let owner = marker?[.ownerAccountName] as? String ?? "user \(id)"
+        throw RegionError(
+            "the region in \(path) belongs to \(owner)", remedy: "run as that account, or take it over with `chown -R`")
     }
 
     /// - Parameter option: the command-line option that sets the path

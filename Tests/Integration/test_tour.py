@@ -387,7 +387,7 @@ def test_data_directory_holds_other_files(make_region, name, says):
 def test_a_start_after_a_crash_during_a_write(make_region):
     """First a crash while writing the format marker, then one while writing the metadata."""
     region = make_region()
-    region.directory.mkdir()
+    (region.directory / "lost+found").mkdir(parents=True)  # as on a disk of its own
     (region.directory / "format.123.new").touch()
     region.command("up", "--detach", "--no-demo", "--no-api")
     region.down()
@@ -469,6 +469,10 @@ def test_ordinary_user(make_region, public_program):
     finally:
         command("down")
     assert region.supervisor() is None
+    if os.geteuid() == 0:
+        for how in [["--detach"], []]:
+            refuse(region, *how, says="belongs to nobody")
+        assert all(file.lstat().st_uid == owner for file in region.directory.rglob("*"))
 
 
 def test_newer_format(region):
