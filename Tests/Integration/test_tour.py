@@ -18,6 +18,7 @@ import urllib.parse
 import psycopg
 import pytest
 
+from harness.image import FullDisk
 from harness.region import BOREALIS, DEADLINE, Region, check_tuning, free_port, is_alive, kill, run_in_engine, until
 
 
@@ -430,6 +431,25 @@ def test_no_room_for_a_new_region(make_region):
         refuse(region, "--detach", "--port", region.port, says=[str(region.directory)])
     finally:
         subprocess.run(["umount", "-l", region.directory], check=True)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small file system")
+def test_a_full_disk_is_named(make_region):
+    region = make_region(arguments=["--no-api"])
+    with contextlib.closing(FullDisk(region.directory, 900)) as disk:
+        disk.mount()
+        region.up()
+        disk.break_it()
+        refuse(region, "add", command="instance", says=["metadata.sqlite", "make room"])
+        region.down()
+        (region.directory / "logs/region.log").unlink()
+        with open(region.directory / "logs/filler", "wb", buffering=0) as rest, contextlib.suppress(OSError):
+            while rest.write(bytes(4096)):
+                pass
+        refuse(region, "--detach", says="is full")
+        disk.mend_it()
+        region.up()
+        region.down()
 
 
 def test_newer_metadata(make_region):

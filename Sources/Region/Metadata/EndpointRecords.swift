@@ -54,7 +54,7 @@ extension MetadataStore {
     }
 
     package func removeEndpoint(_ id: String) throws {
-        try database.write {
+        try write {
             try $0.execute(sql: "DELETE FROM endpoint WHERE id = ?", arguments: [id])
             try $0.execute(sql: "DELETE FROM networkAddress WHERE owner = ?", arguments: [id])
         }

@@ -40,7 +40,7 @@ extension MetadataStore {
 
     /// Atomically replaces all host records.
     package func replace(hosts: [HostRecord]) throws {
-        try database.write { db in
+        try write { db in
             try db.execute(sql: "DELETE FROM host")
             for host in hosts {
                 try db.execute(

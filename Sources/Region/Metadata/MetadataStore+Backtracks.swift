@@ -69,7 +69,7 @@ extension MetadataStore {
     /// - Returns: false if the cluster's volume has changed or it is no longer paused
     package func exchange(_ exchange: VolumeExchange, now: Date = Date()) throws -> Bool {
         let (id, old) = (exchange.cluster.id, exchange.cluster)
-        return try database.write { db in
+        return try write { db in
             let isAsKnown = try Bool.fetchOne(
                 db, sql: "SELECT isPaused AND volume = ? AND state = ? FROM cluster WHERE id = ?",
                 arguments: ["\(old.volume)", old.state.rawValue, id])
@@ -110,7 +110,7 @@ extension MetadataStore {
     package func expireFormerVolumes(now: Date = Date()) throws {
         func moment(_ seconds: Int) -> Int64 { Int64(now.addingTimeInterval(-Double(seconds)).microseconds) }
         let settled = "backtrack JOIN cluster ON cluster.id = backtrack.cluster AND state = 'available'"
-        try database.write { db in
+        try write { db in
             try db.execute(
                 sql: """
                     UPDATE volume SET isRemoved = 1 WHERE NOT isRemoved AND id IN (

@@ -14,7 +14,7 @@ extension MetadataStore {
     /// Resets a filled cluster so that it is refilled on a new volume. Its backups are kept as if it had been removed,
     /// because they may hold data that no other region has.
     func beginAnew(_ cluster: ClusterRecord, on volume: VolumeRecord) throws {
-        try database.write { db in
+        try write { db in
             try Self.retire(volumeOf: cluster.id, keepingBackups: cluster.backupDays, db)
             try db.execute(sql: "UPDATE cluster SET state = 'creating' WHERE id = ?", arguments: [cluster.id])
             try Self.replaceVolume(of: cluster.id, with: volume, db)

@@ -49,6 +49,8 @@ package final class MetadataStore: Sendable {
             database = try DatabaseQueue(path: path, configuration: configuration)
             try Self.migrator.migrate(database)
             chmod(path, 0o600)
+        } catch DatabaseError.SQLITE_FULL {
+            throw Self.diskIsFull(path)
         } catch {
             throw RegionError(
                 "cannot open the metadata \(path): \(error)",
@@ -59,6 +61,15 @@ package final class MetadataStore: Sendable {
             throw RegionError(
                 "the metadata \(path) was written by a newer borealis", remedy: "use the newer borealis that wrote it")
         }
+    }
+
+    private static func diskIsFull(_ path: String) -> RegionError {
+        RegionError("cannot write \(path): No space left on device", remedy: "make room on its disk")
+    }
+
+    /// Runs a transaction.
+    func write<Result>(_ body: (Database) throws -> Result) throws -> Result {
+        do { return try database.write(body) } catch DatabaseError.SQLITE_FULL { throw Self.diskIsFull(database.path) }
     }
 
     /// Returns a cached list, rereading it only after a write. Relies on this connection being the only writer.
@@ -82,7 +93,7 @@ package final class MetadataStore: Sendable {
     /// - Returns: whether a row has changed
     @discardableResult
     func execute(_ sql: String, _ arguments: StatementArguments) throws -> Bool {
-        try database.write { db in
+        try write { db in
             try db.execute(sql: sql, arguments: arguments)
             return db.changesCount > 0
         }
@@ -129,7 +140,7 @@ package final class MetadataStore: Sendable {
 
     /// Deletes a removed volume's record and key. Call only once no storage node holds any of its data.
     package func erase(_ volume: VolumeID) throws {
-        try database.write { db in
+        try write { db in
             try db.execute(sql: "DELETE FROM protectionGroup WHERE volume = ?", arguments: ["\(volume)"])
             try db.execute(sql: "DELETE FROM volume WHERE id = ? AND isRemoved", arguments: ["\(volume)"])
         }
@@ -157,7 +168,7 @@ package final class MetadataStore: Sendable {
     /// Records a volume before storage nodes hold any of it. Later, `insert` gives it a cluster or `giveUp` discards
     /// it.
     package func begin(_ volume: VolumeRecord) throws {
-        try database.write { try Self.insert(volume, isUnfinished: true, $0) }
+        try write { try Self.insert(volume, isUnfinished: true, $0) }
     }
 
     /// Marks a volume for removal unless a cluster owns it.
@@ -207,7 +218,7 @@ package final class MetadataStore: Sendable {
         _ cluster: ClusterRecord, volume: VolumeRecord, settings: [String: String] = [:],
         instance: InstanceRecord? = nil
     ) throws {
-        try database.write { db in
+        try write { db in
             try Self.insert(volume, db)
             try Self.insert(cluster, db)
             for (name, value) in settings { try Self.setEngineSetting(name, to: value, cluster: cluster.id, db) }
@@ -239,7 +250,7 @@ package final class MetadataStore: Sendable {
 
     /// Records the major version of a cluster, and of its former volumes, if that is not known yet.
     func noteMajorVersion(_ version: Int, cluster: String) throws {
-        try database.write { db in
+        try write { db in
             for (table, key) in [("cluster", "id"), ("backtrack", "cluster")] {
                 try db.execute(
                     sql: "UPDATE \(table) SET majorVersion = ? WHERE \(key) = ? AND majorVersion IS NULL",
@@ -265,7 +276,7 @@ package final class MetadataStore: Sendable {
 
     /// Points a cluster that was never completely created at a fresh volume. The old one is removed.
     package func replaceVolume(of cluster: String, with volume: VolumeRecord) throws {
-        try database.write { db in
+        try write { db in
             guard
                 try Bool.fetchOne(
                     db, sql: "SELECT state = 'creating' FROM cluster WHERE id = ?", arguments: [cluster]) == true
@@ -295,7 +306,7 @@ package final class MetadataStore: Sendable {
 
     /// - Parameter value: nil removes the setting
     package func setEngineSetting(_ name: String, to value: String?, cluster: String) throws {
-        try database.write {
+        try write {
             guard let value else {
                 return try $0.execute(
                     sql: "DELETE FROM engineSetting WHERE cluster = ? AND name = ?", arguments: [cluster, name])
@@ -349,7 +360,7 @@ package final class MetadataStore: Sendable {
     }
 
     package func save(_ nodes: [NodeRecord]) throws {
-        try database.write { db in
+        try write { db in
             for node in nodes {
                 try db.execute(
                     sql: """
@@ -368,7 +379,7 @@ package final class MetadataStore: Sendable {
     /// replacement was cancelled, the old node instead rejoins to replace the new one.
     /// - Returns: false if the replacement had already ended
     package func endReplacement(of old: NodeID, by new: NodeID, isCalledOff: Bool) throws -> Bool {
-        try database.write { db in
+        try write { db in
             let names: StatementArguments = ["old": "\(old)", "new": "\(new)"]
             try db.execute(
                 sql: "UPDATE node SET state = 'member' WHERE id = :new AND replaces = :old AND state = 'joining'",
@@ -424,7 +435,7 @@ package final class MetadataStore: Sendable {
     ///
     /// - Parameter days: how long to keep its backups; 0 keeps only snapshots
     package func removeCluster(_ id: String, keepingBackups days: Int) throws {
-        try database.write { db in
+        try write { db in
             try Self.remove(volumeOf: id, db)
             try Self.retire(volumeOf: id, keepingBackups: days, db)
             try Self.removeBacktracks(of: id, keepingBackups: days, db)
@@ -437,7 +448,7 @@ package final class MetadataStore: Sendable {
     }
 
     package func save(_ instance: InstanceRecord) throws {
-        try database.write { try Self.save(instance, $0) }
+        try write { try Self.save(instance, $0) }
     }
 
     private static func save(_ instance: InstanceRecord, _ db: Database) throws {
@@ -464,7 +475,7 @@ package final class MetadataStore: Sendable {
 
     /// Deletes an instance. If it is still the writer, a running instance succeeds it, or the cluster has no writer.
     package func removeInstance(_ id: String) throws {
-        try database.write {
+        try write {
             try $0.execute(sql: "DELETE FROM instance WHERE id = ?", arguments: [id])
             try $0.execute(
                 sql: """

@@ -94,7 +94,7 @@ package enum DetachedStart {
         if let line = text.split(separator: "\n").last(where: { $0.hasPrefix(marker) }) {
             return RemoteError(description: String(line.dropFirst(marker.count)))
         }
-        return RegionError("the supervisor ended with \(exit)", remedy: "read \(log)")
+        return RegionError("the supervisor \(exit.unexplained(in: log))", remedy: "read \(log)")
     }
 }
 
@@ -122,10 +122,12 @@ extension StatusReport {
     package var progressText: String {
         let clusters = clusters.map { "\($0.id): \($0.reason == nil ? "" : "\($0.status.rawValue), ")\($0.progress)" }
         let up = nodes.count { $0.state == .up }
-        // Deduplicate: the nodes of a zone have the same reason.
+        // Deduplicate: the nodes of a zone have the same reason, and full ones differ only in a path.
         var known: Set<String> = []
         let obstacles = nodes.filter { $0.state != .up }.compactMap { node in
-            node.reason.flatMap { known.insert($0).inserted ? ", \(node.id): \($0)" : nil }
+            node.reason.flatMap {
+                known.insert(node.state == .full ? "full" : $0).inserted ? ", \(node.id): \($0)" : nil
+            }
         }
         return (["\(up) of \(nodes.count) storage nodes up\(obstacles.joined())"] + clusters).joined(separator: "; ")
     }

@@ -126,10 +126,11 @@ final class ChildKeeper: RoleKeeper {
             if mustStop { process.signal(SIGKILL) }
             let exit = process.wait()
             let said = FileManager.default.contents(atPath: failureFile).map { String(decoding: $0, as: UTF8.self) }
+            let reason = said ?? exit.unexplained(in: failureFile)
             let isStopping = state.withLock { state in
                 state.process = nil
                 state.restarts += 1
-                state.reason = said ?? "ended with \(exit)"
+                state.reason = reason
                 return state.isStopping
             }
             guard !isStopping else { return }
