@@ -472,11 +472,12 @@ def test_ordinary_user(make_region, public_program):
         os.chown(region.directory, *(pwd.getpwnam("nobody")[2:4]))
         options = {"user": "nobody", "group": "nogroup", "extra_groups": []}
 
-    def command(*arguments):
+    def command(*arguments, launcher=()):
         return subprocess.run(
-            [public_program, *arguments, "--data", str(region.directory)], capture_output=True, text=True, timeout=300,
+            [*launcher, public_program, *arguments, "--data", str(region.directory)], capture_output=True, text=True, timeout=300,
             stdin=subprocess.DEVNULL, env={"PATH": "/usr/bin:/bin", "HOME": "/"}, **options)
 
+    assert "ulimit -u" in command("up", "--detach", "--timeout", "5", launcher=["prlimit", "--nproc=40"]).stderr
     result = command("up", "--detach", "--port", str(region.port))
     try:
         assert result.returncode == 0, result.stderr

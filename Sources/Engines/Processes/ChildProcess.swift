@@ -73,9 +73,13 @@ package final class ChildProcess: Sendable {
             }
         }
         guard pid > 0 else {
+            let code = errno
+            let account = launch.account?.name ?? "this account"
             throw EngineError(
-                "cannot start \(launch.path): \(String(cString: strerror(errno)))",
-                remedy: "check that it exists and that \(launch.account?.name ?? "this account") may execute it")
+                "cannot start \(launch.path): \(String(cString: strerror(code)))",
+                remedy: code == EAGAIN
+                    ? "raise `ulimit -u`, or the container's limit on processes"
+                    : "check that it exists and that \(account) may execute it")
         }
         return ChildProcess(pid: pid)
     }

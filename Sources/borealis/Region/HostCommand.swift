@@ -36,6 +36,7 @@ struct HostCommand: ParsableCommand {
     }
 
     func run() throws {
+        try ThreadLimit.check()
         guard !detach else { return try startDetached() }
         let start = MachineStart(region: region, programs: programs, logLevel: logLevel)
         if invitation == nil, let role = try MachineRole(region.directory), case .supervisor = role {

@@ -50,6 +50,7 @@ struct Up: ParsableCommand {
     }
 
     func run() throws {
+        try ThreadLimit.check()
         if detach { try announce(startDetached()) } else { try runForeground() }
     }
 

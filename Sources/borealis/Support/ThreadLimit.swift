@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+
+internal import Glibc
+internal import Region
+
+/// Foundation drops the work of a thread that it cannot create, so a region that runs out of threads hangs.
+enum ThreadLimit {
+    /// An idle region has about 100 threads and processes. Each client of PostgreSQL adds one.
+    private static let least: rlim_t = 256
+
+    /// Throws if `RLIMIT_NPROC` is too low for a region. It does not apply to root: getrlimit(2).
+    static func check() throws {
+        var limit = rlimit()
+        guard geteuid() != 0, getrlimit(__rlimit_resource_t(__RLIMIT_NPROC.rawValue), &limit) == 0,
+            limit.rlim_cur < least
+        else { return }
+        throw RegionError(
+            "this account may have only \(limit.rlim_cur) processes and threads",
+            remedy: "raise `ulimit -u` to at least \(least)")
+    }
+}
