@@ -164,7 +164,8 @@ package struct PostgresEngine: EngineAdapter {
         if let replication = settings.replication, replication.isSecondary {
             return try copying(replication, mount)
         }
-        let arguments = try initdbArguments(creating: "\(mount.root)/\(dataDirectory)")
+        // After a crash, only the lock file leads to the shared memory that is left.
+        let arguments = try initdbArguments(creating: "\(mount.root)/\(dataDirectory)") + ["--no-clean"]
         return base("\(settings.binaries)/initdb", mount, arguments: arguments, output: creationLogFile)
     }
 
