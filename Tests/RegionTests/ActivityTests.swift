@@ -224,6 +224,7 @@ import Testing
         collector.stop()
         let events = try spooled()
         #expect(events.contains("genuine") && !events.contains("forged"))
+        #expect(events.contains(#"[{"type":"gap","bytes":"#))
     }
 
     @Test func `a client's message is not believed because its context was skipped`() throws {

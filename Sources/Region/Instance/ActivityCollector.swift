@@ -34,6 +34,8 @@ package final class ActivityCollector: Sendable {
         var searched = 0
         /// When a batch was last added to the spool.
         var added: ContinuousClock.Instant?
+        /// How much was dropped that the stream does not tell of yet.
+        var droppedBytes: Int64 = 0
         var trouble: String?
     }
 
@@ -159,6 +161,8 @@ package final class ActivityCollector: Sendable {
 
     /// Writes out the parsed records and frees their space in the engine's file.
     private func flush(_ state: inout State) throws {
+        if state.droppedBytes > 0 { try add(Array(#"{"type":"gap","bytes":\#(state.droppedBytes)}"#.utf8), &state) }
+        state.droppedBytes = 0
         while !state.text.isEmpty {
             if !state.text.messages.isEmpty { try log(state.text.messages) }
             state.text.removeMessages()
@@ -197,6 +201,7 @@ package final class ActivityCollector: Sendable {
         (state.held, state.searched) = (Array("[truncated] ".utf8), 0)
         state.reader.skip()
         state.offset += skipped
+        state.droppedBytes += skipped
         bx_punch_hole(file.fileDescriptor, 0, state.offset)
     }
 }

@@ -8,7 +8,8 @@ internal import Synchronization
 /// An instance's activity batches that have yet to be fetched for its cluster's stream, one file per batch.
 ///
 /// The directory is inaccessible to the engine's account and survives changes of the instance's role. The consumer
-/// removes a batch only after storing it elsewhere, so a crash loses none, but a batch may be fetched twice.
+/// removes a batch only after storing it elsewhere, so a crash of a process loses none, but a batch may be fetched
+/// twice. Nothing is synced, which would delay commits: a power failure may lose what has not been fetched.
 package final class ActivitySpool: Sendable {
     /// The size limit of one response. A batch is at most half of it.
     private static let answerBytesMax = 1 << 20

@@ -54,8 +54,10 @@ struct ActivityCommand: ParsableCommand {
 
     private func show(_ contents: Data) throws {
         let record = try JSONSerialization.jsonObject(with: contents) as? [String: Any]
-        for event in record?["databaseActivityEventList"] as? [[String: Any]] ?? []
-        where event["type"] as? String == "record" {
+        for event in record?["databaseActivityEventList"] as? [[String: Any]] ?? [] {
+            let type = event["type"] as? String
+            if type == "gap" { Terminal.note("records are missing here: they came faster than they could be read") }
+            guard type == "record" else { continue }
             guard !json else {
                 let line = try JSONSerialization.data(
                     withJSONObject: event, options: [.sortedKeys, .withoutEscapingSlashes])
