@@ -49,11 +49,7 @@ struct MySQLConversation {
     private mutating func command(
         _ command: MySQLCommand, answered: Bool = true, _ body: (inout ByteBuffer) -> Void
     ) {
-        var payload = ByteBuffer(integer: command.rawValue)
-        body(&payload)
-        var bytes = ByteBuffer()
-        MySQLPacket.write(payload, sequence: 0, to: &bytes)
-        commands.append((bytes, answered))
+        commands.append((MySQLPacket.command(command, body), answered))
     }
 
     private mutating func query(_ text: String) { command(.query) { $0.writeString(text) } }

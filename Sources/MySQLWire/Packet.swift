@@ -43,6 +43,24 @@ public enum MySQLPacket {
             if count < largestPayload { return sequence }
         }
     }
+
+    /// The packets of the payload that `body` writes. Advances `sequence` past them.
+    public static func make(sequence: inout UInt8, _ body: (inout ByteBuffer) -> Void) -> ByteBuffer {
+        var payload = ByteBuffer()
+        body(&payload)
+        var bytes = ByteBuffer()
+        sequence = write(payload, sequence: sequence, to: &bytes)
+        return bytes
+    }
+
+    /// The packets of a command, whose arguments `body` writes.
+    public static func command(_ command: MySQLCommand, _ body: (inout ByteBuffer) -> Void) -> ByteBuffer {
+        var sequence: UInt8 = 0
+        return make(sequence: &sequence) { payload in
+            payload.writeInteger(command.rawValue)
+            body(&payload)
+        }
+    }
 }
 
 /// Reassembles the payloads that must be read whole from their packets. The proxy does not use it for forwarded rows.

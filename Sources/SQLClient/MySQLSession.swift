@@ -192,11 +192,7 @@ final class MySQLSession: SQLSession, @unchecked Sendable {  // Calls are serial
     }
 
     private func send(_ command: MySQLCommand, _ body: (inout ByteBuffer) -> Void = { _ in }) throws {
-        var payload = ByteBuffer(integer: command.rawValue)
-        body(&payload)
-        var bytes = ByteBuffer()
-        MySQLPacket.write(payload, sequence: 0, to: &bytes)
-        try stream.write(bytes)
+        try stream.write(MySQLPacket.command(command, body))
     }
 
     private static func first(_ payload: ByteBuffer) -> UInt8? {

@@ -185,10 +185,6 @@ public struct MySQLBackendLogin {
     }
 
     private mutating func packet(_ body: (inout ByteBuffer) -> Void) -> ByteBuffer {
-        var payload = ByteBuffer()
-        body(&payload)
-        var bytes = ByteBuffer()
-        sequence = MySQLPacket.write(payload, sequence: sequence, to: &bytes)
-        return bytes
+        MySQLPacket.make(sequence: &sequence, body)
     }
 }

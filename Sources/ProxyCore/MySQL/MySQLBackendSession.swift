@@ -157,12 +157,12 @@ public final class MySQLBackendSession {
     /// Begins an internal statement, whose rows are stored in `internalRows`.
     public func beginStatement(_ text: String) -> ByteBuffer {
         begin(.query, captures: true)
-        return MySQLBackendSession.command(.query) { $0.writeString(text) }
+        return MySQLPacket.command(.query) { $0.writeString(text) }
     }
 
     public func beginPing() -> ByteBuffer {
         begin(.simple)
-        return MySQLBackendSession.command(.ping) { _ in }
+        return MySQLPacket.command(.ping) { _ in }
     }
 
     /// Commands for all `steps`, to be sent in one go; `internalError` tells whether one failed.
@@ -172,16 +172,16 @@ public final class MySQLBackendSession {
             switch step {
             case .initDatabase(let name):
                 begin(.simple)
-                bytes.writeImmutableBuffer(MySQLBackendSession.command(.initDatabase) { $0.writeString(name) })
+                bytes.writeImmutableBuffer(MySQLPacket.command(.initDatabase) { $0.writeString(name) })
             case .multiStatements(let allowed):
                 begin(.simple)
                 bytes.writeImmutableBuffer(
-                    MySQLBackendSession.command(.setOption) {
+                    MySQLPacket.command(.setOption) {
                         $0.writeInteger(UInt16(allowed ? 0 : 1), endianness: .little)
                     })
             case .query(let text):
                 begin(.query)
-                bytes.writeImmutableBuffer(MySQLBackendSession.command(.query) { $0.writeString(text) })
+                bytes.writeImmutableBuffer(MySQLPacket.command(.query) { $0.writeString(text) })
             }
         }
         return bytes
@@ -194,7 +194,7 @@ public final class MySQLBackendSession {
         insertOwner = nil
         client = nil
         begin(.simple)
-        var bytes = MySQLBackendSession.command(.resetConnection) { _ in }
+        var bytes = MySQLPacket.command(.resetConnection) { _ in }
         bytes.writeImmutableBuffer(beginSetup())
         return bytes
     }
@@ -215,15 +215,7 @@ public final class MySQLBackendSession {
         queue[queue.index(before: queue.endIndex)].statement = statement
         var bytes = closeOldest()
         bytes.writeImmutableBuffer(
-            MySQLBackendSession.command(.prepare) { $0.writeImmutableBuffer(statement.text) })
-        return bytes
-    }
-
-    static func command(_ command: MySQLCommand, _ body: (inout ByteBuffer) -> Void) -> ByteBuffer {
-        var payload = ByteBuffer(integer: command.rawValue)
-        body(&payload)
-        var bytes = ByteBuffer()
-        MySQLPacket.write(payload, sequence: 0, to: &bytes)
+            MySQLPacket.command(.prepare) { $0.writeImmutableBuffer(statement.text) })
         return bytes
     }
 
@@ -274,7 +266,7 @@ public final class MySQLBackendSession {
 
     private func close(_ identity: ObjectIdentifier) -> ByteBuffer {
         guard let closed = prepared.removeValue(forKey: identity) else { return ByteBuffer() }
-        return MySQLBackendSession.command(.closeStatement) { $0.writeInteger(closed.number, endianness: .little) }
+        return MySQLPacket.command(.closeStatement) { $0.writeInteger(closed.number, endianness: .little) }
     }
 
     public func detach(settings: MySQLSettings) {

@@ -114,11 +114,7 @@ public struct MySQLClientLogin {
     public mutating func refusal(_ error: MySQLServerError) -> ByteBuffer { packet { error.write(to: &$0) } }
 
     private mutating func packet(_ body: (inout ByteBuffer) -> Void) -> ByteBuffer {
-        var payload = ByteBuffer()
-        body(&payload)
-        var bytes = ByteBuffer()
-        sequence = MySQLPacket.write(payload, sequence: sequence, to: &bytes)
-        return bytes
+        MySQLPacket.make(sequence: &sequence, body)
     }
 
     public mutating func receive(_ buffer: inout ByteBuffer) throws(MySQLWireError) -> Action {
